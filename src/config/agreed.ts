@@ -6,7 +6,8 @@
  * the change (`former`) still matters. In eventual keyspaces the former and the new replicas of a key store it
  * in both steps, and anti-entropy makes their copies equal:
  * - `copy`: the former replicas count towards levels.
- * - `hand over`: the new replicas count. The former ones may have writes that the new ones lack.
+ * - `hand over`: the new replicas count. The former ones may have writes that the new ones lack, so reads at
+ *   high levels need them too (`Keyspace.formerQuorumOf`).
  *
  * After that each replica deletes the keys that are no longer placed on it.
  * @module

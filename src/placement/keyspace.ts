@@ -6,6 +6,7 @@ import type { KeyspaceConfig, Placed } from "../config/keyspace.ts";
 import { BYTE_CELLS, HASH_CELLS, hashCellOf, Placement } from "../membership/partitioner.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
+import { type Level, requiredCount } from "../protocol/level.ts";
 import { TEXT_KEY_BYTES_MAX } from "../protocol/limits.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { dataKey } from "./store_keys.ts";
@@ -28,6 +29,12 @@ export function keyspacesOf(config: ClusterConfig): ReadonlyMap<string, Keyspace
   return keyspaces;
 }
 
+/** Replicas in id order, and the number of them that must answer a read. */
+export interface Quorum {
+  readonly replicas: readonly ReplicaId[];
+  readonly required: number;
+}
+
 /** One configured keyspace. */
 export class Keyspace {
   readonly config: KeyspaceConfig;
@@ -42,6 +49,9 @@ export class Keyspace {
   readonly #placement: Placement;
   /** The replicas that store copies. During a move these include replicas that do not count. */
   readonly #stored: Placement;
+  /** The former replicas of an eventual keyspace, while they hand over their writes. */
+  readonly #former: Placement | undefined;
+  readonly #memberIds: readonly ReplicaId[];
   /**
    * The replicas that a strong keyspace had before the current move, without those that never return; empty
    * if it does not move. They may still be members of its Raft group.
@@ -77,6 +87,8 @@ export class Keyspace {
       JSON.stringify([partitioner, replication, on, also, this.cellCount, ids]),
       () => this.#placement.with(placementOf(also), ids),
     );
+    this.#former = also !== undefined && config.isHandedOver ? placementOf(also) : undefined;
+    this.#memberIds = ids;
     this.formerReplicas = isStrong && config.also !== undefined
       ? placementOf(config.also).replicas[0]!.filter((id) => ids.includes(id))
       : [];
@@ -143,17 +155,58 @@ export class Keyspace {
    * if there is only one list, `after` is ignored.
    */
   replicasAfter(after: ByteString | undefined): readonly (readonly ReplicaId[])[] {
-    if (this.config.keys === "text" || this.#placement.replicas.length === 1) return this.#placement.replicas;
+    return this.#listsAfter(this.#placement, after);
+  }
+
+  #listsAfter(placement: Placement, after: ByteString | undefined): readonly (readonly ReplicaId[])[] {
+    if (this.config.keys === "text" || placement.replicas.length === 1) return placement.replicas;
     const lists = new Set<readonly ReplicaId[]>();
     for (let byte = after === undefined ? 0 : after.charCodeAt(0) + 1; byte < 256; byte++) {
-      lists.add(this.replicasOf(String.fromCharCode(byte) as ByteString));
+      lists.add(this.#listIn(placement, String.fromCharCode(byte) as ByteString));
     }
     return [...lists];
   }
 
-  /** Whether the replica stores a key. During a move, this may be a replica that does not count. */
+  #listIn(placement: Placement, key: ByteString): readonly ReplicaId[] {
+    return placement.replicas[placement.indexOf(this.cellOf(key))]!;
+  }
+
+  /**
+   * The former replicas of a key that a read at this level needs besides the current ones; undefined if it
+   * needs none (HAZARD H26).
+   */
+  formerQuorumOf(key: ByteString, level: Level): Quorum | undefined {
+    return this.#former && this.#formerQuorum(this.#listIn(this.#former, key), level);
+  }
+
+  /** The results of `formerQuorumOf` for all keys after `after`; see `replicasAfter`. */
+  formerQuorumsAfter(after: ByteString | undefined, level: Level): readonly Quorum[] {
+    if (this.#former === undefined) return [];
+    return this.#listsAfter(this.#former, after).flatMap((list) => this.#formerQuorum(list, level) ?? []);
+  }
+
+  /**
+   * Why not for every level: the current replicas count only when they have each write of a former quorum
+   * (`layout.ts`). So only a read that overlaps with writes below `QUORUM` needs the former replicas.
+   */
+  #formerQuorum(list: readonly ReplicaId[], level: Level): Quorum | undefined {
+    const copies = this.config.also!.replication;
+    const required = requiredCount(level, copies);
+    const belowQuorum = requiredCount("QUORUM", copies) - 1;
+    if (belowQuorum === 0 || required + belowQuorum <= copies) return undefined;
+    // Replicas that never return are not members.
+    const replicas = list.filter((id) => this.#memberIds.includes(id));
+    return { replicas, required: Math.min(required, replicas.length) };
+  }
+
+  /** The replicas that store a key, in id order. During a move, some of them do not count. */
+  holdersOf(key: ByteString): readonly ReplicaId[] {
+    return this.#listIn(this.#stored, key);
+  }
+
+  /** Whether the replica is one of `holdersOf`. */
   isStoredBy(id: ReplicaId, key: ByteString): boolean {
-    return this.#stored.replicas[this.#stored.indexOf(this.cellOf(key))]!.includes(id);
+    return this.holdersOf(key).includes(id);
   }
 
   /** Whether the replica stores copies of any keys of this keyspace. */

@@ -94,31 +94,3 @@ Deno.test("While keys cannot be fetched from a dead replica, gets have the sessi
     assertEquals([found.value.value, found.value.receipt.maybe_stale], ["new", undefined]);
   }
 });
-
-Deno.test("H12: after a move, a get says that it may lack a write that only an unreachable former replica has", () => {
-  const from: StageOptions = { memberCount: 4, main: { ...MAIN, replication: 2 } };
-  const to: StageOptions = { memberCount: 4, main: { ...MAIN, partitioner: "all", replication: 2 } };
-  const copying = new StagedCluster({ ...to, moving: { from, step: "copy" } }, {
-    before: new StagedCluster(from),
-  });
-  copying.tick(8000);
-  const former = keyspacesOf(configOf(from)).get("main")!;
-  const key = Array.from({ length: 100 }, (_, index) => `key ${index}`).find((name) => {
-    const parsed = former.parseKey(name);
-    return parsed.ok && former.replicasOf(parsed.value).join() === "r3,r4";
-  })!;
-  // Only r4 stores the write.
-  copying.isCarried = ({ message }) => !["write", "compare", "fill", "filled"].includes(message.type);
-  const session = putInSession(copying, "r4", key);
-  const cluster = new StagedCluster({ ...to, moving: { from, step: "hand over" } }, {
-    before: copying,
-    up: ["r1", "r2", "r3"],
-  });
-  cluster.tick(3000);
-  const r1 = cluster.stage("r1");
-  const get = r1.request({ op: "get", key, level: "ALL", session });
-  cluster.tick(3000);
-  const found = r1.reply(get);
-  assert(found !== undefined && !found.ok, r1.outcome(get));
-  assertEquals([found.failure.code, found.failure.maybe_stale], ["not_found", true]);
-});

@@ -4,6 +4,7 @@
  * @module
  */
 import { mark } from "../../base/mark.ts";
+import type { Quorum } from "../../placement/keyspace.ts";
 import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
 import { compareVersions, descends, type Version } from "../../versions/version.ts";
 
@@ -37,6 +38,8 @@ export interface ReadRoundOptions {
   readonly resolution?: Resolution;
   /** Whether other replicas may have versions that all replicas in `asked` lack. */
   readonly isHandedOver?: boolean | undefined;
+  /** Former replicas that must answer too. Those that are not in `asked` are never stale. */
+  readonly former?: Quorum | undefined;
 }
 
 const ONE_WINNER: Resolution = { siblings: false };
@@ -46,8 +49,10 @@ interface Answer {
   readonly counts: boolean;
 }
 
-/** The answers to one read. Invariant: each replica in `asked` has answered, has failed or is pending. */
+/** The answers to one read. Invariant: each replica in `all` has answered, has failed or is pending. */
 export class ReadRound {
+  /** The replicas in `asked`, followed by the other former replicas. */
+  readonly all: readonly string[];
   readonly #options: ReadRoundOptions;
   readonly #answers = new Map<string, Answer>();
   readonly #failed = new Set<string>();
@@ -64,7 +69,9 @@ export class ReadRound {
   #isIncomplete = false;
 
   constructor(options: ReadRoundOptions) {
+    const { asked, former } = options;
     this.#options = options;
+    this.all = former === undefined ? asked : [...new Set([...asked, ...former.replicas])];
   }
 
   /**
@@ -82,14 +89,15 @@ export class ReadRound {
       readonly floor?: number;
     },
   ): void {
-    if (!this.#options.asked.includes(id)) return;
+    if (!this.all.includes(id)) return;
     const isAgain = this.#again.delete(id);
     if (this.#answers.has(id) && !isAgain) return mark("read round: second answer ignored");
     if (this.#failed.delete(id)) mark("read round: answer after a failure");
     if (counts && floor > this.#floor) this.#raiseFloor(floor);
     const kept = this.#withoutDeleted(held);
     this.#answers.set(id, { held: kept, counts });
-    if (counts) { for (const index of covered) this.#covered.add(index); }
+    // Why not former replicas: coordinators no longer send them the writes of this key.
+    if (counts && this.#options.asked.includes(id)) { for (const index of covered) this.#covered.add(index); }
     this.#held = this.#resolve(this.#held, kept);
   }
 
@@ -101,7 +109,7 @@ export class ReadRound {
   /** Notes that a replica refused, is unreachable or did not answer in time. */
   onFailure(id: string): void {
     if (this.#again.delete(id)) this.#isIncomplete = true;
-    else if (this.#options.asked.includes(id) && !this.#answers.has(id)) this.#failed.add(id);
+    else if (this.all.includes(id) && !this.#answers.has(id)) this.#failed.add(id);
   }
 
   /**
@@ -131,37 +139,52 @@ export class ReadRound {
 
   /** The state of the read: waiting, answered or failed. */
   verdict(): ReadVerdict {
-    const { asked, required, self } = this.#options;
+    const { asked, required, self, former } = this.#options;
     const answered = this.answered();
-    const open = asked.length - this.#answers.size - this.#failed.size;
-    if (self !== undefined && this.#failed.has(self)) return { kind: "failed", answered, required };
-    if (answered.length + open < required) return { kind: "failed", answered, required };
+    const isOutOfReach = self !== undefined && this.#failed.has(self) ||
+      this.able(asked).length < required ||
+      former !== undefined && this.able(former.replicas).length < former.required;
+    if (isOutOfReach) return { kind: "failed", answered, required };
     const isSelfOpen = self !== undefined && !this.#answers.has(self);
-    if (answered.length < required || isSelfOpen) return { kind: "waiting" };
+    if (!this.isMet() || isSelfOpen) return { kind: "waiting" };
     if (this.#options.needsFresh) {
-      const isEnough = this.#isCovered || open === 0 && this.#again.size === 0;
+      const isEnough = this.#isCovered || this.isSettled();
       return isEnough ? { kind: "answered", held: this.#held, answered } : { kind: "waiting" };
     }
     const local = self === undefined ? undefined : this.#answers.get(self);
     // Why only this copy: the result of a read at ONE must not depend on which other answers arrive in time.
-    if (required === 1 && local?.counts) return { kind: "answered", held: local.held, answered: [self!] };
+    if (required === 1 && former === undefined && local?.counts) {
+      return { kind: "answered", held: local.held, answered: [self!] };
+    }
     return { kind: "answered", held: this.#held, answered };
+  }
+
+  /** Whether enough answers count towards the level, also those of former replicas if they are needed. */
+  isMet(): boolean {
+    const { required, former } = this.#options;
+    return this.answered().length >= required &&
+      (former === undefined || this.#counting(former.replicas).length >= former.required);
+  }
+
+  /** Those of these replicas whose answers count towards the level, or are still awaited. */
+  able(ids: readonly string[]): string[] {
+    return ids.filter((id) => this.#answers.get(id)?.counts ?? !this.#failed.has(id));
   }
 
   /** Whether no answers are awaited. */
   isSettled(): boolean {
-    return this.#answers.size + this.#failed.size === this.#options.asked.length && this.#again.size === 0;
+    return this.#answers.size + this.#failed.size === this.all.length && this.#again.size === 0;
   }
 
-  /** The replicas whose answers are awaited, including those that were asked again, in id order. */
+  /** The replicas in `asked` whose answers are awaited, including those that were asked again, in id order. */
   waiting(): string[] {
     const isOpen = (id: string): boolean => !this.#answers.has(id) && !this.#failed.has(id);
     return this.#options.asked.filter((id) => this.#again.has(id) || isOpen(id));
   }
 
-  /** The replicas whose answers count towards the level, in id order. */
+  /** The replicas in `asked` whose answers count towards the level, in id order. */
   answered(): string[] {
-    return this.#options.asked.filter((id) => this.#answers.get(id)?.counts);
+    return this.#counting(this.#options.asked);
   }
 
   /**
@@ -192,6 +215,10 @@ export class ReadRound {
       const answer = this.#answers.get(id);
       return answer?.counts && isSame(this.#resolve(answer.held, held), answer.held);
     });
+  }
+
+  #counting(ids: readonly string[]): string[] {
+    return ids.filter((id) => this.#answers.get(id)?.counts);
   }
 
   get #isCovered(): boolean {

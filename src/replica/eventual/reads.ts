@@ -76,10 +76,12 @@ export class Reads {
     const replicas = keyspace.replicasOf(key);
     const required = requiredCount(level, keyspace.copies);
     // Why not a copy that missed a tombstone collection: it may have deleted values, whose tombstones are gone.
-    const holdsCopy = replicas.includes(selfId) && !this.#core.collecting.isLeftOut;
+    const { isLeftOut } = this.#core.collecting;
+    const holdsCopy = replicas.includes(selfId) && !isLeftOut;
+    const former = keyspace.formerQuorumOf(key, level);
     const needsFresh = !this.#isLocalFresh(request, { holdsCopy });
-    const isLocalEnough = !needsFresh && required === 1 && holdsCopy && !this.#core.isRecovering() &&
-      !this.#isComparisonDue(keyspace, key);
+    const isLocalEnough = !needsFresh && required === 1 && former === undefined && holdsCopy &&
+      !this.#core.isRecovering() && !this.#isComparisonDue(keyspace, key);
     if (isLocalEnough && request.trace === undefined) return this.#readLocal(request);
     const live = this.#core.counted(replicas);
     if (live.length < required) {
@@ -89,9 +91,20 @@ export class Reads {
         failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(replicas) }),
       );
     }
-    const asked = isLocalEnough ? [selfId] : replicas;
-    const others = asked.filter((id) => id !== selfId);
-    const value = holdsCopy ? store.get(keyspace.storeKey(key)) : undefined;
+    const vector = needsFresh && !keyspace.config.siblings ? request.causal.session!.vector : undefined;
+    const round = new ReadRound({
+      asked: isLocalEnough ? [selfId] : replicas,
+      required,
+      needsFresh,
+      entryCount: vector === undefined ? undefined : Object.keys(vector).length,
+      self: holdsCopy ? selfId : undefined,
+      resolution: keyspace.config,
+      isHandedOver: keyspace.config.isHandedOver,
+      former,
+    });
+    const others = round.all.filter((id) => id !== selfId);
+    const isSelfAsked = others.length < round.all.length && !isLeftOut;
+    const value = isSelfAsked ? store.get(keyspace.storeKey(key)) : undefined;
     // The size of the local copy is an estimate for the size of each peer's answer.
     const heldBytes = others.length === 0 ? 0 : value?.length ?? 0;
     if (this.#isTooMuch(heldBytes)) {
@@ -99,18 +112,9 @@ export class Reads {
       return queue.refuse(request.id, failures.overloaded(selfId, what, READ_BYTES_IN_FLIGHT_MAX));
     }
     this.#heldBytes += heldBytes;
-    const vector = needsFresh && !keyspace.config.siblings ? request.causal.session!.vector : undefined;
     const pending: Pending = {
       request,
-      round: new ReadRound({
-        asked,
-        required,
-        needsFresh,
-        entryCount: vector === undefined ? undefined : Object.keys(vector).length,
-        self: holdsCopy ? selfId : undefined,
-        resolution: keyspace.config,
-        isHandedOver: keyspace.config.isHandedOver,
-      }),
+      round,
       required,
       needsFresh,
       vector,
@@ -132,7 +136,7 @@ export class Reads {
       { type: "read", keyspace: keyspace.name, key: keyspace.wireKey(key), vector },
       this.#askerFor(pending, { leavesTime: needsFresh && keyspace.config.readRepair === "blocking" }),
     );
-    if (holdsCopy) this.#onLocal(pending, value);
+    if (isSelfAsked) this.#onLocal(pending, value);
     else pending.round.onFailure(selfId);
     this.#advance(pending);
   }
@@ -158,8 +162,7 @@ export class Reads {
       onAnswer: (from: ReplicaId, answer: AnswerMessage) => this.#onAnswer(pending, from, answer),
       onFailure: (from: ReplicaId, why: NoAnswer) => this.#onFailure(pending, from, why),
       onDeadline: (waiting: readonly ReplicaId[]) => {
-        const isMet = pending.round.answered().length >= pending.required;
-        if (asker.deadlineMs < pending.deadlineMs && !isMet) {
+        if (asker.deadlineMs < pending.deadlineMs && !pending.round.isMet()) {
           asker.deadlineMs = pending.deadlineMs;
           return;
         }
@@ -349,11 +352,18 @@ export class Reads {
 
   #refuse(pending: Pending): void {
     const { request, required, round } = pending;
+    const { id, keyspace, key, level } = request;
     this.#close(pending);
+    const former = keyspace.formerQuorumOf(key, level);
+    const able = round.able(former?.replicas ?? []);
+    if (former !== undefined && able.length < former.required) {
+      mark("reads: too few former replicas answer");
+      return this.#core.queue.refuse(id, failures.formerUnavailable(keyspace, level, former, able));
+    }
     this.#core.queue.refuse(
-      request.id,
+      id,
       failures.readTimeout(this.#core.selfId, {
-        level: request.level,
+        level,
         required,
         answered: round.answered(),
         isRepairing: pending.blocking !== undefined,

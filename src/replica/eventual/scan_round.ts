@@ -11,6 +11,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
+import type { Quorum } from "../../placement/keyspace.ts";
 import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
 import type { HeldEntry, HeldPage, PageBounds } from "../core/pages.ts";
 
@@ -26,7 +27,9 @@ export type ScanVerdict =
   /** Enough replicas have answered; `answered` has them in id order. */
   | { readonly kind: "answered"; readonly answered: readonly string[] }
   /** The scan cannot succeed: too few of these replicas can still answer, or one that is `needed` cannot. */
-  | { readonly kind: "failed"; readonly replicas: readonly string[]; readonly answered: readonly string[] };
+  | { readonly kind: "failed"; readonly replicas: readonly string[]; readonly answered: readonly string[] }
+  /** The scan cannot succeed: of these former replicas, only those in `able` have answered or still may. */
+  | { readonly kind: "former failed"; readonly former: Quorum; readonly able: readonly string[] };
 
 /** The parameters of a scan round. */
 export interface ScanRoundOptions {
@@ -36,6 +39,8 @@ export interface ScanRoundOptions {
   readonly replicas: readonly (readonly string[])[];
   /** The number of answers that the level needs from each list. */
   readonly required: number;
+  /** The former replicas of keys in the range, if they must answer too. */
+  readonly former?: readonly Quorum[];
   /** The replicas whose answers are always required, such as the coordinator if it is asked. */
   readonly needed?: readonly string[];
   readonly replicasOf: (key: ByteString) => readonly string[];
@@ -70,20 +75,21 @@ export class ScanRound {
 
   /** The state of the scan: waiting, answered or failed. */
   verdict(): ScanVerdict {
-    const { asked, replicas, required, needed = [] } = this.#options;
+    const { asked, replicas, required, former = [], needed = [] } = this.#options;
     const answered = asked.filter((id) => this.#pages.has(id));
     const lost = needed.find((id) => this.#failed.has(id) || !asked.includes(id));
     if (lost !== undefined) return { kind: "failed", replicas: [lost], answered };
     let isWaiting = needed.some((id) => !this.#pages.has(id));
+    const able = asked.filter((id) => !this.#failed.has(id));
     for (const list of replicas) {
-      let count = 0;
-      let open = 0;
-      for (const id of list) {
-        if (this.#pages.has(id)) count++;
-        else if (asked.includes(id) && !this.#failed.has(id)) open++;
+      if (countIn(list, able) < required) return { kind: "failed", replicas: list, answered };
+      isWaiting ||= countIn(list, answered) < required;
+    }
+    for (const quorum of former) {
+      if (countIn(quorum.replicas, able) < quorum.required) {
+        return { kind: "former failed", former: quorum, able };
       }
-      if (count + open < required) return { kind: "failed", replicas: list, answered };
-      if (count < required) isWaiting = true;
+      isWaiting ||= countIn(quorum.replicas, answered) < quorum.required;
     }
     return isWaiting ? { kind: "waiting" } : { kind: "answered", answered };
   }
@@ -148,6 +154,13 @@ export class ScanRound {
       merged.set(key, []);
     }
   }
+}
+
+/** The number of replicas that are in both lists. */
+function countIn(list: readonly string[], ids: readonly string[]): number {
+  let count = 0;
+  for (const id of list) if (ids.includes(id)) count++;
+  return count;
 }
 
 /** The size of an entry in characters, each of which takes at most six bytes in JSON. */

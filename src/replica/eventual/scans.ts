@@ -181,8 +181,9 @@ export class Scans {
       const outcome = { replicas: short, live: counted(short), uncounted: uncounted(short) };
       return queue.refuse(scan.id, failures.keysUnavailable(keyspace, scan.level, required, outcome));
     }
-    const holders = new Set(replicas.flat());
-    const isLocalEnough = required === 1 && counted([selfId]).length > 0 &&
+    const former = keyspace.formerQuorumsAfter(range.after, scan.level);
+    const holders = new Set([...replicas, ...former.map((quorum) => quorum.replicas)].flat());
+    const isLocalEnough = required === 1 && former.length === 0 && counted([selfId]).length > 0 &&
       replicas.every((list) => list.includes(selfId));
     const asked = isLocalEnough
       ? [selfId]
@@ -195,8 +196,9 @@ export class Scans {
         asked,
         replicas,
         required,
+        former,
         needed: isSelf ? [selfId, ...needed] : needed,
-        replicasOf: (key) => keyspace.replicasOf(key),
+        replicasOf: (key) => former.length === 0 ? keyspace.replicasOf(key) : keyspace.holdersOf(key),
         resolution: keyspace.config,
       }),
       questions: [],
@@ -242,11 +244,14 @@ export class Scans {
   #advance(running: Running): void {
     if (!this.#running.has(running)) return;
     const verdict = running.round.verdict();
+    const { scan: { keyspace, level, required }, refusal } = running;
     if (verdict.kind === "failed") {
       mark("scans: level out of reach");
-      return this.#fail(running, verdict.replicas, verdict.answered);
-    }
-    if (verdict.kind === "answered") this.#answer(running);
+      const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
+      this.#fail(running, timedOut(selfId, { ...verdict, level, required, refusal, timeoutMs }));
+    } else if (verdict.kind === "former failed") {
+      this.#fail(running, failures.formerUnavailable(keyspace, level, verdict.former, verdict.able));
+    } else if (verdict.kind === "answered") this.#answer(running);
   }
 
   #answer(running: Running): void {
@@ -277,14 +282,9 @@ export class Scans {
     for (const number of running.questions) this.#core.questions.close(number);
   }
 
-  #fail(running: Running, replicas: readonly ReplicaId[], answered: readonly ReplicaId[]): void {
+  #fail(running: Running, failure: Failure): void {
     this.#end(running);
-    const { scan, refusal } = running;
-    const { queue, selfId, config } = this.#core;
-    const { level, required } = scan;
-    const timeoutMs = config.settings.requestTimeoutMs;
-    const outcome = { replicas, level, required, answered, refusal, timeoutMs };
-    queue.refuse(scan.id, timedOut(selfId, outcome));
+    this.#core.queue.refuse(running.scan.id, failure);
     this.#beginNext();
   }
 
