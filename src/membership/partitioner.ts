@@ -63,6 +63,8 @@ export class Placement {
   readonly #replicas: readonly (readonly string[])[];
   /** For each cell, the index of its list in `#lists`. */
   readonly #listOf: Uint16Array;
+  /** The ends of the ranges of cells that have one list each, ascending. */
+  readonly #ends: number[] = [];
   /** Cache of `cellsSharedBy`, by pair of members. */
   readonly #shared = new Map<string, Uint32Array>();
   /** Cache of `foreignCellsOf`, by member. */
@@ -81,6 +83,7 @@ export class Placement {
       const known = lists.get(name) ?? { index: lists.size, list };
       lists.set(name, known);
       this.#listOf.fill(known.index, begin, end);
+      if (end > begin) this.#ends.push(end);
       begin = end;
     }
     this.#lists = [...lists.values()].map(({ list }) => list);
@@ -92,10 +95,9 @@ export class Placement {
     const { cellCount } = this;
     assert(cellCount === other.cellCount, "placements with different cells");
     const spans: Span[] = [];
-    for (let cell = 0; cell < cellCount; cell++) {
-      const [one, two] = [this.indexOf(cell), other.indexOf(cell)];
-      if (cell + 1 < cellCount && one === this.indexOf(cell + 1) && two === other.indexOf(cell + 1)) continue;
-      spans.push({ end: cell + 1, list: [...new Set([...this.lists[one]!, ...other.lists[two]!])] });
+    for (const end of [...new Set([...this.#ends, ...other.#ends])].sort((a, b) => a - b)) {
+      const [one, two] = [this.indexOf(end - 1), other.indexOf(end - 1)];
+      spans.push({ end, list: [...new Set([...this.lists[one]!, ...other.lists[two]!])] });
     }
     return new Placement({ partitioner: "all", members, replication: members.length, cellCount }, spans);
   }
@@ -137,13 +139,12 @@ export class Placement {
 
   #cellsWith(isMeant: (list: readonly string[]) => boolean): Uint32Array {
     const areMeant = this.#lists.map(isMeant);
-    if (!areMeant.some((each) => each)) return new Uint32Array(0);
-    // Why a local variable: this loop is hot when members change.
-    const listOf = this.#listOf;
-    const cells = new Uint32Array(listOf.length);
+    const ranges = this.#ends.map((end, at) => ({ begin: this.#ends[at - 1] ?? 0, end }))
+      .filter(({ begin }) => areMeant[this.indexOf(begin)]);
+    const cells = new Uint32Array(ranges.reduce((sum, { begin, end }) => sum + end - begin, 0));
     let count = 0;
-    for (let cell = 0; cell < listOf.length; cell++) if (areMeant[listOf[cell]!]) cells[count++] = cell;
-    return cells.slice(0, count);
+    for (const { begin, end } of ranges) for (let cell = begin; cell < end; cell++) cells[count++] = cell;
+    return cells;
   }
 }
 

@@ -181,6 +181,17 @@ export class KeyspaceLeaves {
     return this.#high[cell] !== 0 || this.#low[cell] !== 0;
   }
 
+  /** The cells that have keys, ascending. */
+  filledCells(): number[] {
+    const cells: number[] = [];
+    for (let index = 0; index < this.changes.length; index++) {
+      if (this.changes[index] === 0) continue;
+      const end = Math.min((index + 1) * LEAVES_PER_ENTRY, this.space.cellCount);
+      for (let cell = index * LEAVES_PER_ENTRY; cell < end; cell++) if (this.hasKeys(cell)) cells.push(cell);
+    }
+    return cells;
+  }
+
   /** Whether any of these cells has keys. */
   hasKeysIn(cells: Uint32Array): boolean {
     if (this.isBlank) return false;

@@ -109,7 +109,9 @@ export class Surplus {
       if (leaves.isBlank) continue;
       for (; place.next < cells.length; place.next++) {
         if (writes.length >= BATCH_COUNT) return writes;
-        for (const key of leaves.keysOf(cells[place.next]!)) {
+        const cell = cells[place.next]!;
+        if (!leaves.hasKeys(cell)) continue;
+        for (const key of leaves.keysOf(cell)) {
           writes.push({ key: keyspace.storeKey(key), value: DROP });
         }
       }

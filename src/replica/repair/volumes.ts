@@ -51,6 +51,7 @@ interface Estimate {
 export class Volumes {
   readonly #store: StoreReader;
   readonly #gauges: Gauges;
+  readonly #selfId: ReplicaId;
   readonly #estimates: readonly Estimate[];
   #lookedMs = -Infinity;
 
@@ -63,6 +64,7 @@ export class Volumes {
   }) {
     this.#store = store;
     this.#gauges = gauges;
+    this.#selfId = selfId;
     this.#estimates = keyspaces.filter((keyspace) => keyspace.isCountedOn(selfId)).map((keyspace) => ({
       keyspace,
       leaves: leaves.of(keyspace.name),
@@ -95,8 +97,9 @@ export class Volumes {
     const { keyspace, leaves, cells, sample } = estimate;
     estimate.changeCount = leaves.changeCount;
     estimate.lookCount++;
-    const filled: number[] = [];
-    for (let i = 0; i < cells.length; i++) if (leaves.hasKeys(cells[i]!)) filled.push(cells[i]!);
+    const filled = leaves.filledCells().filter((cell) =>
+      keyspace.replicasOfCell(cell).includes(this.#selfId)
+    );
     const filledCount = filled.length;
     for (let count = 0; count < Math.min(SAMPLED_CELLS, filledCount); count++) {
       estimate.next = (estimate.next + STRIDE) % filledCount;
