@@ -238,6 +238,9 @@ export const ONCE_CLIENTS_MAX = 4096;
 /** Strong keyspaces: maximum number of write results kept for each client until it confirms them. */
 export const ONCE_OUTCOMES_MAX = 4096;
 
+/** Maximum number of entries in one `put_many`. */
+export const PUT_MANY_MAX = 128;
+
 /** Maximum number of conditions and operations in one transaction. */
 export const TRANSACTION_PARTS_MAX = 128;
 

@@ -1,4 +1,6 @@
 /** The replies of replicas. Types only. Wire format: only append. @module */
+import type { Result } from "../base/failure.ts";
+import type { Failure } from "./failure.ts";
 import type { ActiveFault } from "./fault.ts";
 import type { Level } from "./level.ts";
 import type { WireKey } from "./request.ts";
@@ -368,6 +370,8 @@ export type Reply =
     readonly siblings?: readonly Sibling[];
     readonly receipt: Receipt;
   }
+  /** The result of `put_many`: the answer to each put, in the order of the entries. */
+  | { readonly kind: "answers"; readonly answers: readonly Result<Reply, Failure>[] }
   /** The result of a transaction. `succeeded`: all its conditions held, and `then` was carried out. */
   | {
     readonly kind: "transacted";

@@ -94,6 +94,7 @@ export type Request =
     readonly expect?: Expectation;
     readonly once?: Once;
   }
+  | PutManyRequest
   | IncrementRequest
   | TransactionRequest
   /** Reads the receiving replica's own copies: those of `keys`, or a page after `after` in key order. */
@@ -138,6 +139,14 @@ export type Request =
   }
   | ConfigRequest
   | FaultRequest;
+
+/** Several puts, which begin in this order. Each succeeds or fails on its own. */
+export interface PutManyRequest {
+  readonly op: "put_many";
+  readonly keyspace?: string;
+  readonly entries: readonly (readonly [key: WireKey, value: string])[];
+  readonly level?: Level;
+}
 
 /** Waits for changes of one key, of all keys that start with `prefix`, or of all keys. */
 export interface WatchRequest {
@@ -213,7 +222,7 @@ export type LoggedRequest = KeyRequest | IncrementRequest | TransactionRequest;
 export function isWrite(request: Request): boolean {
   const { op } = request;
   if (op === "txn") return [...request.then, ...request.else].some((each) => each.op !== "get");
-  return op === "put" || op === "delete" || op === "increment" || op === "configure";
+  return op === "put" || op === "put_many" || op === "delete" || op === "increment" || op === "configure";
 }
 
 /** A request that one replica may forward to another. */

@@ -13,7 +13,7 @@ import {
   TRACES_MAX,
   TRANSACTIONS_VERSION,
 } from "../protocol/limits.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Reply, Status } from "../protocol/reply.ts";
 import {
   type ConfigRequest,
   type Expectation,
@@ -21,6 +21,7 @@ import {
   type IncrementRequest,
   isAboutConfig,
   type KeyRequest,
+  type PutManyRequest,
   type Request,
   type StrongRequest,
   type TransactionRequest,
@@ -123,6 +124,7 @@ export class Requests {
 
   /** Handles a client's request. Each request gets one reply, unless the replica stops first. */
   onRequest(id: RequestId, request: Request): void {
+    if (request.op === "put_many") return this.#putMany(id, request);
     const { meter, now } = this.#core.queue;
     const asked = this.#keyspaceOf(request);
     const level = isAtLevel(request) ? request.level ?? (asked && defaultLevelOf(asked, request)) : undefined;
@@ -146,6 +148,20 @@ export class Requests {
     }
     if (isAtLevel(request)) this.#core.counters.add(COUNTERS[request.op], 1);
     this.#serve(id, request, target.value, { mayForward: true });
+  }
+
+  /** Handles each entry as a put of its own, and replies when all have ended. */
+  #putMany(id: RequestId, { keyspace, level, entries }: PutManyRequest): void {
+    const { queue } = this.#core;
+    const answers = new Array<Result<Reply, Failure>>(entries.length);
+    let openCount = entries.length;
+    entries.forEach(([key, value], at) => {
+      const putId = queue.internalId((answer) => {
+        answers[at] = answer;
+        if (--openCount === 0) queue.reply(id, { kind: "answers", answers });
+      });
+      this.onRequest(putId, { op: "put", key, value, keyspace, level });
+    });
   }
 
   /**
@@ -242,7 +258,7 @@ export class Requests {
   }
 
   #parse(
-    request: Exclude<Request, ConfigRequest | { op: "status" | "fault" | "repair" | "watch" }>,
+    request: Exclude<Request, ConfigRequest | { op: "put_many" | "status" | "fault" | "repair" | "watch" }>,
   ): Result<Target, Failure> {
     const name = request.keyspace ?? this.#core.config.defaultKeyspace;
     const keyspace = this.#parts.keyspaces.get(name);

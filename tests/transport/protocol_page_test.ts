@@ -48,6 +48,7 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     "increment",
     "inspect",
     "put",
+    "put_many",
     "register",
     "repair",
     "scan",
@@ -68,6 +69,7 @@ Deno.test("The replies of the protocol page are exactly those of a replica", () 
     kinds.add(reply.result.ok ? reply.result.value.kind : "failure");
   }
   assertEquals([...kinds].sort(), [
+    "answers",
     "changes",
     "config",
     "failure",

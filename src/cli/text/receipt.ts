@@ -141,6 +141,11 @@ export function replyObject(reply: Reply): Record<string, unknown> {
         ...(reply.siblings === undefined ? {} : { siblings: reply.siblings }),
         ...reply.receipt,
       };
+    case "answers":
+      return {
+        ok: true,
+        answers: reply.answers.map((each) => each.ok ? replyObject(each.value) : failureObject(each.failure)),
+      };
     case "transacted":
       return { ok: true, succeeded: reply.succeeded, results: reply.results, ...reply.receipt };
     case "held":

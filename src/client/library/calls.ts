@@ -42,6 +42,11 @@ export function isTemporary({ code }: Failure): boolean {
   return TEMPORARY.has(code);
 }
 
+/** Whether a put in a `put_many` has failed temporarily. */
+function hasTemporaryFailure(reply: Reply): boolean {
+  return reply.kind === "answers" && reply.answers.some((each) => !each.ok && isTemporary(each.failure));
+}
+
 /** These errors are the outcome of the request itself. See also `isDecision`. */
 const DECISIONS: ReadonlySet<ErrorCode> = new Set([
   "conflict",
@@ -160,6 +165,7 @@ export class Calls {
   }
 
   #onOutcome(call: Call, { result, replica }: Outcome): void {
+    if (result.ok && hasTemporaryFailure(result.value)) this.#caller.turnAway(replica);
     if (result.ok || isDecision(result.failure)) return call.resolve(result);
     const { failure } = result;
     if (!isDefinite(failure)) call.unknown ??= failure;

@@ -1,10 +1,10 @@
 /**
- * Joins calls that are made at the same time on one strong keyspace: gets in one transaction, puts in
- * another. Many gets then cost one request, and many puts cost one request and one log entry. Each call gets
- * its own answer.
+ * Joins calls that are made at the same time on one keyspace, so that many calls cost one request. Each call
+ * gets its own answer. In a strong keyspace, gets share one transaction and puts another. In an eventual
+ * keyspace, puts share a `put_many`, and gets are sent alone.
  *
- * Calls can be joined if the level in a successful answer is `LINEARIZABLE`. Until a get has succeeded, gets
- * are sent alone. The same holds for puts.
+ * The level in a successful answer shows whether a keyspace is strong. Until a get has succeeded, gets are
+ * sent alone. The same holds for puts.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -19,7 +19,7 @@ import { type Calls, isTemporary, type Limits, remainingOf } from "./calls.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
 
 /**
- * Maximum number of calls in one transaction. Why not `TRANSACTION_PARTS_MAX`: with several transactions in
+ * Maximum number of calls in one request. Why not as many as a replica accepts: with several requests in
  * flight, the client handles one answer while the replicas work on the next.
  */
 const JOINED_MAX = 64;
@@ -37,14 +37,17 @@ type PutRequest = Extract<KeyRequest, { op: "put" }>;
 interface Call {
   readonly request: GetRequest | PutRequest;
   readonly limits: Limits;
+  /** The level of a put to an eventual keyspace; undefined for the default level, and for other calls. */
+  readonly level: Level | undefined;
   readonly resolve: (answer: Result<Reply, Failure> | Promise<Result<Reply, Failure>>) => void;
 }
 
-/** The gets, or the puts, of one strong keyspace. */
+/** The gets, or the puts, of one keyspace. */
 interface Lane {
+  readonly isStrong: boolean;
   /** The calls that wait to be sent together. */
   calls: Call[];
-  /** Maximum number of calls in one transaction. May have a fraction, which is ignored; see `GROWTH`. */
+  /** Maximum number of calls in one request. May have a fraction, which is ignored; see `GROWTH`. */
   countMax: number;
 }
 
@@ -66,33 +69,42 @@ export class JoinedCalls {
   /** Sends a get. */
   get(request: GetRequest, limits: Limits): Promise<Result<Reply, Failure>> {
     const lane = this.#gets.get(request.keyspace);
-    if (lane === "alone" || !isJoinable(request, limits)) return this.#calls.send(request, limits);
+    const isAlone = lane === "alone" || request.level !== undefined || !isPlain(request, limits);
+    if (isAlone) return this.#calls.send(request, limits);
     if (lane === undefined) return learn(this.#gets, request, this.#calls.send(request, limits));
-    return this.#join(lane, request, limits);
+    return this.#join(lane, request, limits, undefined);
   }
 
   /** Sends a write. `level` is the default for eventual keyspaces. */
   write(request: WriteRequest, limits: Limits, level?: Level): Promise<Result<Reply, Failure>> {
     const lane = this.#puts.get(request.keyspace);
     if (lane === "alone") return this.#writes.send(request, limits, level);
-    const isPut = request.op === "put" && isJoinable(request, limits);
-    if (lane !== undefined && isPut) return this.#join(lane, request, limits);
+    const isPut = request.op === "put" && isPlain(request, limits);
+    // A transaction has no level, and `put_many` no expiry times.
+    if (isPut && lane !== undefined && (lane.isStrong ? request.level : request.ttl_ms) === undefined) {
+      return this.#join(lane, request, limits, lane.isStrong ? undefined : request.level ?? level);
+    }
     // Why: the last write of a key must win, unless a request fails.
     if (lane !== undefined) this.#sendAll(lane);
     const answer = this.#writes.send(request, limits, level);
     return lane === undefined && isPut ? learn(this.#puts, request, answer) : answer;
   }
 
-  #join(lane: Lane, request: Call["request"], limits: Limits): Promise<Result<Reply, Failure>> {
+  #join(
+    lane: Lane,
+    request: Call["request"],
+    limits: Limits,
+    level: Call["level"],
+  ): Promise<Result<Reply, Failure>> {
     return new Promise((resolve) => {
-      lane.calls.push({ request, limits, resolve });
+      lane.calls.push({ request, limits, level, resolve });
       if (lane.calls.length === 1) afterTurns(GATHER_TURNS, () => this.#sendAll(lane));
     });
   }
 
   /**
-   * Sends the waiting calls, if there are any. A transaction writes no key twice, has one time limit, and is
-   * limited in size. A call that does not fit begins the next transaction.
+   * Sends the waiting calls, if there are any. A request has one level and one time limit, and is limited in
+   * size. A transaction writes no key twice. A call that does not fit begins the next request.
    */
   #sendAll(lane: Lane): void {
     const { calls } = lane;
@@ -102,30 +114,53 @@ export class JoinedCalls {
     let begin = 0;
     let chars = 0;
     const written = new Set<unknown>();
-    for (const [at, { request, limits }] of calls.entries()) {
+    for (const [at, { request, limits, level }] of calls.entries()) {
       const { key, keyspace } = request;
       chars += sizeOf(request);
       const isOver = at - begin >= Math.floor(lane.countMax) || chars > SMALL_VALUE_BYTES ||
         written.has(key) ||
         // The default keyspace may have changed since the lane was learned.
         keyspace !== calls[begin]!.request.keyspace ||
-        limits.timeoutMs !== calls[begin]!.limits.timeoutMs;
+        limits.timeoutMs !== calls[begin]!.limits.timeoutMs || level !== calls[begin]!.level;
       if (isOver) {
-        void this.#transact(lane, calls.slice(begin, at));
+        this.#send(lane, calls.slice(begin, at));
         begin = at;
         chars = sizeOf(request);
         written.clear();
       }
-      if (request.op === "put") written.add(key);
+      if (lane.isStrong && request.op === "put") written.add(key);
     }
-    void this.#transact(lane, calls.slice(begin));
+    this.#send(lane, calls.slice(begin));
+  }
+
+  #send(lane: Lane, calls: readonly Call[]): void {
+    if (calls.length === 1) this.#sendAlone(calls[0]!, calls[0]!.limits);
+    else if (lane.isStrong) void this.#transact(lane, calls);
+    else void this.#putMany(calls);
+  }
+
+  /** Sends puts as one `put_many`. A put that has not happened, and may succeed alone, is then sent alone. */
+  async #putMany(calls: readonly Call[]): Promise<void> {
+    const [{ request: { keyspace }, limits, level }] = calls as [Call];
+    const entries = calls.map(({ request }) => [request.key, (request as PutRequest).value] as const);
+    const result = await this.#calls.send({ op: "put_many", keyspace, entries, level }, limits);
+    // Older versions of quartet refuse `put_many` with this code.
+    if (!result.ok && result.failure.code === "malformed_request") this.#puts.set(keyspace, "alone");
+    const answers = result.ok && result.value.kind === "answers" ? result.value.answers : [];
+    for (const [at, call] of calls.entries()) {
+      const answer = answers[at] ?? result;
+      // `Calls` has already repeated the whole request after temporary failures, but no single put.
+      const mayRepeat = !answer.ok && isDefinite(answer.failure) &&
+        (result.ok ? isTemporary(answer.failure) : !isTemporary(answer.failure));
+      if (mayRepeat && performance.now() < call.limits.endMs) this.#sendAlone(call, remainingOf(call.limits));
+      else call.resolve(answer);
+    }
   }
 
   /** Sends calls as one transaction. After some failures, sends each call on its own. */
   async #transact(lane: Lane, calls: readonly Call[]): Promise<void> {
     const [first] = calls as [Call];
     const { request: { keyspace, op }, limits } = first;
-    if (calls.length === 1) return this.#sendAlone(first, limits);
     const then = calls.map(({ request }) => operationOf(request));
     const request: TransactionRequest = { op: "txn", keyspace, if: [], then, else: [] };
     const result = op === "get"
@@ -149,11 +184,9 @@ export class JoinedCalls {
     for (const call of calls) this.#sendAlone(call, remainingOf(call.limits));
   }
 
-  #sendAlone({ request, resolve }: Call, limits: Limits): void {
+  #sendAlone({ request, level, resolve }: Call, limits: Limits): void {
     resolve(
-      request.op === "get"
-        ? this.#calls.send(request, limits)
-        : this.#writes.send(request, limits, undefined),
+      request.op === "get" ? this.#calls.send(request, limits) : this.#writes.send(request, limits, level),
     );
   }
 }
@@ -161,22 +194,24 @@ export class JoinedCalls {
 /** Learns from the first successful answer whether such calls on this keyspace can be joined. */
 async function learn(
   lanes: Lanes,
-  { keyspace }: KeyRequest,
+  { op, keyspace }: KeyRequest,
   answer: Promise<Result<Reply, Failure>>,
 ): Promise<Result<Reply, Failure>> {
   const result = await answer;
   if (!result.ok || !("receipt" in result.value) || lanes.has(keyspace)) return result;
   const { level, keyspace: name } = result.value.receipt;
-  const lane = lanes.get(name) ?? (level === "LINEARIZABLE" ? { calls: [], countMax: JOINED_MAX } : "alone");
+  const isStrong = level === "LINEARIZABLE";
+  const lane = lanes.get(name) ??
+    (isStrong || op === "put" ? { isStrong, calls: [], countMax: JOINED_MAX } : "alone");
   // The default keyspace has a name too.
   lanes.set(keyspace, lane).set(name, lane);
   return result;
 }
 
-/** Whether a call may share a transaction. An invalid key or value would make the whole transaction fail. */
-function isJoinable(request: GetRequest | PutRequest, { signal }: Limits): boolean {
-  const { key, level, session } = request;
-  if (signal !== undefined || session !== undefined || level !== undefined) return false;
+/** Whether a call may share a request. An invalid key or value would make the whole request fail. */
+function isPlain(request: GetRequest | PutRequest, { signal }: Limits): boolean {
+  const { key, session } = request;
+  if (signal !== undefined || session !== undefined) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;
   if (request.op === "get") return true;
   const { value, ttl_ms, context, expect } = request;

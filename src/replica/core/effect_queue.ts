@@ -162,12 +162,12 @@ export class EffectQueue {
   }
 
   #leave(id: RequestId, result: Result<Reply, Failure>): void {
+    this.meter.end(id, result, this.now.monotonicMs);
     const then = id > INTERNAL_IDS_BEGIN ? undefined : this.#internal.get(id);
     if (then !== undefined) {
       this.#internal.delete(id);
       return then(result);
     }
-    this.meter.end(id, result, this.now.monotonicMs);
     this.#effects.push({ kind: "reply", id, result });
   }
 }

@@ -7,7 +7,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { ERRORS, isErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { LEVELS } from "../../protocol/level.ts";
-import { MEMBERS_MAX, SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";
+import { MEMBERS_MAX, PUT_MANY_MAX, SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";
 import type {
   ConfigStatus,
   GroupStatus,
@@ -21,7 +21,7 @@ import type {
   Status,
   StorageStatus,
 } from "../../protocol/reply.ts";
-import type { VersionName } from "../../protocol/version_name.ts";
+import { type VersionName, versionName } from "../../protocol/version_name.ts";
 import { isDigest } from "../hello.ts";
 import { isActiveFaultList } from "./fault.ts";
 import {
@@ -69,6 +69,8 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
       return `${head}"value":${JSON.stringify(reply.value)},${
         reply.siblings === undefined ? "" : `"siblings":${JSON.stringify(reply.siblings)},`
       }${encodeReceipt(reply.receipt)}`;
+    case "answers":
+      return `${head}"answers":[${encodeAnswers(reply.answers)}]}`;
     case "transacted": {
       const results = JSON.stringify(reply.results);
       return `${head}"succeeded":${reply.succeeded},"results":${results},${encodeReceipt(reply.receipt)}`;
@@ -102,6 +104,62 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
       return head + JSON.stringify({ replica, faults }).slice(1);
     }
   }
+}
+
+/** Encodes the answers of `put_many`. An answer that repeats the one before it is only its stamp. */
+function encodeAnswers(answers: readonly Result<Reply, Failure>[]): string {
+  return answers.map((answer, at) => {
+    const receipt = receiptOfWrite(answer);
+    const before = at === 0 ? undefined : receiptOfWrite(answers[at - 1]);
+    const isRepeated = receipt !== undefined && before !== undefined && isRepetition(receipt, before);
+    return isRepeated ? receipt.version!.stamp : encodeReply(undefined, answer);
+  }).join(",");
+}
+
+function decodeAnswers(input: unknown): Result<Reply, Failure>[] | undefined {
+  if (!Array.isArray(input) || input.length > PUT_MANY_MAX) return undefined;
+  const answers: Result<Reply, Failure>[] = [];
+  for (const item of input) {
+    const answer = isCount(item) ? repeated(answers.at(-1), item) : isFields(item) && decodeAnswer(item);
+    if (!answer) return undefined;
+    answers.push(answer);
+  }
+  return answers;
+}
+
+/** The answer to one put of `put_many`; undefined if it is malformed. */
+function decodeAnswer(input: Fields): Result<Reply, Failure> | undefined {
+  if (input.ok !== true) return decodeFailure(input);
+  const receipt = decodeReceipt(input);
+  return receipt && ok({ kind: "written", receipt });
+}
+
+/** The answer to a write with another stamp. Why copies of the lists: callers may change them. */
+function repeated(
+  answer: Result<Reply, Failure> | undefined,
+  stamp: number,
+): Result<Reply, Failure> | undefined {
+  const receipt = receiptOfWrite(answer);
+  if (receipt === undefined) return undefined;
+  const { acked, owed, repaired } = receipt;
+  const version = versionName({ stamp, origin: receipt.version!.origin });
+  return ok({
+    kind: "written",
+    receipt: { ...receipt, acked: [...acked], owed: [...owed], repaired: [...repaired], version },
+  });
+}
+
+/** The receipt of a successful write, if it has a version that does not expire. */
+function receiptOfWrite(answer: Result<Reply, Failure> | undefined): Receipt | undefined {
+  if (!answer?.ok || answer.value.kind !== "written") return undefined;
+  const { receipt } = answer.value;
+  return receipt.version === undefined || receipt.version.expires_ms !== undefined ? undefined : receipt;
+}
+
+/** Whether two receipts with versions differ only in their stamps. */
+function isRepetition(a: Receipt, b: Receipt): boolean {
+  return isSameHead(a, b) && a.version!.origin === b.version!.origin &&
+    RARE_FIELDS.every((name) => a[name] === b[name]);
 }
 
 /** A recently encoded receipt, and the text of its first fields. */
@@ -240,6 +298,10 @@ function decodeFailure(input: Fields): Result<Reply, Failure> | undefined {
 function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
   if (input.status !== undefined) {
     return isStatus(input.status) ? ok({ kind: "status", status: input.status }) : undefined;
+  }
+  if (input.answers !== undefined) {
+    const answers = decodeAnswers(input.answers);
+    return answers && ok({ kind: "answers", answers });
   }
   if (input.changes !== undefined) {
     const changes = decodeChanges(input);

@@ -10,6 +10,7 @@ import {
   BATCH_COUNT_MAX,
   FAULT_MS_MAX,
   PAGE_COUNT_MAX,
+  PUT_MANY_MAX,
   TOKEN_CHARS_MAX,
   TTL_MS_MAX,
   WATCH_MS_MAX,
@@ -18,6 +19,7 @@ import type {
   ForwardedRequest,
   IncrementRequest,
   KeyRequest,
+  PutManyRequest,
   Request,
   TransactionRequest,
   WireKey,
@@ -57,8 +59,8 @@ export type ParsedRequest =
   | { readonly isRequest: false; readonly id: WireId | null; readonly failure: Failure };
 
 const ID_ALLOWED = "a safe integer, or a string of 1 to 64 characters";
-const OPS_ALLOWED = "put, get, delete, increment, txn, inspect, scan, watch, register, transfer, status, " +
-  "repair, config, configure, vote, fault";
+const OPS_ALLOWED = "put, get, delete, put_many, increment, txn, inspect, scan, watch, register, transfer, " +
+  "status, repair, config, configure, vote, fault";
 const EXPECT_ALLOWED = '{"value": TEXT}, {"version": STAMP} or {"absent": true}';
 const ONCE_ALLOWED =
   '{"client": NAME, "sequence": NUMBER, "acked_below": NUMBER}, with acked_below at most sequence';
@@ -69,6 +71,10 @@ const BY_ALLOWED = `an integer from -${Number.MAX_SAFE_INTEGER} to ${Number.MAX_
 const KEY_ALLOWED = "a safe integer or a well-formed string";
 const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
 const TOKEN_ALLOWED = `a token from an earlier answer, at most ${TOKEN_CHARS_MAX} characters`;
+const ENTRIES_ALLOWED = `an array of 1 to ${PUT_MANY_MAX} pairs such as ["key", "value"]`;
+const ENTRY_ALLOWED = `[KEY, VALUE], where KEY is ${KEY_ALLOWED}, and VALUE a well-formed string`;
+/** The fields of a put that `put_many` refuses. Why not ignored: the puts would not do what was asked. */
+const NOT_FOR_PUT_MANY = ["ttl_ms", "session", "context", "trace", "expect", "once"];
 const KEYS_ALLOWED = `an array of at most ${PAGE_COUNT_MAX} keys`;
 
 /** Whether `value` is a valid request id. */
@@ -132,6 +138,8 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "get":
     case "delete":
       return parseKeyOperation(input.op, input);
+    case "put_many":
+      return parsePutMany(input);
     case "increment":
       return parseIncrement(input);
     case "txn":
@@ -233,6 +241,31 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   if (ttl_ms === undefined) return ok({ op, key, value, ...optional });
   if (!isTtl(ttl_ms)) return refuseField("ttl_ms", ttl_ms, `milliseconds from 1 to ${TTL_MS_MAX} (10 years)`);
   return ok({ op, key, value, ttl_ms, ...optional });
+}
+
+function parsePutMany(input: Fields): Result<PutManyRequest, Failure> {
+  const { entries } = input;
+  if (!Array.isArray(entries) || entries.length === 0 || entries.length > PUT_MANY_MAX) {
+    return refuseField("entries", entries, ENTRIES_ALLOWED);
+  }
+  const wrong = entries.findIndex((entry) => !isEntry(entry));
+  if (wrong >= 0) return refuseField(`entries[${wrong}]`, entries[wrong], ENTRY_ALLOWED);
+  const refused = NOT_FOR_PUT_MANY.find((name) => input[name] !== undefined);
+  if (refused !== undefined) {
+    return fail({
+      code: "malformed_request",
+      message: `put_many has no "${refused}"; send each put on its own`,
+    });
+  }
+  // Keyspace and level are parsed like those of a get.
+  const parsed = parseKeyOperation("get", { key: "", keyspace: input.keyspace, level: input.level });
+  if (!parsed.ok) return parsed;
+  return ok(present({ op: "put_many", keyspace: parsed.value.keyspace, entries, level: parsed.value.level }));
+}
+
+function isEntry(entry: unknown): boolean {
+  return Array.isArray(entry) && entry.length === 2 && isWireKey(entry[0]) && isString(entry[1]) &&
+    entry[1].isWellFormed();
 }
 
 function parseIncrement(input: Fields): Result<IncrementRequest, Failure> {

@@ -70,6 +70,12 @@ export class HeldRequests {
 const REQUEST_CHARS = 1024;
 
 function charsOf(request: Request): number {
+  if (request.op === "put_many") {
+    return request.entries.reduce(
+      (sum, [key, value]) => sum + String(key).length + value.length,
+      REQUEST_CHARS,
+    );
+  }
   const written = request.op === "txn" ? [...request.then, ...request.else] : [request];
   return written.reduce(
     (sum, each) => sum + ("value" in each && typeof each.value === "string" ? each.value.length : 0),

@@ -144,7 +144,7 @@ Deno.test("H15 if a transaction has an unknown outcome, so has each of its calls
   }
 });
 
-Deno.test("Calls on an eventual keyspace are never joined", async () => {
+Deno.test("Gets on an eventual keyspace are never joined", async () => {
   await using replica = new ScriptedReplica(() => ({ ...RECEIPT, value: "1" }));
   await using kv = await connect({ addresses: replica.address });
   await kv.get("a");

@@ -95,7 +95,7 @@ Deno.test("H19 a write to a strong keyspace is repeated under its number after a
     const [first, second] = received.map(({ once }) => once as Record<string, unknown>);
     assertEquals(first, { client: registered[0], sequence: 0, acked_below: 0 });
     assertEquals(second, first);
-    await Promise.all([kv.put("b", "2"), kv.put("c", "3")]);
+    await Promise.all([kv.delete("b"), kv.delete("c")]);
     const later = received.slice(2).map(({ once }) => once as Record<string, unknown>);
     assertEquals(later.map(({ sequence, acked_below }) => [sequence, acked_below]), [[1, 1], [2, 1]]);
     assertEquals(new Set(registered).size, 1);

@@ -1,0 +1,100 @@
+/** Tests of concurrent puts on eventual keyspaces, which the client library sends as `put_many`. @module */
+import { assert, assertEquals } from "@std/assert";
+import { connect } from "../../../src/client/library/connect.ts";
+import type { KvClient } from "../../../src/client/library/kv_client.ts";
+import { type ErrorCode, isErrorCode } from "../../../src/protocol/error_codes.ts";
+import type { PutManyRequest } from "../../../src/protocol/request.ts";
+import { clusterTest } from "../../harness/processes.ts";
+import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
+
+/** Stores every put that is sent alone. In `put_many`, a key that is an error code fails with this code. */
+function answerTo(request: Received): Answer {
+  if (request.op !== "put_many") return RECEIPT;
+  return { ok: true, answers: keysOf(request).map((key) => isErrorCode(key) ? errorOf(key) : RECEIPT) };
+}
+
+function keysOf({ entries, key }: Received): unknown[] {
+  return (entries as PutManyRequest["entries"] | undefined)?.map(([each]) => each) ?? [key];
+}
+
+function wordsOf(request: Received): string {
+  return `${request.op} ${keysOf(request).join()} ${request.level ?? ""}`.trimEnd();
+}
+
+/** Puts the keys together. Resolves to "ok" or the error of each. */
+async function putAll(kv: KvClient, keys: readonly string[]): Promise<string[]> {
+  const results = await kv.batch(keys.map((key) => ({ op: "put", key, value: "1" })));
+  return results.map(({ error }) => error ? `${error.code}${error.definite ? "" : ", unknown"}` : "ok");
+}
+
+Deno.test("Concurrent puts share a request if they have the same level, and no expiry time or session", async () => {
+  await using replica = new ScriptedReplica(answerTo);
+  await using kv = await connect({ addresses: replica.address, level: "TWO" });
+  await kv.put("first", "1");
+  await Promise.all([
+    ...[kv.put("a", "1"), kv.put("b", "1", { level: "TWO" }), kv.put("a", "2")],
+    ...[kv.put("c", "1", { level: "ALL" }), kv.put("d", "1", { level: "ALL" })],
+    ...[kv.put("e", "1", { ttl_ms: 9 }), kv.put("f", "1"), kv.session().put("g", "1")],
+  ]);
+  assertEquals(replica.received.slice(1).map(wordsOf), [
+    ...["put_many a,b,a TWO", "put_many c,d ALL", "put e TWO", "put f TWO", "put g TWO"],
+  ]);
+});
+
+Deno.test("H15 of joined puts, only those with a definite and temporary failure are repeated", async () => {
+  await using replica = new ScriptedReplica(answerTo);
+  await using kv = await connect({ addresses: replica.address });
+  await kv.put("first", "1");
+  const codes: ErrorCode[] = ["timeout", "unavailable", "too_large"];
+  assertEquals(await putAll(kv, ["a", ...codes]), ["ok", "timeout, unknown", "ok", "too_large"]);
+  assertEquals(replica.received.slice(2).map(wordsOf), ["put unavailable"]);
+});
+
+Deno.test("H15 if the connection is lost during a put_many, its puts are unknown and not repeated", async () => {
+  await using replica = new ScriptedReplica((request) => request.op === "put" ? RECEIPT : "close");
+  await using kv = await connect({ addresses: replica.address });
+  await kv.put("first", "1");
+  assertEquals(await putAll(kv, ["a", "b"]), ["connection_lost, unknown", "connection_lost, unknown"]);
+  assertEquals(replica.received.map(wordsOf), ["put first", "put_many a,b"]);
+});
+
+Deno.test("After a timeout of one joined put, the client turns to another replica", async () => {
+  await using one = new ScriptedReplica(answerTo);
+  await using other = new ScriptedReplica(answerTo);
+  await using kv = await connect({ addresses: [one.address, other.address] });
+  await kv.put("first", "1");
+  await putAll(kv, ["a", "timeout"]);
+  await kv.put("last", "1");
+  assertEquals([one, other].map(({ received }) => received.length).sort(), [1, 2]);
+});
+
+Deno.test("A replica that does not know put_many gets each put on its own", async () => {
+  await using replica = new ScriptedReplica(({ op }) =>
+    op === "put" ? RECEIPT : errorOf("malformed_request")
+  );
+  await using kv = await connect({ addresses: replica.address });
+  await kv.put("first", "1");
+  assertEquals([await putAll(kv, ["a", "b"]), await putAll(kv, ["c", "d"])].flat(), ["ok", "ok", "ok", "ok"]);
+  assertEquals(replica.received.slice(1).map(wordsOf), ["put_many a,b", "put a", "put b", "put c", "put d"]);
+});
+
+clusterTest(
+  "Hundreds of concurrent puts on a ring each get the receipt of their own version",
+  {
+    replicas: 3,
+    keyspaces: { main: { keys: "text", partitioner: "consistent-hash", replication: 2 } },
+    inProcess: true,
+  },
+  async (cluster) => {
+    await using kv = await connect({ config: cluster.config, level: "ALL" });
+    await kv.put("k0", "old");
+    const keys = Array.from({ length: 300 }, (_, at) => `k${at}`);
+    const receipts = await Promise.all(keys.map((key) => kv.put(key, `value of ${key}`)));
+    assertEquals(receipts.map(({ created }) => created === true), keys.map((key) => key !== "k0"));
+    assert(new Set(receipts.map(({ coordinator }) => coordinator)).size > 1, "no put was forwarded");
+    assertEquals(
+      await Promise.all(keys.map((key) => kv.entry(key))),
+      keys.map((key, at) => ({ key, value: `value of ${key}`, version: receipts[at]!.version! })),
+    );
+  },
+);
