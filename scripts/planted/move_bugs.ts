@@ -80,6 +80,15 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/moves_test.ts",
   },
+  /** Reads count only the new replicas of a key while the former ones hand over their writes. */
+  former_not_asked: {
+    changes: [{
+      file: "placement/keyspace.ts",
+      find: `also !== undefined && config.isHandedOver ? placementOf(also) : undefined`,
+      put: `undefined`,
+    }],
+    test: "tests/placement/former_replicas_test.ts",
+  },
   /** A step ends before each replica has compared its copies with all others. */
   compared_with_some: {
     changes: [{
