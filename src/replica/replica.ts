@@ -1,6 +1,6 @@
 /**
- * One replica as a deterministic state machine: events in, effects out. It uses no system clock and no
- * network, and gets its random numbers and stored data from its options.
+ * One replica as a deterministic state machine: events in, effects out. The replica uses no system clock and
+ * no network, and gets its random numbers and stored data from its options.
  *
  * `step` passes each event to the part that owns it. `Requests` takes client requests; `Writes`, `Reads` and
  * `Scans` coordinate them, and `Forwards` sends them to other coordinators. `StrongRequests` and `Groups`

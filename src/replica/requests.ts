@@ -143,7 +143,7 @@ export class Requests {
     if (request.op === "inspect") {
       const group = this.#parts.groups.get(keyspace.name);
       const inspect = (): void => this.#inspect(id, keyspace, request);
-      // Applied entries reach the store with a delay, so they are stored first, unless the disk is full.
+      // Applied entries reach the store with a delay, so store them first, unless the disk is full.
       return group === undefined ? inspect() : group.storeState(inspect);
     }
     if (isAtLevel(request)) this.#core.counters.add(COUNTERS[request.op], 1);

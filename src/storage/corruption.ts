@@ -1,5 +1,5 @@
 /**
- * The error for stored data that cannot be used. It has the file and the offset, so that an operator can
+ * The error for stored data that cannot be used. Includes the file and the offset, so that an operator can
  * inspect them.
  * @module
  */

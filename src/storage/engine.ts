@@ -299,7 +299,7 @@ export class Engine implements Store {
       return this.#refuse(batch);
     }
     if (appended === "torn") {
-      mark("engine: commit torn by a full disk");
+      mark("engine: commit left incomplete by a full disk");
       // Why sync: a crash must not bring back a frame whose writes were refused.
       await this.#sync();
       return this.#refuse(batch);
@@ -468,7 +468,7 @@ export class Engine implements Store {
     const appended = this.#append();
     if (appended === "refused") return mark("engine: sealing frame refused by a full disk");
     await this.#sync();
-    if (appended === "torn") return mark("engine: sealing frame torn by a full disk");
+    if (appended === "torn") return mark("engine: sealing frame left incomplete by a full disk");
     this.#applied = this.#sequence - 1;
     this.#isSealed = true;
   }

@@ -61,7 +61,7 @@ export function unseal(
   return ok(content as Readonly<Record<string, unknown>>);
 }
 
-/** Reads a sealed file. Requires: it exists. */
+/** Reads a sealed file. Requires: the file exists. */
 export async function readSealed(
   disk: Disk,
   file: string,

@@ -1,4 +1,4 @@
-/** A sorted set of keys. It consists of small chunks, so that adding a key moves few others. @module */
+/** A sorted set of keys, stored in small chunks, so that adding a key moves few others. @module */
 import type { ByteString } from "../base/bytes.ts";
 
 /** Size at which a chunk is split. */

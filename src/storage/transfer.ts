@@ -24,7 +24,7 @@ export function writeWhatFits(file: DiskFile, bytes: Uint8Array, offset: number)
 export function writeAll(file: DiskFile, bytes: Uint8Array, offset: number): void {
   const count = writeWhatFits(file, bytes, offset);
   if (count < bytes.length) {
-    throw new DiskFullError(`the disk is full: it had room for ${count} of ${bytes.length} bytes`);
+    throw new DiskFullError(`the disk is full: only ${count} of ${bytes.length} bytes were written`);
   }
 }
 

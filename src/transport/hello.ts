@@ -160,7 +160,7 @@ export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHell
   const { role, cluster, id, epoch, nonce, digest, proof } = fields.value;
   if (role !== "peer" && role !== "client") return refuseField("role", role, "peer, client");
   if (!isNonce(nonce)) return refuseField("nonce", nonce, NONCE_ALLOWED);
-  // Why the message does not show the proof: it may be the secret itself, sent by mistake.
+  // Why the message omits the value: the proof may be the secret itself, sent by mistake.
   if (!isOptional(proof, isProof)) {
     return fail({ code: "unauthorized", message: '"proof" is malformed; allowed: 64 hex digits' });
   }

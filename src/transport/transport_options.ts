@@ -36,7 +36,7 @@ export interface TransportOptions {
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   /**
    * Reports a change of a link. `up` and `down` concern the outgoing link. `heard` usually means that bytes
-   * arrived on any connection with the peer; it is reported at most every 20 ms. With `up`, `version` is the
+   * arrived on any connection with the peer, and is reported at most every 20 ms. With `up`, `version` is the
    * newest protocol version of the peer.
    */
   onLink(peer: ReplicaId, state: "up" | "down" | "heard", version?: number): void;

@@ -40,11 +40,12 @@ export function winner(held: Held): Version | undefined {
  * Chooses between two versions with the same dot: the version with the greater bytes wins on every replica.
  *
  * Such versions differ if the value has expired on one replica and was removed there. The version without
- * the value has the greater bytes. They also differ if a disk lost data and the replica used the dot again
- * (HAZARD H6). Then a replica that receives both usually logs an error.
+ * the value has the greater bytes. The versions also differ if a disk lost data and the replica used the dot
+ * again (HAZARD H6). Then a replica that receives both usually logs an error.
  */
 function settleEqualDots(a: Version, b: Version): Version {
-  // Why compare the values first: they are almost always equal, and encoding a large value is much slower.
+  // Why compare before encoding: the values are almost always equal, and encoding a large value is much
+  // slower.
   const isPlain = !a.seen && !b.seen && !a.deps && !b.deps && a.expires === b.expires && a.extra === b.extra;
   if (isPlain && a.value === b.value) return a;
   return compareBytes(encodeRecord([a]), encodeRecord([b])) >= 0 ? a : b;

@@ -39,7 +39,7 @@ export interface Version {
    * keyspaces the version is a delete from then on, and keeps the field when its value is removed.
    */
   readonly expires?: number;
-  /** Fields of the stored record that this version of the program does not know. They are kept unchanged. */
+  /** Fields of the stored record that this version of the program does not know and keeps unchanged. */
   readonly extra?: ByteString;
 }
 

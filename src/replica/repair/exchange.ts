@@ -1,5 +1,5 @@
 /**
- * The functions that both sides of an anti-entropy pass need: they read and store records, send messages and
+ * Both sides of an anti-entropy pass use these functions to read and store records, send messages and
  * count the bytes.
  * @module
  */

@@ -1,17 +1,19 @@
 /**
- * Decides whether this replica may lack acknowledged writes, and fetches them. Until it has them, its answers
- * do not count towards consistency levels (HAZARD H7).
+ * Decides whether this replica may lack acknowledged writes, and fetches them. Until then, the replica's
+ * answers do not count towards consistency levels (HAZARD H7).
  *
- * A replica with a new data directory is `recovering`: it may lack keys, and its answers do not count. Each
- * data directory has an id, its epoch. Each peer reports the epochs that it has seen for this replica, and
- * whether the cluster may have changed since its bootstrap. The first condition that becomes true decides:
+ * A replica with a new data directory is `recovering`: keys may be missing, and its answers do not count.
+ * Each data directory has an id, its epoch. Each peer reports the epochs that it has seen for this replica,
+ * and whether the cluster may have changed since its bootstrap. The first condition that becomes true
+ * decides:
  * - More than half of the peers, if any, know no other epoch and no change: the replica is new, and its
- *   answers count. During a move this must also hold for the former members, since new ones know nothing.
+ *   answers count. During a move the condition must also hold for the former members, since new ones know
+ *   nothing.
  * - A peer knows an earlier epoch: the replica has lost its data directory.
  * - A peer reports a change: the replica may be a new member.
  *
  * In the last two cases the replica fetches all of its keys from the others before its answers count. Why the
- * majority does not include this replica: it remembers nothing, and otherwise two majorities could have only
+ * majority includes only peers: this replica remembers nothing, and otherwise two majorities could have only
  * this replica in common.
  *
  * The result is stored together with the layout (`layout.ts`). Later restarts do not repeat the decision.
@@ -77,7 +79,7 @@ interface Source {
   isDone: boolean;
   /** Whether the peer has reported that it has all keys that the layout assigns to it. */
   isWhole: boolean;
-  /** Whether the peer started without the keyspace, or with outdated copies of it: it may lack writes. */
+  /** Whether the peer started without the keyspace, or with outdated copies of it, and so may lack writes. */
   isNew: boolean;
   /** Whether an anti-entropy pass must fetch the remaining keys. */
   awaitsPass: boolean;

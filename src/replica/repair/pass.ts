@@ -386,7 +386,7 @@ export class RepairPass {
   }
 
   #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {
-    // The peer has no room, or a lower value_bytes_max. It can still send its own versions.
+    // A peer with no room, or with a lower value_bytes_max, can still send its own versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {
       mark("repairs: peer refused versions that it lacks");
       this.#isRepaired = false;

@@ -223,8 +223,8 @@ export class Repairs {
   /**
    * The peers with which this replica may start a pass now. In each pair, usually the replica with the lower
    * id starts the passes. A replica that lacks data, or whose hints for the peer need a pass, starts passes
-   * too. Complete replicas start no passes with a recovering one: it starts its own, one after the other, so
-   * that it does not receive keys several times.
+   * too. Complete replicas start no passes with a recovering one: that replica starts its own, one after the
+   * other, to avoid receiving keys several times.
    */
   #peersToCompare(): ReplicaId[] {
     const { peers, selfId, isRecovering } = this.#core;

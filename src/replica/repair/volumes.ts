@@ -1,6 +1,6 @@
 /**
  * Estimates the number and size of the keys whose copies on this replica count towards levels, for the plan
- * of a move. Keeps no count of its own: it uses the Merkle leaves and a sample of the records.
+ * of a move. Uses the Merkle leaves and a sample of the records, and keeps no count of its own.
  *
  * The keys of a hashed keyspace are spread evenly over its cells, so the share of empty cells shows how many
  * keys there are (linear counting, Whang et al. 1990). With 100,000 keys the error is usually below 1 %.

@@ -192,7 +192,7 @@ export class Completeness {
     let index = 0;
     for (const name in vector) {
       // Why only own writes: other spans are only true for keys that this replica had to store when it heard of
-      // them. It stores each write that it coordinates.
+      // them. This replica stores each write that it coordinates.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, proven)) covered.push(index);
       index++;

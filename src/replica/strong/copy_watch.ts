@@ -4,9 +4,9 @@
  * H29).
  *
  * The state of a majority of voters counts as correct, even if the leader's state differs. A member with a
- * different state, or without entries that it had acknowledged, is excluded. It starts again as a new member
- * in the same directory, and copies the state from the others. If there is no majority, nothing shows which
- * copy is wrong, and all members continue.
+ * different state, or without entries that it had acknowledged, is excluded. That member starts again as a
+ * new member in the same directory, and copies the state from the others. If there is no majority, nothing
+ * shows which copy is wrong, and all members continue.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -156,7 +156,7 @@ export class CopyWatch {
       "copy_renewed",
       learning,
       (ids) =>
-        `keyspace ${keyspace}: the copy of ${ids} is wrong or incomplete. It is excluded until it is rebuilt from the others. ` +
+        `keyspace ${keyspace}: the copy of ${ids} is wrong or incomplete, and is excluded until it is rebuilt from the others. ` +
         `Check the disk of ${ids}, which has lost or changed data`,
     );
     const isOld = this.#split !== undefined && this.#nowMs - this.#split.sinceMs >= DOUBT_MS;

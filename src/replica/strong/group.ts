@@ -2,8 +2,8 @@
  * One strong keyspace on one replica: a member of the Raft group that orders the commands of clients.
  *
  * The first replica of the keyspace creates the group, after all others have answered that they have none. A
- * member belongs to one data directory. A replica that returns with another directory is a new member: it
- * copies the state, and then replaces the old member (HAZARD H17).
+ * member belongs to one data directory. A replica that returns with another directory is a new member, which
+ * copies the state and then replaces the old member (HAZARD H17).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -125,7 +125,9 @@ export class Group {
     return this.#applied.isIncomplete ? 0 : this.#applied.index;
   }
 
-  /** Whether this replica can answer reads from its own state. A learner cannot: it may lag far behind. */
+  /**
+   * Whether this replica can answer reads from its own state. False for a learner, which may lag far behind.
+   */
   get hasState(): boolean {
     return this.#raft?.log.membership.voters.includes(this.#self) === true && !this.#applied.isIncomplete &&
       !this.#identity.isDamaged;
@@ -221,7 +223,7 @@ export class Group {
         if (this.#isReplacing) return;
         if (this.#applied.isIncomplete) {
           this.#receiver.want(name, this.#applied.record);
-          // Why without entries: this member cannot apply them, but it can confirm reads of the leader.
+          // Why without entries: this member cannot apply them, but can confirm reads of the leader.
           return this.#act((raft) => raft.receive(this.#core.queue.now.monotonicMs, name, signOfLife(body)));
         }
         if (isTooLarge(this.#core.config.settings, body.entries)) {
@@ -336,7 +338,7 @@ export class Group {
     const generation = this.#identity.generationAt(this.#core.queue.now.wallMs);
     const member = this.#identity.record(raft.state, generation);
     const alone = { term: log.lastTerm, membership: { voters: [this.#self], learners: [] } };
-    // Why no other writes meanwhile: they would have the old generation.
+    // Why no other writes meanwhile: such writes would have the old generation.
     this.#isReplacing = true;
     this.#store.saveLog({ member, log, first: log.lastIndex + 1, entries: [alone] }, (isStored) => {
       this.#isReplacing = false;

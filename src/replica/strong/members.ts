@@ -11,8 +11,8 @@ export interface WantedReplica {
 /**
  * The next membership, or undefined if no change is due.
  *
- * A replica with a new directory becomes a learner first. It replaces its old member when it has caught up,
- * so that the group lacks a voter for as short a time as possible (HAZARD H17).
+ * A replica with a new directory becomes a learner first. After catching up, the learner replaces the old
+ * member, so that the group lacks a voter for as short a time as possible (HAZARD H17).
  */
 export function nextMembership(
   { voters, learners }: Membership,

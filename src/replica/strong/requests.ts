@@ -53,7 +53,7 @@ export class StrongRequests {
   /** The pending requests by id. */
   readonly #pending = new PassingMap<RequestId, Pending>();
   readonly #names: WriteNames;
-  /** The replica that last answered, by keyspace. It may be the leader. */
+  /** The replica that last answered, and so may be the leader, by keyspace. */
   readonly #lastAnswered = new Map<string, ReplicaId>();
   #lastRound: number;
   #bytes = 0;
@@ -110,7 +110,7 @@ export class StrongRequests {
         continue;
       }
       if (pending.asked.request.op === "transfer" && (pending.isLocal || pending.sent !== undefined)) {
-        // Why not simply sent to the next leader: it would transfer the leadership again.
+        // Why not simply sent to the next leader: that leader would transfer the leadership again.
         this.#checkTransfer(pending);
         continue;
       }
@@ -347,7 +347,7 @@ export class StrongRequests {
     }
   }
 
-  /** Answers a transaction that only reads. It gets no entry in the log. */
+  /** Answers a transaction that only reads, without adding an entry to the log. */
   #evaluate(pending: Pending, group: Group, transaction: TransactionCommand): void {
     const { selfId } = this.#core;
     group.read((isRead) => {
@@ -378,7 +378,7 @@ export class StrongRequests {
     }
   }
 
-  /** This replica no longer serves as the leader. It changed no value for the request, and tries it again. */
+  /** Retries a request that changed no value, after this replica has stopped serving as the leader. */
   #onLeadershipLost(pending: Pending): void {
     mark("strong requests: a leader was replaced before it answered");
     pending.isLocal = false;

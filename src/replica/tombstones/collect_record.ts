@@ -1,12 +1,12 @@
 /**
- * The "collect" record: written to a key, it removes old tombstones. Disk format: only append.
+ * The "collect" record, which is written to a key to remove old tombstones. Disk format: only append.
  *
  * ```
  * collect   u8 2 | f64 stamp
  * ```
- * Only the write-ahead log contains it. Merged into a record (which starts with 1), it removes the tombstones
- * that are removable at the stamp, and the whole key if no version is left. Why a merge: it keeps newer
- * versions that arrive meanwhile.
+ * Only the write-ahead log contains this record. Merging it into a key's record (which starts with 1) removes
+ * the tombstones that are removable at the stamp, and the whole key if no version is left. Why a merge:
+ * merging keeps newer versions that arrive meanwhile.
  * @module
  */
 import type { Stamp } from "../../versions/stamp.ts";

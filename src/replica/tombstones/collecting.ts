@@ -282,7 +282,7 @@ export class Collecting {
   }
 
   /**
-   * Whether a proof would help this replica: it has tombstones or old hints to remove, or some replica may
+   * Whether a proof would help: this replica has tombstones or old hints to remove, or some replica may
    * lack writes.
    */
   #wants(): boolean {

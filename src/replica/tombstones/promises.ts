@@ -140,8 +140,8 @@ export class Promises {
   }
 
   /**
-   * Remembers that all replicas have all versions up to this stamp. Why not a higher floor: it would exclude
-   * replicas that were not members meanwhile.
+   * Remembers that all replicas have all versions up to this stamp. Why not raise the floor: a higher floor
+   * would exclude replicas that were not members meanwhile.
    */
   keepProven(keyspace: Keyspace, proven: Stamp): void {
     const { name } = keyspace;
@@ -158,7 +158,7 @@ export class Promises {
     return true;
   }
 
-  /** Decides which received versions may be stored. Requires: they are not from an anti-entropy pass. */
+  /** Decides which received versions may be stored. Requires: no version is from an anti-entropy pass. */
   sift(keyspace: Keyspace, versions: readonly Version[], cause: WriteMessage["cause"]): Sifted {
     if (this.mayStore(keyspace, versions)) return { kind: "store", versions };
     const limit = this.#limitOf(keyspace);

@@ -2,12 +2,12 @@
  * Decides when a tombstone may be removed: when every replica provably has it and all earlier versions
  * (HAZARD H14).
  *
- * **Idea.** A member *promises* a stamp P: from then on it assigns no stamp up to P, and accepts no version
- * up to P from a put, a hint or a read repair. Such old versions reach it only through anti-entropy passes,
- * or while it fetches missing keys. Once it has fetched these keys, its versions up to P change only through
- * passes. When two members have promised, and then a pass between them ends in agreement, each has all
- * versions of the other up to the smaller promise. The *floor* of a keyspace is the minimum of all members'
- * promises and of the agreements between all pairs that share its keys:
+ * **Idea.** A member *promises* a stamp P: from then on the member assigns no stamp up to P, and accepts no
+ * version up to P from a put, a hint or a read repair. Such old versions reach it only through anti-entropy
+ * passes, or while it fetches missing keys. Once these keys are fetched, the member's versions up to P change
+ * only through passes. When two members have promised, and then a pass between them ends in agreement, each
+ * has all versions of the other up to the smaller promise. The *floor* of a keyspace is the minimum of all
+ * members' promises and of the agreements between all pairs that share its keys:
  *
  * ```
  * r1 promised 90 ──pass with r2 agreed──> pair r1 r2: 80          floor = min(90, 80, 95, 80, 80, 70) = 70
@@ -23,20 +23,21 @@
  * replica that ignores these versions can remove its tombstones up to the floor.
  *
  * A read may ask one replica before a delete reaches it, and another replica after the tombstone was removed
- * there (HAZARD H30). By (2) a replica without a copy of a key ignores every version up to its floor. So it
- * sends its floor with the answer: any version up to the floor on another replica was deleted.
+ * there (HAZARD H30). By (2) a replica without a copy of a key ignores every version up to its floor. So such
+ * a replica sends its floor with the answer: any version up to the floor on another replica was deleted.
  *
  * **Pitfalls.**
- * - A promise must survive a crash: it is on disk before it is reported, and after all versions that were
+ * - A promise must survive a crash, and so is on disk before it is reported, and after all versions that were
  *   accepted before it (the write-ahead log keeps the order).
  * - All members must promise, not only the replicas of one key: the floor applies to the whole keyspace, and
  *   the others may coordinate writes of its other keys.
  * - The directory that replaces a wiped one has no promises and no agreements, because all of them are
- *   recorded with the old epoch. It usually accepts no writes until it knows the promises of its peers
- *   (`replica/tombstones/collecting.ts`).
+ *   recorded with the old epoch. The replica usually accepts no writes until it knows the promises of its
+ *   peers (`replica/tombstones/collecting.ts`).
  * - A replica may have keys that belonged to it under an earlier configuration. No pass compares them, so the
- *   floor of the keyspace does not rise until they are removed.
- * - The floor cannot rise above the last promise of a dead member. This is intended, and `status` shows it.
+ *   floor of the keyspace does not rise until these keys are removed.
+ * - The floor cannot rise above the last promise of a dead member. This limit is intended, and `status` shows
+ *   it.
  *
  * **References.** DeCandia et al., "Dynamo" (2007) does not describe deletes. Cassandra's `gc_grace_seconds`
  * relies on repairs that finish in time. Here the floor rises only as far as passes have proved.

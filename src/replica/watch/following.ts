@@ -1,9 +1,9 @@
 /**
- * Gets the changes of the keys of which this replica has no copy. It picks a few other replicas that together
+ * Gets the changes of the keys of which this replica has no copy. Picks a few other replicas that together
  * have all these keys, and watches each of them.
  *
  * Invariant: only one replica reports the changes of a key. Why: a second one may still have an older
- * version, and if it reported last, the watchers would keep that version.
+ * version, and if that replica reported last, the watchers would keep that version.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";

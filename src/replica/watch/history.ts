@@ -65,7 +65,7 @@ export class History {
     this.onReset();
   }
 
-  /** Begins a revision. It may have no changes. */
+  /** Begins a revision, which may have no changes. */
   begin(revision: number): void {
     this.#revision = revision;
   }

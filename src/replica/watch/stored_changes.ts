@@ -32,7 +32,7 @@ export class StoredChanges implements ChangeSource {
   readonly #keyspace: Keyspace;
   readonly #begin: string;
   #following: Following | undefined;
-  /** The name for clients. Invariant: it changes when changes may have been missed. */
+  /** The name for clients. Invariant: the name changes when changes may have been missed. */
   #clientName = "";
 
   constructor(core: Core, keyspace: Keyspace, { bytesMax }: { readonly bytesMax: number }) {

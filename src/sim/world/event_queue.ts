@@ -82,7 +82,7 @@ export class EventQueue {
     if (this.#heap.length > 0) this.#sink(last);
   }
 
-  /** Replaces the first entry. Why `entry` sinks to the bottom first: it usually belongs near the bottom. */
+  /** Replaces the first entry. Why sink to the bottom first: `entry` usually belongs near the bottom. */
   #sink(entry: Entry): void {
     const heap = this.#heap;
     let index = 0;

@@ -49,7 +49,7 @@ export class SimWorld {
     const { nowMs } = this.queue;
     this.#hash.addWord(Math.round(nowMs * 1000));
     this.#hash.add(line);
-    // Why a checksum: it is much faster than the hash of the trace, and the trace of a run may be megabytes
+    // Why: a checksum is much faster than the hash of the trace, and the trace of a run may be megabytes
     // long.
     this.#hash.addWord(rest === "" ? 0 : crc32(rest));
     this.#onTrace?.(nowMs, rest === "" ? line : line + rest.trimEnd());

@@ -6,8 +6,8 @@
  * log-5 log-6   log-7 log-8     log-9        log-10
  * └─ free ──┘   └── old ──┘     └ current ┘  └ next ┘
  * ```
- * All writes of a free segment are in tables. It can become the next segment under a new name, which is
- * faster than filling a new file.
+ * All writes of a free segment are in tables. Such a segment can become the next segment under a new name,
+ * which is faster than filling a new file.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -156,7 +156,7 @@ export class Wal {
     return this.#preparing;
   }
 
-  /** Switches to the next segment. Requires: it is prepared, and all frames are synced. */
+  /** Switches to the next segment. Requires: that segment is prepared, and all frames are synced. */
   roll(firstSequence: number): void {
     assert(this.#next !== undefined, "rolled to a segment that is not prepared");
     if (this.#current) {

@@ -1,6 +1,6 @@
 /**
- * Checkpoints: files with all entries of a store, in data directories of format 1. They are only read, never
- * written.
+ * Checkpoints: files with all entries of a store, in data directories of format 1. These files are only read,
+ * never written.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";

@@ -180,7 +180,7 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
         lost.push({ begin, end: bounds.end });
         return found();
       }
-      // This is the index: it begins with the last key of the first data block.
+      // The scan has reached the index, which begins with the last key of the first data block.
       if (cursor.key === undefined || cursor.key < begin) return found();
       places.push(place);
       let last = cursor.key;

@@ -76,7 +76,7 @@ export async function recover(
     mark("recovery: data of format 1 read");
     if (!names.includes(checkpointName(checkpoint))) throw missingFile(checkpointName(checkpoint));
     await readCheckpoint(disk, checkpoint, {
-      // Format 1 stores derived data in another form, so it is rebuilt below.
+      // Format 1 stores derived data in another form, so that data is rebuilt below.
       onEntry: (key, value) => {
         if (derive?.isOwn(key) !== true) entries.put(key, value);
       },

@@ -1,5 +1,5 @@
 /**
- * Bloom filters: they rule out most keys that a table does not contain, without reading its data blocks.
+ * Bloom filters, which rule out most keys that a table does not contain, without reading its data blocks.
  *
  * **Idea.** For each key some bits are set, at positions that are computed from hashes of the key. A key
  * whose bits are not all set is not in the table. With b bits per key and k = b · ln 2 hashes,

@@ -86,8 +86,8 @@ export class TableWriter {
   /** Adds an entry. Requires: the key is greater than the last one. */
   add(key: ByteString, value: Uint8Array): void {
     const isFull = this.#block.bytes + key.length + value.length > BLOCK_BYTES;
-    // Why all keys of a block have the same first byte: it is the kind of the key, and only one kind should
-    // be lost with a damaged block.
+    // Why all keys of a block have the same first byte: that byte is the kind of the key, and only one kind
+    // should be lost with a damaged block.
     if (this.#block.bytes > 0 && (isFull || key.charCodeAt(0) !== this.#last.charCodeAt(0))) this.#endBlock();
     this.#block.add(key, value);
     if (this.#entryCount === 0) this.#first = key;

@@ -114,7 +114,7 @@ const ASCII_LINE = /^[\x20-\x7e]*\n$/;
 
 /** Parses lines with `count` messages as their receiver would. For the simulator and tests. */
 export function carryLine(line: string, lineBytesMax: number, count: number): readonly Message[] {
-  // Why a separate case for ASCII: it needs no conversion to bytes and back, which is a third of the cost.
+  // Why a separate case: ASCII needs no conversion to bytes and back, which is a third of the cost.
   const isItsBytes = line.length <= lineBytesMax && ASCII_LINE.test(line);
   const carried = isItsBytes
     ? parseMessageLine(line.slice(0, -1))?.messages ?? []

@@ -166,8 +166,8 @@ function isRepetition(a: Receipt, b: Receipt): boolean {
 let lastHead = { receipt: {} as Partial<Receipt>, text: "" };
 
 /**
- * Encodes a receipt without its first brace. Why not `JSON.stringify` alone: it would encode the same lists
- * of replicas again for each request, and takes three times as long.
+ * Encodes a receipt without its first brace. Why not `JSON.stringify` alone: that call would encode the same
+ * lists of replicas again for each request, and takes three times as long.
  */
 function encodeReceipt(receipt: Receipt): string {
   const { version } = receipt;

@@ -157,7 +157,7 @@ export class Obstruction {
       output === undefined ? Infinity : this.#dueMs(output),
     );
     const leftMs = dueMs - this.#faults.nowMs();
-    // Lines that are already due wait for their reader or writer, so they need no timer.
+    // Lines that are already due wait for their reader or writer, and need no timer.
     if (leftMs <= 0 || leftMs === Infinity) return;
     this.#cancelTimer = this.#faults.after(Math.ceil(leftMs), this.#onDue);
   }

@@ -62,7 +62,7 @@ export class RequestQueue {
   /** Whether this client has reached its limits. Why expected answers count: the client may not read them. */
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
-    // Why watches have a limit of their own: they wait for changes, and must not block other requests.
+    // Why a separate limit: watches wait for changes, and must not block other requests.
     const count = this.#inFlightCount - this.#watchCount;
     const expectedChars = count * (this.#expected ?? 0);
     return count >= countMax || this.#watchCount >= WATCHES_MAX ||

@@ -1,6 +1,6 @@
 /**
- * The state of a strong keyspace at the applied index, in memory and on disk. It applies entries in order,
- * stores changes periodically, and can be replaced by a snapshot.
+ * The state of a strong keyspace at the applied index, in memory and on disk. Entries are applied in order,
+ * changes are stored periodically, and a snapshot can replace the state.
  *
  * Why the state is not stored with each entry: a majority already has the entry on disk. After a restart, the
  * entries after the stored state are applied again.

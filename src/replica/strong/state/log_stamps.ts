@@ -48,7 +48,9 @@ function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "index" |
   return applied.stamp;
 }
 
-/** A proposal with its stamp. Why no object spread for single writes: it takes several times as long. */
+/**
+ * A proposal with its stamp. Why no object spread for single writes: spreading takes several times as long.
+ */
 export function stamped(
   write: Exclude<Proposal, RegisterCommand | ExpireCommand>,
   stamp: Stamp,

@@ -44,7 +44,7 @@ export interface ClientChanges {
   /** New or changed records. `undefined` means that the client was forgotten. */
   readonly clients: ReadonlyMap<string, ClientRecord | undefined>;
   readonly outcomes: readonly OutcomeRecord[];
-  /** Outcomes to delete. None of them is in `outcomes`. They do no harm if they stay on disk. */
+  /** Outcomes to delete, which are not in `outcomes`. Leaving them on disk does no harm. */
   readonly needless: readonly Place[];
 }
 

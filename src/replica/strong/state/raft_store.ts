@@ -238,7 +238,7 @@ export class GroupStore {
     const end = Math.min(first, log.lastIndex + 1);
     while (this.#records.length > 0 && this.#records.at(-1)!.last >= first) {
       const record = this.#records.pop()!;
-      // A record may start with entries that were compacted in memory. They are dropped too.
+      // A record may start with entries that were compacted in memory. Those entries are dropped too.
       const begin = Math.max(record.first, log.begin.index + 1);
       const isKept = begin < end;
       // Why this write comes first: otherwise a power failure between the two writes could lose the kept
@@ -258,7 +258,7 @@ export class GroupStore {
     while (this.#records.length > 0 && this.#records[0]!.last <= index) {
       writes.push({ key: this.#logKey(this.#records.shift()!.first), value: NOTHING });
     }
-    // If the deletion fails, the next start finds the records, and they are deleted later.
+    // If the deletion fails, the records are found at the next start and deleted later.
     this.#applyAll(writes, () => {});
   }
 

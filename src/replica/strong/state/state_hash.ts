@@ -1,7 +1,7 @@
 /**
- * A hash of the whole state of a strong keyspace: the sum of the hashes of its records, in any order. It is
- * updated with every change, so that members can compare their states at any entry. Wire format: never change
- * it.
+ * A hash of the whole state of a strong keyspace: the sum of the hashes of its records, in any order. The
+ * hash is updated with every change, so that members can compare their states at any entry. Wire format:
+ * never change it.
  *
  * Why a sum and not XOR: two records that change in the same way could cancel each other out.
  * @module
@@ -31,7 +31,7 @@ export class StateHash {
     return (this.#high >>> 11) * 2 ** 32 + (this.#low >>> 0);
   }
 
-  /** The stored form. Why not `value`: it lacks some bits, so no record could be added or removed. */
+  /** The stored form. Why not `value`: without the missing bits, no record could be added or removed. */
   get halves(): HashHalves {
     return { high: this.#high >>> 0, low: this.#low >>> 0 };
   }

@@ -1,6 +1,6 @@
 /**
- * The state machine of a strong keyspace: its values, and the clients with exactly-once writes. It has no log
- * or clock: the same commands in the same order produce the same state.
+ * The state machine of a strong keyspace: its values, and the clients with exactly-once writes. The machine
+ * has no log or clock: the same commands in the same order produce the same state.
  * @module
  */
 import { mark } from "../../../base/mark.ts";
@@ -44,7 +44,7 @@ export class StateMachine {
   /** The sum of the hashes of all records of clients and outcomes. */
   readonly #clientsHash = new StateHash();
   readonly #clients = new OnceClients(this.#clientsHash);
-  /** The leader as of the last applied entry. It is the origin of new versions. */
+  /** The leader as of the last applied entry, and the origin of new versions. */
   leader: Origin = "";
   /** Whether `apply` has written a value with an expiry time. */
   hasExpiring = false;
@@ -89,7 +89,7 @@ export class StateMachine {
     this.#values.recover(values);
   }
 
-  /** Continues the check of the stored values. Returns true if their hash was wrong; it is then corrected. */
+  /** Continues the check of the stored values. Returns true if their hash was wrong and is now corrected. */
   checkNext(): boolean {
     return this.#values.checkNext();
   }

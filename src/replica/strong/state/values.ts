@@ -207,7 +207,7 @@ export class StateValues {
     if (slot !== undefined) this.#totals?.replace(slot.hash, undefined, { ...held, hash: undefined });
   }
 
-  /** The changes to store. They stay in memory until `onStored`. */
+  /** The changes to store, which stay in memory until `onStored`. */
   takeChanges(): ChangedValues {
     // Why both maps: earlier changes stay in memory until `onStored`.
     this.#storing = this.#storing.size === 0 ? this.#changed : new Map([...this.#storing, ...this.#changed]);
