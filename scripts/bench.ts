@@ -35,7 +35,7 @@ async function bench(options: BenchOptions): Promise<number> {
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
   const whyNoSyncs = options.isSyncCounted ? await whyNoStrace() : undefined;
   if (whyNoSyncs !== undefined) throw new UsageError(`--syncs needs strace, but ${whyNoSyncs}`);
-  // Why not the default directory for temporary files: it may be in memory, where a sync costs nothing.
+  // Why not the default directory for temporary files: /tmp may be in memory, where a sync costs nothing.
   const directory = join(ROOT, "data");
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);

@@ -1,6 +1,6 @@
 /**
- * `deno task test`: runs the quick tests, all tests, or the tests that match a filter. It does not check
- * types; `deno task ok` does.
+ * `deno task test`: runs the quick tests, all tests, or the tests that match a filter. The task does not
+ * check types; `deno task ok` does.
  * @module
  */
 import { dirname, join, relative } from "@std/path";

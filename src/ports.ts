@@ -147,7 +147,7 @@ export interface StoreView extends StoreReader {
 export type PutDerived = (key: ByteString, value: Uint8Array | undefined) => void;
 
 /**
- * Data that is derived from the entries of a store, such as a Merkle tree or an index. It is stored as
+ * Data that is derived from the entries of a store, such as a Merkle tree or an index, and stored as
  * further entries. The log does not contain them, because replay derives them again.
  */
 export interface Derivation {
@@ -182,7 +182,7 @@ export interface KeyRange {
 
 /** The storage engine, as a runner uses it. */
 export interface Store {
-  /** Queues writes that are stored atomically. They apply in the order of the calls. */
+  /** Queues writes that are stored atomically. Writes apply in the order of the calls. */
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void;
   /** Starts a group commit of the queued writes. If one is running, the next starts when it ends. */
   flush(): void;

@@ -30,7 +30,7 @@ export async function measureHttp(quartet: Quartet, options: BenchOptions): Prom
   const { id, host, httpPort } = places.find((place) => place.id === options.coordinator) ?? places[0]!;
   const path = `/v1/keyspaces/${KEYSPACE}/keys/`;
   const value = "v".repeat(valueBytes);
-  // `wrk` puts random keys. `ab` has no scripts, so it always puts the same key.
+  // `wrk` puts random keys. `ab` has no scripts and always puts the same key.
   const script = `function request()
   local path = string.format("${path}k%07d?level=ONE", math.random(0, ${keyCount - 1}))
   return wrk.format("PUT", path, { ["Content-Type"] = "text/plain" }, "${value}")

@@ -39,7 +39,7 @@ const TITLES = [
   ...["op", "clients", "bytes", "ops/s then", "now", "change", "ratio then", "now", "change"],
   ...["CPU µs/op then", "now", "change", "p99 ms then", "now", "max then", "now"],
 ];
-/** Fields that the list of differences omits: they are always shown, or usually differ. */
+/** Fields that the list of differences omits: these fields are always shown, or usually differ. */
 const SHOWN = ["commit", "rounds", "seconds", "fdatasyncUs", "loadAverage"];
 
 /** The minimum rate of quartet as a multiple of the rate of etcd, by the number of clients. */

@@ -45,7 +45,7 @@ export class Bundle implements AsyncDisposable {
     const runtime = Deno.env.get("DENORT_BIN");
     if (runtime !== undefined) {
       throw new CompileError(
-        `deno compile failed with DENORT_BIN (${runtime}); it must be a denort that Deno ` +
+        `deno compile failed with DENORT_BIN (${runtime}); the file must be a denort that Deno ` +
           `${Deno.version.deno} accepts:\n${problem}`,
       );
     }

@@ -1,8 +1,8 @@
 /**
  * The table of attacks: how each attacker connects, what it sends, and which answers are wrong.
  *
- * A peer that knows the secret is trusted: it could replace the values of the polite clients, or advance the
- * clocks until all puts fail. The attacks do neither.
+ * A peer that knows the secret is trusted: such a peer could replace the values of the polite clients, or
+ * advance the clocks until all puts fail. The attacks do neither.
  * @module
  */
 import type { Random } from "../../src/base/random.ts";

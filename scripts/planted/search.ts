@@ -1,4 +1,4 @@
-/** Plants a bug, and searches for a run in which a checker finds it. This tests the checkers. @module */
+/** Tests the checkers: plants a bug, and searches for a run in which a checker finds it. @module */
 import type { RunResult } from "../../src/sim/run_judges.ts";
 import { PROVES_NOTHING } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";

@@ -10,7 +10,7 @@ import { plainName, type TestResult, whyIgnored } from "./test_results.ts";
 /** The maximum number of failed runs in the page. */
 const FAILED_SHOWN_MAX = 20;
 
-/** The maximum number of found planted bugs in the page. These are the bugs that took the most seeds. */
+/** The maximum number of found planted bugs in the page. The bugs that took the most seeds are shown. */
 const SLOWEST_SHOWN = 5;
 
 /** The text of the page. */

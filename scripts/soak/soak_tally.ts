@@ -21,7 +21,7 @@ export interface SoakSummary extends RunCounts {
   readonly traces: readonly Pick<RunSummary, "seed" | "trace">[];
 }
 
-/** Numbers by name. They can be nested. */
+/** Numbers by name, possibly nested. */
 interface Counts {
   [name: string]: number | Counts;
 }

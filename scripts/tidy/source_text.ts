@@ -1,6 +1,6 @@
 /**
  * Separates the code of a TypeScript file from its comments and strings, so that rules about words check only
- * code. This is a scanner, not a parser: it recognizes strings, templates, comments and regular expressions.
+ * code. The scanner recognizes strings, templates, comments and regular expressions, but does not parse.
  * @module
  */
 

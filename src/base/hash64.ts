@@ -31,7 +31,7 @@ export function fnv1a64(bytes: ByteString): Hash64 {
 
 /** MurmurHash3's `fmix64`: each input bit changes about half of the output bits. Bijective. */
 export function mix64({ high, low }: Hash64): Hash64 {
-  // `x ^= x >>> 33` changes only the lower half: it is XORed with the upper half, shifted right by 1.
+  // `x ^= x >>> 33` changes only the lower half, which is XORed with the upper half, shifted right by 1.
   low = (low ^ high >>> 1) >>> 0;
   ({ high, low } = multiply(high, low, 0xff51afd7, 0xed558ccd));
   low = (low ^ high >>> 1) >>> 0;
@@ -49,7 +49,7 @@ export function hexOf({ high, low }: Hash64): string {
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }
 
-/** The lower 64 bits of (a·2^32 + b) · (c·2^32 + d). Why not BigInt: it is much slower. */
+/** The lower 64 bits of (a·2^32 + b) · (c·2^32 + d). Why: BigInt would be much slower. */
 function multiply(a: number, b: number, c: number, d: number): Hash64 {
   const b1 = b >>> 16;
   const b0 = b & 0xffff;

@@ -17,7 +17,7 @@ const INSERTIONS_MIN = 1024;
 export class PassingMap<Key, Value> {
   #map = new Map<Key, Value>();
   #insertionCount = 0;
-  /** The number of iterations that have not ended. Why: they would not see changes in a new `Map`. */
+  /** The number of iterations that have not ended. Why: an iteration would not see changes in a new `Map`. */
   #iterationCount = 0;
 
   get size(): number {

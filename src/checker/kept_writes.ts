@@ -175,7 +175,7 @@ class Greatest {
   }
 }
 
-/** Reports versions with two values. A version identifies one write, so it must have one value. */
+/** Reports versions with two values. A version identifies one write, and so must have one value. */
 function sharedVersions(operations: readonly Operation[]): Violation[] {
   const violations: Violation[] = [];
   const byDot = new Map<string, { readonly operation: Operation; readonly value: string | null }>();

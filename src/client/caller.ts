@@ -83,7 +83,9 @@ export class Caller {
     return new Caller(this.#optionsFor(this.#link.another()));
   }
 
-  /** Returns a caller with its own coordinator. It uses the connections of this one, until this one closes. */
+  /**
+   * Returns a caller that has its own coordinator and uses the connections of this one until this one closes.
+   */
   beside(): Caller {
     const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);
     caller.turnTo(this.coordinator, { stays: false });

@@ -217,7 +217,7 @@ export class Client {
         const reason = end.kind === "answered" ? "out of service" : end.reason;
         pending.refusals = [...pending.refusals, { replica, reason }];
         if (at === candidates.length - 1 || laterMs >= deadlineMs) {
-          // Why this answer: it names the cause and the fix, which the error of an unreachable replica lacks.
+          // Why: this answer names the cause and the fix, which the error of an unreachable replica lacks.
           if (pending.outOfService !== undefined) return this.#end(pending, pending.outOfService);
           mark("client: no replica can be reached");
           return this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });

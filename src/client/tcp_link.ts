@@ -42,9 +42,9 @@ const SILENCE_MS = 400;
 export class TcpLink implements Link {
   readonly #options: TcpLinkOptions;
   readonly #addresses = new Map<string, ReplicaAddress>();
-  /** The latest connection to each replica. It may still be opening, or be closed already. */
+  /** The latest connection to each replica. The connection may still be opening, or be closed already. */
   readonly #connections = new Map<string, Promise<Connection>>();
-  /** Connections that have passed the check of `#mismatch`. They may be closed by now. */
+  /** Connections that have passed the check of `#mismatch`. Some may be closed by now. */
   readonly #open = new Map<string, Connection>();
   /** All connections that have not ended, including those that have gone silent. */
   readonly #all = new Set<Connection>();

@@ -1,7 +1,7 @@
 /** Waits for an outcome until a signal is aborted. @module */
 
 /**
- * Waits for the outcome. Resolves to undefined if the signal is aborted first. Why not `Promise.race`: it
+ * Waits for the outcome. Resolves to undefined if the signal is aborted first. Why not `Promise.race`: a race
  * would keep each outcome in memory for as long as the signal exists.
  */
 export function unlessAborted<T>(

@@ -49,7 +49,9 @@ export interface WatchBatch {
    * missed. Forget all keys first.
    */
   readonly isReset: boolean;
-  /** The replica knows no leader of a strong keyspace, or its disk is full: it may lack the latest changes. */
+  /**
+   * The replica may lack the latest changes: no leader of a strong keyspace is known, or the disk is full.
+   */
   readonly isStale: boolean;
 }
 

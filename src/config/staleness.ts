@@ -57,8 +57,8 @@ function partsOf(settings: StalenessSettings, copies: number): readonly Part[] {
 }
 
 /**
- * The problem if the bound cannot be met. It names the setting that adds the most time compared with its
- * default, or the bound if no setting adds any.
+ * The problem if the bound cannot be met. The message names the setting that adds the most time compared with
+ * its default, or the bound if no setting adds any.
  */
 export function stalenessProblem(
   settings: StalenessSettings,

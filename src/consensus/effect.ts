@@ -23,7 +23,7 @@ export type RaftEffect<C> =
   | { readonly kind: "unreadable"; readonly tickets: readonly ReadTicket[] }
   /** `to` needs entries that the leader's log has dropped: send it a snapshot, then call `onSnapshot`. */
   | { readonly kind: "send_snapshot"; readonly to: MemberName }
-  /** A message from `from` contradicts itself or the state of this member. It was ignored. */
+  /** A message from `from` contradicts itself or the state of this member, and was ignored. */
   | { readonly kind: "contradicted"; readonly from: MemberName; readonly sentence: string }
   /** The local disk has lost acknowledged entries, so this member must no longer vote (HAZARD H29). */
   | { readonly kind: "entries_lost"; readonly index: number; readonly last: number };

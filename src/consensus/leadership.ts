@@ -256,7 +256,7 @@ export class Leadership<C> {
 
   /**
    * Asks as many members to confirm the round as a majority needs, first those that have answered most
-   * recently. Members in `served` are not asked: they confirm the round when they acknowledge their entries.
+   * recently. Members in `served` are not asked: the acknowledgements of their entries confirm the round.
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;

@@ -27,7 +27,7 @@ export function reachedByMajority(
 }
 
 /**
- * Whether one change is enough for the new membership: it adds or removes at most one voter, so that every
+ * Whether one change is enough for the new membership: at most one voter is added or removed, so that every
  * old majority overlaps every new one (Raft thesis, 4.1). Any number of learners may change.
  */
 export function isOneStep(from: Membership, to: Membership): boolean {

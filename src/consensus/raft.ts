@@ -13,7 +13,7 @@
  *     └──────── another leader or candidate, a later term, no majority, or no longer a voter ◀─────────┘
  * ```
  *
- * **How it is driven.** The class is synchronous. `tick`, `receive`, `propose`, `read` and `onSaved` change
+ * **Driving a member.** The class is synchronous. `tick`, `receive`, `propose`, `read` and `onSaved` change
  * it, `flush` ends a turn, and `take` returns the effects to carry out. One turn sends each member at most
  * one message with entries, and requests at most one save. Acknowledgements and votes wait until the disk
  * has stored the entries or the vote (`onSaved`). The leader sends entries while its own disk writes. Its own
@@ -26,9 +26,9 @@
  * - A read joins only a round whose messages are sent after the read arrived (HAZARD H18).
  * - Except in a leadership transfer, a member that hears from its leader refuses candidates of later terms
  *   (4.2.3), and a candidate asks for pre-votes before it raises its term (9.6). So a member that returns
- *   after a partition disturbs nobody.
+ *   after a partition does not disrupt the group.
  * - A leader that loses contact with a majority steps down, so that its clients look for a new one (6.2).
- * - Entries that a full disk refused are written again later. They are not acknowledged until then.
+ * - Entries that a full disk refused are written again later, and are not acknowledged until then.
  *
  * **References.** Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm*, 2014 (“Raft”).
  * Ongaro, *Consensus: Bridging Theory and Practice*, 2014 (“thesis”). DIVERGENCE.md lists the differences.
@@ -100,7 +100,7 @@ export class Raft<C> {
     return this.#term;
   }
 
-  /** Term and vote. Invariant: they are on disk before this member grants a vote or acknowledges entries. */
+  /** Term and vote. Invariant: both are on disk before this member grants a vote or acknowledges entries. */
   get state(): HardState {
     return { term: this.#term, vote: this.#vote };
   }
@@ -457,7 +457,7 @@ export class Raft<C> {
       this.#effects.push({ kind: "entries_lost", index: previous, last: lastIndex });
     }
     const next = previous > lastIndex ? lastIndex + 1 : this.#log.firstOfTermAt(previous);
-    // Why never ask for committed entries: they match, and the leader may have compacted them.
+    // Why never ask for committed entries: those entries match, and the leader may have compacted them.
     this.#send([leader], this.#following.reject(previous, Math.max(next, this.#commit + 1)));
   }
 

@@ -42,7 +42,7 @@ export class RaftLog<C> {
     return { last_index: this.lastIndex, last_term: this.lastTerm };
   }
 
-  /** The latest membership in the log. It takes effect before it is committed (thesis, 4.1). */
+  /** The latest membership in the log. A membership takes effect before it is committed (thesis, 4.1). */
   get membership(): Membership {
     return this.#memberships.at(-1)?.membership ?? this.#begin.membership;
   }
@@ -60,8 +60,8 @@ export class RaftLog<C> {
 
   /**
    * Whether a member is a voter, or its removal is not committed yet. Why the second: if only the removed
-   * member has the entry with its removal, it votes for no other member. The others may need its vote, so it
-   * must be able to win an election itself.
+   * member has the entry with its removal, that member votes for no other member. The others may need its
+   * vote, so the removed member must be able to win an election.
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;
@@ -80,8 +80,8 @@ export class RaftLog<C> {
    * the last entry that the leader has compacted.
    *
    * Why not if the log has the entry: the snapshot would replace later entries, which may be acknowledged.
-   * Why not if the leader has all entries after `commit`: they are enough, and they show whether the leader
-   * has lost committed entries.
+   * Why not if the leader has all entries after `commit`: those entries are enough, and show whether the
+   * leader has lost committed entries.
    */
   lacks({ index, term }: Pick<LogBegin, "index" | "term">, commit: number, keptFrom = Infinity): boolean {
     return index > commit && this.termAt(index) !== term && commit < keptFrom;

@@ -1,13 +1,13 @@
 /**
  * A value on which the members of a cluster agree, and which changes rarely: each change is one decision of
- * Paxos (Lamport 2001). Unlike a Raft group, it needs no leader and no heartbeats.
+ * Paxos (Lamport 2001). Unlike a Raft group, the register needs no leader and no heartbeats.
  *
  * Changes are numbered. Value n determines the voters for change n + 1, so that the members themselves can be
  * changed. A voter accepts only proposals for the next change, and each of its answers contains the newest
- * value that it knows. A proposer that finds an accepted value must propose it again, because it may have
- * been chosen.
+ * value that it knows. A proposer that finds an accepted value must propose it again, because that value may
+ * have been chosen.
  *
- * A voter with a new disk may have forgotten a vote. It abstains until its vote is restored
+ * A voter with a new disk may have forgotten a vote, and so abstains until its vote is restored
  * (`recoverVote`, HAZARD H17).
  * @module
  */
@@ -24,7 +24,7 @@ export interface Chosen<Value> {
   readonly value: Value;
 }
 
-/** The state of a voter. It must be on disk before an answer leaves. */
+/** The state of a voter, which must be on disk before an answer leaves. */
 export interface VoterState<Value> {
   readonly chosen: Chosen<Value>;
   /** Proposals for the next change are accepted only with this ballot or a greater one. */
@@ -92,7 +92,7 @@ export function answerTo<Value>(
 
 /** The outcome of a proposal. */
 export type Outcome<Value> =
-  /** This newer value is chosen. It may be that of another proposer. */
+  /** This newer value is chosen, possibly from another proposer. */
   | { readonly kind: "chosen"; readonly chosen: Chosen<Value> }
   /**
    * Another proposer has a greater ballot; try again with a greater round. `mayHappen`: some voters may have
@@ -129,8 +129,8 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
   if (accepted.kind === "chosen") return accepted;
   if (accepted.kind !== "granted") return { ...accepted, mayHappen: true };
   const next = { number, value };
-  // Why wait until one of them knows the value: removed members, such as the proposer, may stop as soon as they
-  // know it, and then tell nobody. The others learn it when they next ask a member.
+  // Why wait until a staying member knows the value: removed members, such as the proposer, may stop as soon
+  // as they know it, without telling another member. The others learn it when they next ask a member.
   const learned = await poll({ ...options, voters: options.stayingIn(value) }, {
     kind: "learn",
     chosen: next,

@@ -89,7 +89,7 @@ export class DenoDisk implements Disk {
   }
 
   pause(ms = 0): Promise<void> {
-    // Why not always a timer: it waits for at least a millisecond, even if no other event is waiting.
+    // Why not always a timer: a timer waits for at least a millisecond, even if no other event is waiting.
     return new Promise((resolve) => void (ms === 0 ? setImmediate(resolve) : setTimeout(resolve, ms)));
   }
 

@@ -1,5 +1,5 @@
 /**
- * The active faults of this replica, each with its end time. They are kept only in memory, so none
+ * The active faults of this replica, each with its end time. Faults are kept only in memory, so none
  * outlives the process. The transport asks for the faults of each link and applies them.
  * @module
  */

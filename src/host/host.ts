@@ -229,7 +229,7 @@ export class Host {
       return answer;
     };
     const place = config.members.find((member) => member.id === id)?.http;
-    // Set when this replica has stopped. Peers may still send messages, but it must not use its store.
+    // Set when this replica has stopped. Peers may still send messages, but the store must not be used.
     let isOver = false;
     const openWire = options.openWire ?? ((given) => TcpTransport.start(given));
     const transport = openWire({

@@ -20,7 +20,7 @@ export interface HostOptions {
   readonly id: ReplicaId;
   readonly dataDirectory: string;
   readonly log: Log;
-  /** Strong keyspaces whose recovery is forced: they continue with the data of this replica alone. */
+  /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
   /** Tables that are known to be damaged. The start replaces them. */
   readonly damaged?: readonly string[];

@@ -23,8 +23,9 @@ import type { OpenStore, Replacement } from "./open_store.ts";
 const DRAIN_MS = 2000;
 
 /**
- * Time limit for requests that wait while the replica is replaced. Over HTTP it runs from the call of `hold`,
- * over the wire protocol from the start of the new replica. It does not apply while no replica runs.
+ * Time limit for requests that wait while the replica is replaced. Over HTTP the time runs from the call of
+ * `hold`, over the wire protocol from the start of the new replica. The limit does not apply while no replica
+ * runs.
  */
 const HOLD_MS = 5000;
 
@@ -231,7 +232,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       const replaced = host!;
       faults = continuedIn(next.config, replaced.status.faults ?? []);
       host = undefined;
-      // Why not with `between`: it may change the directory.
+      // Why not with `between`: that callback may change the directory.
       store = await replaced.stop({ isReplaced: true, ...(between === undefined && { next }) });
       await between?.();
       damaged.length = 0;

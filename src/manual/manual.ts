@@ -1,6 +1,6 @@
 /**
- * The manual for users. It contains the pages of this folder as text, so that they are part of the binary and
- * of each replica.
+ * The manual for users. The pages of this folder are imported as text, so that the manual is part of the
+ * binary and of each replica.
  * @module
  */
 import applications from "./applications.md" with { type: "text" };

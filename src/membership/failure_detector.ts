@@ -29,7 +29,7 @@ const TRIES = 10;
 
 /**
  * In large clusters, a peer gets extra heartbeats after this share of the failure timeout without a sign of
- * life. It must answer them.
+ * life. The peer must answer them.
  */
 const SUSPICION_SHARE = 0.7;
 
@@ -178,7 +178,7 @@ export class FailureDetector {
     const rareMs = RARE_FACTOR * this.#settings.intervalMs;
     if (!peer.isGossiping) return isSilent ? this.#settings.intervalMs : rareMs;
     const ageMs = Math.min(this.#gossip!.ageMs(id, nowMs), nowMs - peer.heardMs!);
-    // Why none to a dead peer: it still has its turns in gossip, and sends heartbeats itself when it returns.
+    // Why none to a dead peer: the peer still has its turns in gossip, and sends heartbeats on its return.
     if (ageMs >= this.#settings.timeoutMs) return Infinity;
     if (silentMs >= this.#settings.timeoutMs) return rareMs;
     if (isSilent || ageMs >= SUSPICION_SHARE * this.#settings.timeoutMs) {

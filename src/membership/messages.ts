@@ -1,7 +1,7 @@
 /** The heartbeats of members. Wire format: only append. @module */
 
 /**
- * A heartbeat. It is sent, for example, on a new link and when the failure detector asks for one. The peer
+ * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer
  * answers with `heartbeat_ack`, unless it is still starting. Only a heartbeat can have `unreached`, and only
  * an answer `reached`.
  */
@@ -26,8 +26,8 @@ export interface Heartbeat {
   readonly settled?: true;
   /**
    * The receiver's disk has all writes to its keys in eventual keyspaces that the sender created with stamps
-   * after `after` and up to `until`, or newer versions. This is valid only for the receiver's directory with
-   * this epoch (HAZARD H12).
+   * after `after` and up to `until`, or newer versions. The claim is valid only for the receiver's directory
+   * with this epoch (HAZARD H12).
    */
   readonly complete?: { readonly epoch: string; readonly after: number; readonly until: number };
   /** A stamp below those of all writes of the sender's process. Absent in the directory's first process. */

@@ -89,8 +89,9 @@ function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand ov
   for (const keyspace of keyspacesOf(next).values()) {
     const before = former.get(keyspace.name);
     if (before === undefined) continue;
-    // Only a keyspace that is created again has `on`. Why a step even if no keys move: it tells replicas with
-    // a new directory that the keyspace is not new, though members that joined since the drop do not know it.
+    // Only a keyspace that is created again has `on`. Why a step even if no keys move: the step tells
+    // replicas with a new directory that the keyspace is not new, though members that joined since the drop
+    // do not know it.
     const { on = [] } = before.config;
     const isLittleKnown = on.length > 0 && next.members.some(({ id }) => !on.includes(id));
     if (keyspace.config.mode === "eventual" && (isLittleKnown || holdsMore(keyspace, before))) return "copy";
@@ -136,8 +137,8 @@ export function stepProblem(
   }
   for (const id of ids) {
     const status = statuses.get(id)!;
-    // Why not wait for a recovering replica if others are gone: it may need their copies, and can do without
-    // them only in the next step.
+    // Why not wait for a recovering replica if others are gone: the replica may need their copies, and can do
+    // without them only in the next step.
     const needsGone = step === "copy" && gone.length > 0;
     if (status.recovering && !needsGone) return `${id} copies its keys`;
     const apart = status.peers.find((peer) =>

@@ -54,7 +54,7 @@ export class Keyspace {
   readonly #memberIds: readonly ReplicaId[];
   /**
    * The replicas that a strong keyspace had before the current move, without those that never return; empty
-   * if it does not move. They may still be members of its Raft group.
+   * if the keyspace does not move. These replicas may still be members of its Raft group.
    */
   readonly formerReplicas: readonly ReplicaId[];
   /** Cache of `othersThan`, by list and replica. */

@@ -62,7 +62,8 @@ export function writesForLost(
 
 /**
  * Excludes the local member of a strong keyspace until the group has replaced it. Why not only fetch a
- * snapshot: it would replace this member's log, and a quorum may need the acknowledged entries in that log.
+ * snapshot: the snapshot would replace this member's log, and a quorum may need the acknowledged entries in
+ * that log.
  */
 function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   const key = groupKey(keyspace, "m");

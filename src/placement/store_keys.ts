@@ -40,7 +40,7 @@ export const SPANS_KEY = "cspans" as ByteString;
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */
 export const COPIED_KEY = "ccopied" as ByteString;
 
-/** A write to this key stores nothing. It tests whether a full disk has room again. */
+/** A write to this key stores nothing, and only tests whether a full disk has room again. */
 export const PROBE_KEY = "p" as ByteString;
 
 /** Describes the Merkle leaves. */

@@ -8,7 +8,7 @@ export type Fault =
   | { readonly kind: "delay"; readonly delay_ms: number }
   /** Drops about this percentage of the messages to and from all peers. */
   | { readonly kind: "drop"; readonly percent: number }
-  /** Pauses the replica: its timers stop, and it answers only `fault` requests. */
+  /** Pauses the replica: its timers stop, and only `fault` requests are answered. */
   | { readonly kind: "pause" }
   /** Sets the wall clock ahead, or back if `skew_ms` is negative. */
   | { readonly kind: "skew"; readonly skew_ms: number };

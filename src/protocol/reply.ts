@@ -16,11 +16,11 @@ export interface Receipt {
   readonly required: number;
   readonly copies: number;
   /**
-   * Replicas that counted towards the level: they had the write on disk, or had answered the read. For a read
+   * Replicas that counted towards the level: each had the write on disk, or had answered the read. For a read
    * in a strong keyspace: only the replica that answered.
    */
   readonly acked: readonly string[];
-  /** Replicas that are not known to have the write yet. Usually they get it later. Empty for gets. */
+  /** Replicas that are not known to have the write yet. The write usually arrives later. Empty for gets. */
   readonly owed: readonly string[];
   /** Replicas repaired before this reply (`read_repair = "blocking"`). */
   readonly repaired: readonly string[];
@@ -99,7 +99,9 @@ export interface Changes {
   readonly changes: readonly Change[];
   /** The cursor after these changes. */
   readonly next: string;
-  /** The replica has lost the leader of a strong keyspace, or its disk is full: it may lack the latest changes. */
+  /**
+   * The replica may lack the latest changes: the leader of a strong keyspace is lost, or the disk is full.
+   */
   readonly maybe_stale?: true;
 }
 

@@ -27,7 +27,7 @@ export interface Once {
   readonly acked_below: number;
 }
 
-/** A condition on one key: it has this value or this version, does not exist, or exists. */
+/** A condition on one key: the key has this value or this version, does not exist, or exists. */
 export type Condition =
   | { readonly key: WireKey; readonly value: string }
   | { readonly key: WireKey; readonly version: number }
@@ -218,7 +218,7 @@ export type StrongRequest = LoggedRequest | Extract<Request, { op: "scan" | "reg
 /** A read or write of certain keys. In strong keyspaces, writes become commands in the log. */
 export type LoggedRequest = KeyRequest | IncrementRequest | TransactionRequest;
 
-/** Whether the request may change values or the configuration, so it matters whether it has happened. */
+/** Whether the request may change values or the configuration, so that its outcome matters. */
 export function isWrite(request: Request): boolean {
   const { op } = request;
   if (op === "txn") return [...request.then, ...request.else].some((each) => each.op !== "get");

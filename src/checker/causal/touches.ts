@@ -192,6 +192,6 @@ export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   if (later.operation.op === "get") {
     return later.descent.uncovered(later.versions, earlier.versions) !== undefined;
   }
-  // A put with a context becomes a sibling of all versions that it does not replace, so it is never older.
+  // A put with a context becomes a sibling of all versions that it does not replace, and so is never older.
   return !later.descent.hasContexts && compareVersions(greatest!, earlier.versions[0]!) < 0;
 }

@@ -6,11 +6,11 @@
  * the operations of each key are (Herlihy and Wing 1990, theorem 1). So keys are checked one by one, with
  * many small searches instead of a large one. The search for one key visits the beginnings and ends of
  * operations in order of time, and keeps a set of *configurations*. Each configuration consists of a possible
- * content of the register, and the open operations that already have a position in the order. When an
- * operation ends, it must have a position. If it has none, the search places open operations one after the
- * other until the ended operation is placed. The other open operations can wait (Lowe's just-in-time
- * linearization, 2017; Wing and Gong 1993 describe the search without it). Equal configurations are merged.
- * If no configuration is left, no order fits.
+ * content of the register, and the open operations that already have a position in the order. An operation
+ * must have a position when it ends. Otherwise the search places open operations one after the other until
+ * the ended operation is placed. The other open operations can wait (Lowe's just-in-time linearization, 2017;
+ * Wing and Gong 1993 describe the search without it). Equal configurations are merged. If no configuration is
+ * left, no order fits.
  *
  * ```
  * client 1  |--put a--|        |--put b--|
@@ -26,7 +26,7 @@
  *             get ends          {b}                 linearizable
  * ```
  *
- * **Unknown outcomes.** A write without an answer may take effect at any later time, or never, so it stays
+ * **Unknown outcomes.** A write without an answer may take effect at any later time, or never, and so stays
  * open forever and need not be placed. Ten such writes would double the configurations ten times. But such a
  * write matters only if the next operation reads its value. If another write follows, the result is the same
  * without the first one. So the search places such a write only directly before a read of its value. Gets

@@ -52,7 +52,8 @@ export class HistoryFile {
     // Why append: two consoles that run at the same time keep each other's lines.
     this.#attempt((file) => {
       Deno.mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-      // Why not `writeTextFileSync`: it would also change the mode of an existing file, for example a device.
+      // Why not `writeTextFileSync`: that call would also change the mode of an existing file, such as a
+      // device.
       using handle = Deno.openSync(file, { append: true, create: true, mode: 0o600 });
       writeAll(handle, `${line}\n`);
     });

@@ -203,7 +203,7 @@ export class Session {
     return 0;
   }
 
-  /** Updates the known replicas and keyspaces: they may have changed since the session began. */
+  /** Updates the known replicas and keyspaces, which may have changed since the session began. */
   async #lookAgain(): Promise<void> {
     const present = await presentCluster({ caller: this.caller, config: this.#config });
     if (!present.ok) return;

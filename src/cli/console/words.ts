@@ -215,7 +215,7 @@ export class WordReader {
     this.#begin = begin;
     this.hasComment ||= character === "#" && this.#words.length > 0;
     const blank = this.#gap.at(-1) ?? "";
-    // A no-break space alone between two words separates them, so it is not part of the second one.
+    // A no-break space alone between two words separates them, and is not part of the second one.
     const mayBelong = isForeign(blank) && !isForeign(this.#gap[0]!) && !/['"]/.test(character);
     this.#blankBefore = mayBelong ? blank : undefined;
     this.#gap = "";

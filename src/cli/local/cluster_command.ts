@@ -22,7 +22,7 @@ export const CLUSTER_VERBS: Readonly<Record<string, readonly [names: string, hel
   kill: ["r2", "end with SIGKILL, like a crash"],
   pause: ["r2", "stop the process with SIGSTOP: the other replicas see a dead replica"],
   resume: ["r2", "continue a paused replica (SIGCONT)"],
-  clean: ["", "remove the data and logs of all replicas; they must be stopped"],
+  clean: ["", "remove the data and logs of all replicas, which must be stopped"],
 };
 
 /** A command line, without the flags that choose the cluster. */

@@ -88,12 +88,12 @@ export function leftoverText({ file, replicas }: FoundCluster, setup: ClusterSet
 
 /** Stops replicas whose supervisor has exited or cannot be reached. Returns one line for each replica. */
 export async function endLeftovers(dataDirectory: string, cluster: FoundCluster): Promise<string> {
-  // Why the supervisor first, and with more time: it stops its replicas itself, and would report a problem if
-  // they ended first.
+  // Why the supervisor first, and with more time: the supervisor stops its replicas itself, and would report
+  // a problem if they ended first.
   if (cluster.supervisor) await endProcess(cluster.supervisor, 2 * STOP_WITHIN_MS);
   const lines = await Promise.all(cluster.replicas.map(async (replica) => {
     const hasStopped = await endProcess(replica, STOP_WITHIN_MS);
-    const how = hasStopped ? "stopped" : `was killed: it had not stopped within ${STOP_WITHIN_MS / 1000} s`;
+    const how = hasStopped ? "stopped" : `was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`;
     return `${replica.id} ${how} (process ${replica.pid})`;
   }));
   ignoreMissing(() => Deno.removeSync(clusterFilePath(dataDirectory)));

@@ -28,7 +28,7 @@ const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow"];
 export async function localCommand({ words, flags }: Arguments): Promise<void> {
   const foreign = [...flags.keys()].find((flag) => !LOCAL_FLAGS.includes(flag));
   if (foreign !== undefined) {
-    throw new UsageError(`--local is for all replicas of a cluster, so it excludes --${foreign}`);
+    throw new UsageError(`--local is for all replicas of a cluster and excludes --${foreign}`);
   }
   const word = flags.get("local")!;
   const count = countOf(word, words);

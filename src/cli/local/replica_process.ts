@@ -108,7 +108,7 @@ export class ReplicaProcess {
     // Why SIGCONT: a stopped process handles SIGTERM only when it continues.
     const ended = this.#end("SIGTERM", "SIGCONT");
     const timer = setTimeout(() => {
-      this.#log(`was killed: it had not stopped within ${STOP_WITHIN_MS / 1000} s`);
+      this.#log(`was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`);
       this.#signal("SIGKILL");
     }, STOP_WITHIN_MS);
     await ended;

@@ -1,6 +1,6 @@
 /**
- * The process that starts, monitors and stops the replicas of a cluster on this machine. It runs in the
- * terminal or in the background.
+ * The process that starts, monitors and stops the replicas of a cluster on this machine. The supervisor runs
+ * in the terminal or in the background.
  * @module
  */
 import { join } from "@std/path";

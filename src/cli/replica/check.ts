@@ -1,6 +1,6 @@
 /**
  * `quartet replica --check`: finds problems before a start, on this machine and on the peers.
- * The check does not disturb a running replica. It writes only temporary files, and removes them.
+ * The check does not disturb a running replica, writes only temporary files, and removes them.
  * @module
  */
 import { dirname } from "@std/path";

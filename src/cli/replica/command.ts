@@ -269,7 +269,7 @@ async function runReplica(
   }
 }
 
-/** The strong keyspace named by `--accept-loss`, if any. It continues without a majority of its replicas. */
+/** The strong keyspace that continues without a majority of its replicas (`--accept-loss`), if any. */
 function acceptedLoss(name: string | undefined, { keyspaces }: ClusterConfig): string[] {
   if (name === undefined) return [];
   const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map((each) => each.name);

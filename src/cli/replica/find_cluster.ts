@@ -21,8 +21,8 @@ export type Known = Chosen<Agreed>;
 /**
  * Asks the members in the cluster file for the newest changed configuration that contains this replica. If
  * the cluster does not seem to contain this replica, waits for `member add` for a limited time, and returns
- * `left out` if nobody adds it. Undefined if no member answers, or if the file contains this replica and the
- * configuration has never changed.
+ * `left out` if the replica is not added. Undefined if no member answers, or if the file contains this
+ * replica and the configuration has never changed.
  */
 export async function findCluster(
   id: ReplicaId,
@@ -45,7 +45,7 @@ export async function findCluster(
     for (const each of known) {
       if (each.number > (newest?.number ?? 0) && !isWithout(each.value, id)) newest = each;
     }
-    // If nobody answers, the members may be restarting, and their last answers still count.
+    // If no member answers, the members may be restarting, and their last answers still count.
     if (known.length > 0) {
       isLeftOut = newest === undefined && known.some(({ number }) => number > 0 || !isMember);
     }

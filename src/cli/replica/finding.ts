@@ -50,7 +50,7 @@ export function splitWayOut(sentence: string, otherwise: string): [text: string,
   const at = Math.max(sentence.lastIndexOf("; "), sentence.lastIndexOf(". "));
   if (at < 0) return [sentence, otherwise];
   const mend = sentence.slice(at + 2);
-  // The fix is printed after a semicolon, so it starts in lower case, except for names like QUARTET_SECRET.
+  // The fix is printed after a semicolon and so starts in lower case, except for names like QUARTET_SECRET.
   const isSentence = sentence[at] === "." && /^[A-Z][a-z]/.test(mend);
   return [sentence.slice(0, at), isSentence ? mend[0]!.toLowerCase() + mend.slice(1) : mend];
 }

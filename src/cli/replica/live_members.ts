@@ -425,7 +425,7 @@ function parseStored(text: string): Stored | undefined {
 }
 
 /**
- * Moves the data in a data directory into a subdirectory. Why not rename the directory: it may be a
+ * Moves the data in a data directory into a subdirectory. Why not a rename: the data directory may be a
  * mounted volume.
  */
 async function emptyOut(directory: string): Promise<void> {

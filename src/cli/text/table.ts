@@ -86,7 +86,7 @@ export function formatTable(
 }
 
 /**
- * Each column is as wide as its widest cell. The last cell of a shorter row does not count: it may run over
+ * Each column is as wide as its widest cell. The last cell of a shorter row does not count, and may run over
  * the next columns. If a line would be too long, the widest columns are narrowed to the same width.
  */
 function columnWidths(rows: readonly (readonly string[])[], widthMax: number): number[] {

@@ -191,7 +191,7 @@ async function askReplica(
     const page = await askPage(caller, replica, { ...request, keys: asked });
     if (!page.ok) return page;
     entries.push(...page.value.entries);
-    // With large values an answer may lack the last keys, but it has at least one key.
+    // With large values an answer may lack the last keys, but always has at least one key.
     at += page.value.more ? Math.max(1, page.value.entries.length) : asked.length;
   }
   let hasMore = keys.length === 0;

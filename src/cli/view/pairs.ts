@@ -1,5 +1,5 @@
 /**
- * Tables with a row for each replica that answered and a column for each member. They show whether the
+ * Tables with a row for each replica that answered and a column for each member. The cells show whether the
  * replica reaches the member, and when their copies were last equal.
  * @module
  */

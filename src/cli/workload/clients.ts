@@ -1,5 +1,5 @@
 /**
- * The clients of `workload`: they send the requests that the simulator's generator draws, and record a
+ * The clients of `workload`, which send the requests that the simulator's generator draws, and record a
  * history.
  * @module
  */

@@ -16,7 +16,7 @@ import type { HistoryWriter } from "./history_writer.ts";
 
 /** The cluster of a workload. `follow` applies changes of its configuration. */
 export class WorkloadCluster {
-  /** The ids of the members. The clients keep this list, so it is changed in place. */
+  /** The ids of the members. The list is changed in place, because the clients keep it. */
   readonly ids: string[];
   readonly #caller: Caller;
   readonly #keys: readonly WireKey[];

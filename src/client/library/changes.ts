@@ -25,7 +25,7 @@ export interface WatchOptions {
   readonly onReset?: () => void;
 }
 
-/** Begins a watch immediately. Why not a generator function: it would begin only when it is first read. */
+/** Begins a watch immediately. Why not a generator function: a generator begins only on the first read. */
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,

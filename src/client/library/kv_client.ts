@@ -145,7 +145,7 @@ export class KvClient implements AsyncDisposable {
     const { ttl_ms, context, level } = options;
     const { keyspace } = this.#defaults;
     const session = this.#session?.token;
-    // Why not `#where`: puts are frequent, and it copies all fields.
+    // Why not `#where`: puts are frequent, and `#where` copies all fields.
     const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
     return receiptOf(valueOf(await this.#write(request, options)));
   }
@@ -246,9 +246,9 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * The changes of one key, of all keys with a prefix, or of all keys. They begin now, or with the current
-   * state if `after` is "0". The watch continues after lost connections, and ends when its signal is aborted
-   * or the client is closed.
+   * The changes of one key, of all keys with a prefix, or of all keys. The changes begin now, or with the
+   * current state if `after` is "0". The watch continues after lost connections, and ends when its signal is
+   * aborted or the client is closed.
    */
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
     const watched = typeof options === "string" ? { prefix: options } : options;

@@ -15,7 +15,7 @@ import { type Calls, type Limits, remainingOf } from "./calls.ts";
 
 /**
  * A keyspace remembers a limited number of clients. A client that has not written for this time may have been
- * forgotten, so it registers again under a new name.
+ * forgotten, and so registers again under a new name.
  */
 const IDLE_MS_MAX = 60_000;
 

@@ -6,7 +6,7 @@ import { jsonResponse } from "../server/exchange.ts";
 import type { Route } from "./route.ts";
 
 /**
- * The routes that describe `routes` and themselves. They need no secret: their responses contain no stored
+ * The routes that describe `routes` and themselves. No secret is needed: the responses contain no stored
  * data, and a browser cannot send a secret when it opens a page.
  */
 export function docsRoutes(

@@ -1,5 +1,5 @@
 /**
- * `/items/{key}`: keys with any JSON as their value. They are stored in the keyspace `items`, or in the
+ * `/items/{key}`: keys with any JSON as their value. Items are stored in the keyspace `items`, or in the
  * keyspace of `/kv-store` if there is no `items`.
  * @module
  */

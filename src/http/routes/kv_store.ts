@@ -28,7 +28,7 @@ import type { Backend, Route } from "./route.ts";
 const PATH = "/kv-store/{key}";
 
 /**
- * These keys are not allowed: a GET of their paths has another meaning, so it could not read their values.
+ * These keys are not allowed: a GET of their paths has another meaning, and so could not read their values.
  */
 const RESERVED_KEYS: ReadonlySet<string> = new Set(["get_node_details", "get_all_replicas"]);
 

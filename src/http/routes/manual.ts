@@ -6,7 +6,7 @@ import { responsesOf, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
 import type { Route } from "./route.ts";
 
-/** The routes of the manual. They need no secret: the manual is the same for every cluster. */
+/** The routes of the manual. No secret is needed: the manual is the same for every cluster. */
 export function manualRoutes(): Route[] {
   const responses = textResponse("HTML if `Accept` has `text/html`, else text", "text/plain", "text/html");
   return [

@@ -7,8 +7,8 @@ export type ChunkedState = "open" | "ended" | "invalid" | "too_large";
 const LINE_BYTES_MAX = 1024;
 const TRAILER_LINES_MAX = 16;
 /**
- * Limit for the extensions and leading zeros of all chunk sizes together. They are ignored, but without a
- * limit a client could send megabytes of them with a small body.
+ * Limit for the extensions and leading zeros of all chunk sizes together. These bytes are ignored, but
+ * without a limit a client could send megabytes of them with a small body.
  */
 const EXTENSION_BYTES_MAX = 16 * 1024;
 const TAB = 9;

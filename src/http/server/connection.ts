@@ -236,7 +236,7 @@ export class HttpConnection {
     if (this.#state === "lingering") return this.#closeIfSent();
     if (this.#state === "streaming") return this.close();
     if (this.#state === "waiting") this.#advance();
-    // The client closed its side without a complete request, so it expects no response.
+    // The client closed its side without a complete request, and so expects no response.
     if (this.#state === "waiting" && !this.#context.isPaused) this.#linger();
   }
 

@@ -5,7 +5,7 @@ const CR = 13;
 const LF = 10;
 const GROW_BYTES_MIN = 4 * 1024;
 
-/** A queue of bytes: they are added at the end and taken from the beginning. */
+/** A queue of bytes, which are added at the end and taken from the beginning. */
 export class InputBuffer {
   #bytes: Uint8Array = NOTHING;
   #begin = 0;
@@ -71,8 +71,8 @@ export class InputBuffer {
 
   /**
    * The length of the request head at the beginning, without the two CRLFs after it; undefined until the
-   * head is complete. A line feed without a carriage return ends the head too. It is part of the returned
-   * length, so that the invalid head is rejected at once.
+   * head is complete. A line feed without a carriage return ends the head too. That line feed is part of the
+   * returned length, so that the invalid head is rejected at once.
    */
   headLength(): number | undefined {
     const bytes = this.#bytes;

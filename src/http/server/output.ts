@@ -1,5 +1,5 @@
 /**
- * The output of one connection. It is written in pieces, so that the server can tell a slow client from a
+ * The output of one connection, written in pieces, so that the server can tell a slow client from a
  * client that does not read at all.
  * @module
  */

@@ -18,7 +18,7 @@ export class Counters {
   }
 }
 
-/** Counter names by message type. Why a table: it saves building and hashing a string for each message. */
+/** Counter names by message type. Why: a table saves building and hashing a string for each message. */
 const RECEIVED: Readonly<Record<Message["type"], string>> = {
   heartbeat: "received_heartbeat",
   heartbeat_ack: "received_heartbeat_ack",

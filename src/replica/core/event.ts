@@ -46,7 +46,7 @@ export type Event =
 
 /** One effect that a replica requests. */
 export type Effect =
-  /** A message to one or more peers. It may be lost, repeated, delayed or reordered. */
+  /** A message to one or more peers. The message may be lost, repeated, delayed or reordered. */
   | { readonly kind: "send"; readonly envelope: Envelope }
   /** The answer to a client request. Each request gets one answer, unless the replica stops first. */
   | { readonly kind: "reply"; readonly id: RequestId; readonly result: Result<Reply, Failure> }

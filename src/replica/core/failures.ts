@@ -134,7 +134,7 @@ export function noAgreement(selfId: ReplicaId): Failure {
   return { code: "malformed_request", message };
 }
 
-/** The disk of this replica is full, so it refuses writes. */
+/** This replica refuses writes because its disk is full. */
 export function diskFull(selfId: ReplicaId): Failure {
   return {
     code: "disk_full",
@@ -497,7 +497,7 @@ export function noSuccessor(keyspace: Keyspace, to: ReplicaId | undefined): Fail
   }
   const reason = to === undefined
     ? `no other replica can become leader of "${keyspace.name}" now`
-    : `${to} cannot become leader of "${keyspace.name}": it is already the leader or has no vote, or another transfer is running`;
+    : `${to} cannot become leader of "${keyspace.name}": that replica is already the leader or has no vote, or another transfer is running`;
   return { code: "unavailable", message: `${reason}; quartet client status shows the group` };
 }
 

@@ -18,7 +18,7 @@ export interface MemoryUse {
  * The share of the limit up to which each kind of write is accepted.
  *
  * Why copies have a higher limit than puts: replicas of equal size fill up together, and a put that one of
- * them accepts must fit on the others. Why deletes have the highest limit: they are small. The rest of the
+ * them accepts must fit on the others. Why deletes have the highest limit: deletes are small. The rest of the
  * memory is for requests in flight and for garbage.
  */
 const SHARES = { put: 0.7, copy: 0.76, delete: 0.85 } as const;

@@ -34,7 +34,8 @@ interface Peer {
   isRecovering: boolean;
   /**
    * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. Why not the
-   * offset from the local wall clock: it would be wrong from a jump of that clock until the next heartbeat.
+   * offset from the local wall clock: that offset would be wrong from a jump of that clock until the next
+   * heartbeat.
    */
   wallBeginMs: number | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
@@ -296,9 +297,9 @@ export class Peers {
   }
 
   /**
-   * The wall-clock time that decides whether keys have expired. It is the local clock, unless the clocks of
-   * most live peers are behind it, or ahead of it, by more than `clock_skew_max_ms`; then it is the median of
-   * their clocks. If no peer is live, the dead ones decide. A single peer is followed only if it is behind.
+   * The wall-clock time that decides whether keys have expired: the local clock, unless the clocks of
+   * most live peers are behind it, or ahead of it, by more than `clock_skew_max_ms`; then the median of their
+   * clocks is used. If no peer is live, the dead ones decide. A single peer is followed only if it is behind.
    * Why a field, not a method: other functions get it as an argument.
    */
   readonly agreedWallMs = (): number => {
@@ -318,7 +319,7 @@ export class Peers {
     const skewMaxMs = this.#config.settings.clockSkewMaxMs;
     const upperMs = clocks[clocks.length >> 1]!;
     if (wallMs - upperMs > skewMaxMs) return upperMs;
-    // Why not with one peer: it is unknown which of the two clocks is wrong, and an early expiry loses data.
+    // Why not with one peer: either of the two clocks may be wrong, and an early expiry loses data.
     const lowerMs = clocks[clocks.length - 1 >> 1]!;
     return clocks.length > 1 && lowerMs - wallMs > skewMaxMs ? lowerMs : wallMs;
   };

@@ -1,7 +1,7 @@
 /**
  * Unanswered requests to other replicas, in one table for most parts of a replica; `Frames` and `Filling`
  * keep their own. Unless the caller stops waiting, each replica that is asked either answers once or fails
- * once: it refuses, it becomes unreachable, or the deadline passes.
+ * once: the replica refuses or becomes unreachable, or the deadline passes.
  * @module
  */
 import { PassingMap } from "../../base/passing_map.ts";

@@ -1,6 +1,6 @@
 /**
  * Counts requests by operation, level and outcome, and measures their duration. The meter runs twice for
- * every request, so it builds no strings.
+ * every request, and so builds no strings.
  * @module
  */
 import type { Result } from "../../base/failure.ts";

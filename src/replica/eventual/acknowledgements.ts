@@ -1,6 +1,6 @@
 /**
  * A frame is a batch of client writes with the same replicas, which are sent, stored and acknowledged
- * together. It only counts acknowledgements; `Frames` sends and stores it.
+ * together. The frame only counts acknowledgements; `Frames` sends and stores it.
  * @module
  */
 import { mark } from "../../base/mark.ts";

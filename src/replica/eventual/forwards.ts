@@ -294,8 +294,8 @@ export class Forwards {
   }
 
   /**
-   * Whether this replica may find a better answer to a get: it reaches enough replicas for a get that failed,
-   * or a replica that is missing from an answer that may be stale.
+   * Whether this replica may find a better answer to a get: this replica reaches enough replicas for a get
+   * that failed, or a replica that is missing from an answer that may be stale.
    */
   #reachesMore(forward: Forward, reply: ForwardedAnswer): boolean {
     const found = foundIn(reply);
@@ -370,7 +370,7 @@ export class Forwards {
     this.#send(pending, last);
   }
 
-  /** Refuses a write that no live replica can coordinate. It has certainly not happened. */
+  /** Refuses a write that no live replica can coordinate. The write has certainly not happened. */
   #refuseUnsent(pending: Pending): void {
     mark("forwards: all coordinators died before a write was sent");
     const { id, keyspace, replicas, request: { level } } = pending.forward;

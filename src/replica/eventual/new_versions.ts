@@ -80,8 +80,8 @@ export class NewVersions {
   }
 
   /**
-   * The versions that the writer has seen, according to its context. Why the session is ignored: it covers
-   * all keys, so the write would replace siblings that the client has not read (HAZARD H11).
+   * The versions that the writer has seen, according to its context. Why the session is ignored: a session
+   * covers all keys, so the write would replace siblings that the client has not read (HAZARD H11).
    */
   #seenOf(replicas: readonly ReplicaId[], { context }: Causal): Pick<Version, "seen"> {
     const { peers, selfId, config } = this.#core;

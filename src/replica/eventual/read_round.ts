@@ -113,8 +113,8 @@ export class ReadRound {
   }
 
   /**
-   * The replicas that must be asked again. Their answers lack a version that was written in a session, so
-   * they may also lack versions that its writer had seen.
+   * The replicas that must be asked again. Their answers lack a version that was written in a session, and so
+   * may also lack versions that its writer had seen.
    *
    * Why not the other replicas: an answer is recent enough if it includes the version or a descendant, or if
    * the version was already known when the replica was asked. At that time each version that the writer had

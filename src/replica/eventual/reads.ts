@@ -75,7 +75,8 @@ export class Reads {
     const { keyspace, key, level } = request;
     const replicas = keyspace.replicasOf(key);
     const required = requiredCount(level, keyspace.copies);
-    // Why not a copy that missed a tombstone collection: it may have deleted values, whose tombstones are gone.
+    // Why not a copy that missed a tombstone collection: the copy may hold deleted values, whose tombstones
+    // are gone.
     const { isLeftOut } = this.#core.collecting;
     const holdsCopy = replicas.includes(selfId) && !isLeftOut;
     const former = keyspace.formerQuorumOf(key, level);

@@ -111,7 +111,7 @@ export class HintedHandoff {
   }
 
   /**
-   * Whether there are hints that are too old for their targets. They are removed once anti-entropy has
+   * Whether there are hints that are too old for their targets. Such hints are removed once anti-entropy has
    * delivered the writes.
    */
   get hasOld(): boolean {

@@ -51,7 +51,7 @@ export function encodeHint({ sinceMs, stamp, record = NOTHING }: Hint): Uint8Arr
   return bytes;
 }
 
-/** Encodes a `delivered` record. It removes a hint whose stamp is not later than this one. */
+/** Encodes a `delivered` record, which removes a hint whose stamp is not later than this one. */
 export function encodeDelivered(stamp: Stamp): Uint8Array {
   const bytes = new Uint8Array(9);
   bytes[0] = DELIVERED;

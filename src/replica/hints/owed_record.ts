@@ -1,7 +1,8 @@
 /**
  * The stored form of an owed record, which lists writes and the replicas that may lack them. The coordinator
- * stores it together with its own copies (HAZARD H8). It is removed once all replicas have acknowledged the
- * writes. Otherwise hints replace it, as far as their limits allow. Disk format: only append.
+ * stores it together with its own copies (HAZARD H8). The record is removed once all replicas have
+ * acknowledged the writes. Otherwise hints replace it, as far as their limits allow. Disk format: only
+ * append.
  *
  * ```
  * owed   JSON [keyspace, key, "target target …", keyspace, key, …] | (u8 10 | record)?

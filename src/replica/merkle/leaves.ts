@@ -90,8 +90,8 @@ export function digestOf(key: ByteString, record: Uint8Array): Digest {
 /**
  * Computes two halves of 32 bits, one from key and head, the other from key and checksum, and mixes them.
  *
- * Why not the checksum alone: it is linear, so equal changes in two records could cancel each other in the
- * XOR.
+ * Why not the checksum alone: the checksum is linear, so equal changes in two records could cancel each other
+ * in the XOR.
  */
 function digest(key: ByteString, record: Uint8Array): void {
   let a = 0x811c9dc5;

@@ -95,8 +95,8 @@ export interface Comparison {
 }
 
 /**
- * The tree of one replica over some cells of one keyspace. It is a view, so changes of the leaves are visible
- * at once.
+ * The tree of one replica over some cells of one keyspace. The tree is a view, so changes of the leaves are
+ * visible at once.
  */
 export class MerkleTree {
   /** The number of all cells of the keyspace; a power of two. */

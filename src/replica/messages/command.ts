@@ -42,7 +42,7 @@ export interface ExpireCommand {
   readonly until: number;
 }
 
-/** A transaction, or an increment as a transaction without conditions. It writes each key at most once. */
+/** A transaction, or an increment as a transaction without conditions. No key is written twice. */
 export interface TransactionCommand extends Transaction {
   readonly op: "txn";
   /** The stamp that the leader assigned to all writes of the transaction. */

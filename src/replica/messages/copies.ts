@@ -131,7 +131,7 @@ export interface FilledMessage {
   readonly unknown?: true;
   /** The sender has all keys that the current layout assigns to it. */
   readonly whole?: true;
-  /** The sender's copies are outdated: they may lack writes that it has acknowledged. */
+  /** The sender's copies are outdated, and may lack writes that the sender has acknowledged. */
   readonly outdated?: true;
   /**
    * The sender has only keys that the layout assigns to it, so an anti-entropy pass finds everything that the

@@ -1,7 +1,7 @@
 /**
  * Counts the keys that this replica copies during a move while its copies of them do not count towards
- * levels. The counts are stored, because each step of a move restarts the replica. They are kept until this
- * replica has such copies in a later step.
+ * levels. Each step of a move restarts the replica, so the counts are stored, and kept until this replica has
+ * such copies in a later step.
  * @module
  */
 import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";

@@ -1,4 +1,4 @@
-/** The subcommands of `quartet replica`. They read the data directory of a stopped replica. @module */
+/** The subcommands of `quartet replica`, which read the data directory of a stopped replica. @module */
 import { flagLines } from "../../text/help_text.ts";
 import type { LocalVerb } from "../../text/verb.ts";
 import { DUMP } from "./dump.ts";

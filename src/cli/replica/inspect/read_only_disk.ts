@@ -1,4 +1,4 @@
-/** A `Disk` that only reads: it creates, writes, renames and removes nothing. @module */
+/** A `Disk` that only reads, and never creates, writes, renames or removes anything. @module */
 import { join } from "@std/path";
 import { codeOf, reasonOf } from "../../../host/disk_error.ts";
 import type { Disk, DiskFile } from "../../../ports.ts";

@@ -103,7 +103,7 @@ function requireStore(path: string, names: readonly string[]): void {
 
 /**
  * Locks the directory while the returned file is open. Undefined if there is no lock file: then no replica
- * uses the directory, and it is not locked.
+ * uses the directory, and no lock is taken.
  */
 async function lock(path: string, names: readonly string[]): Promise<Deno.FsFile | undefined> {
   if (!names.includes(LOCK_FILE)) return undefined;

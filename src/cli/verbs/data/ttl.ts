@@ -44,7 +44,7 @@ export function ttlExitCode(
     reply.receipt.version?.expires_ms !== undefined;
   if (isKept) return 0;
   output.note(
-    `${output.paintErr.yellow("warning")}: the value is stored, but it never expires, because ` +
+    `${output.paintErr.yellow("warning")}: the value is stored but never expires, because ` +
       `${reply.receipt.coordinator} runs an earlier version of quartet; update this replica`,
   );
   return ERRORS.unsupported_version.exit;
