@@ -27,6 +27,7 @@ import { Dials } from "./connection/dials.ts";
 import { HeldRequests } from "./connection/held_requests.ts";
 import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
 import { HELD_TOO_MANY } from "./connection/refusals.ts";
+import { weightOf } from "./connection/request_queue.ts";
 import type { Hmac } from "./handshake.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";
 import type { TransportCounters, TransportOptions } from "./transport_options.ts";
@@ -38,6 +39,7 @@ interface PendingRequest {
   readonly id: WireId;
   readonly expected: Expected;
   readonly isWatch: boolean;
+  readonly weight: number;
   readonly isWrite: boolean;
   /** Whether the replica has the request, and must answer it. */
   isStarted: boolean;
@@ -409,7 +411,16 @@ export class TcpTransport {
       onRequest: (connection, id, request, expected) => {
         const requestId = this.#nextRequestId++;
         const isWatch = request.op === "watch";
-        const pending = { connection, id, expected, isWatch, isWrite: isWrite(request), isStarted: false };
+        const weight = weightOf(request);
+        const pending = {
+          connection,
+          id,
+          expected,
+          isWatch,
+          weight,
+          isWrite: isWrite(request),
+          isStarted: false,
+        };
         this.#requests.set(requestId, pending);
         const start = (): void => {
           pending.isStarted = !isAboutConfig(request);

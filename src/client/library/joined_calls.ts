@@ -9,7 +9,7 @@
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import type { Level } from "../../protocol/level.ts";
+import { type Level, LEVELS } from "../../protocol/level.ts";
 import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Operation, TransactionRequest } from "../../protocol/request.ts";
@@ -208,10 +208,11 @@ async function learn(
   return result;
 }
 
-/** Whether a call may share a request. An invalid key or value would make the whole request fail. */
+/** Whether a call may share a request. An invalid key, value or level would make the whole request fail. */
 function isPlain(request: GetRequest | PutRequest, { signal }: Limits): boolean {
-  const { key, session } = request;
+  const { key, level, session } = request;
   if (signal !== undefined || session !== undefined) return false;
+  if (level !== undefined && !LEVELS.includes(level)) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;
   if (request.op === "get") return true;
   const { value, ttl_ms, context, expect } = request;

@@ -93,6 +93,11 @@ export class AnswerTurns {
     return false;
   }
 
+  /** Adds the cost of further requests that started together with the last one. */
+  charge(requestCount: number): void {
+    if (this.#isShared) this.#spend(requestCount * REQUEST_BYTES);
+  }
+
   /** Records the answer to a request. `expected` is that of `enter`, or 0 in a second call for a request. */
   end(expected: Expected, answerBytes: number): void {
     this.#spend(Math.max(0, answerBytes - foreseenBytes(expected)));

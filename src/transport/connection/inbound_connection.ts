@@ -23,7 +23,7 @@ import type { AnswerTurns, Expected } from "./answer_turns.ts";
 import { LineChannel, type Socket } from "./line_channel.ts";
 import { isSilent, type LineFaults } from "./obstruction.ts";
 import { CHANGED, isTooMuch, OVERLOADED, STOPPING } from "./refusals.ts";
-import { RequestQueue } from "./request_queue.ts";
+import { RequestQueue, type Share } from "./request_queue.ts";
 
 /** The part of the transport that accepted connections use. */
 export interface InboundContext {
@@ -202,10 +202,10 @@ export class InboundConnection {
   }
 
   /** Queues the answer to a request of `onRequest`. Returns its length, or 0 if the connection is closed. */
-  reply(id: WireId, result: Result<Reply, Failure>, { isWatch } = { isWatch: false }): number {
+  reply(id: WireId, result: Result<Reply, Failure>, share: Share = { isWatch: false, weight: 1 }): number {
     const { outbox, isClosed } = this.#channel;
     const line = isClosed ? "" : encodeReply(id, isTooMuch(result, outbox.chars) ? OVERLOADED : result);
-    this.#requests.onAnswer(line.length, result.ok ? undefined : result.failure.code, { isWatch });
+    this.#requests.onAnswer(line.length, result.ok ? undefined : result.failure.code, share);
     if (!isClosed) {
       outbox.pushLine(line);
       this.#account();

@@ -4,11 +4,24 @@
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { CLIENT_QUEUE_BYTES_MAX, CONNECTION_REQUESTS_MAX, WATCHES_MAX } from "../../protocol/limits.ts";
+import type { Request } from "../../protocol/request.ts";
 import type { ParsedRequest } from "../codec/request.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "./answer_turns.ts";
 
 /** Limit on the requests in flight, at most until the first answer shows how large the answers are. */
 const FIRST_REQUESTS_MAX = 16;
+
+/** The share of a request in the limits of its connection. */
+export interface Share {
+  readonly isWatch: boolean;
+  /** The result of `weightOf`. */
+  readonly weight: number;
+}
+
+/** The number of requests as which a request counts: one for each entry of `put_many`. */
+export function weightOf(request: Request): number {
+  return request.op === "put_many" ? request.entries.length : 1;
+}
 
 /** The part of a connection that its request queue uses. */
 export interface RequestQueueOptions {
@@ -27,6 +40,8 @@ export class RequestQueue {
   #waiting: ParsedRequest[] = [];
   #chars = 0;
   #inFlightCount = 0;
+  /** The total weight of the requests in flight. */
+  #weight = 0;
   /** The number of watches in flight. Their answers are usually small and come much later. */
   #watchCount = 0;
   /** Whether this client waits for its turn. */
@@ -63,9 +78,8 @@ export class RequestQueue {
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
     // Why a separate limit: watches wait for changes, and must not block other requests.
-    const count = this.#inFlightCount - this.#watchCount;
-    const expectedChars = count * (this.#expected ?? 0);
-    return count >= countMax || this.#watchCount >= WATCHES_MAX ||
+    const expectedChars = (this.#inFlightCount - this.#watchCount) * (this.#expected ?? 0);
+    return this.#weight - this.#watchCount >= countMax || this.#watchCount >= WATCHES_MAX ||
       this.#options.untakenChars() + expectedChars > CLIENT_QUEUE_BYTES_MAX;
   }
 
@@ -86,12 +100,9 @@ export class RequestQueue {
   }
 
   /** Records the answer to a request. `chars` is the length of the answer. */
-  onAnswer(
-    chars: number,
-    failure: ErrorCode | undefined,
-    { isWatch }: { readonly isWatch: boolean },
-  ): void {
+  onAnswer(chars: number, failure: ErrorCode | undefined, { isWatch, weight }: Share): void {
     this.#inFlightCount--;
+    this.#weight -= weight;
     if (isWatch) this.#watchCount--;
     this.#expected = expectedAfter(this.#expected, chars, failure);
   }
@@ -117,7 +128,12 @@ export class RequestQueue {
   #startNext(expected: Expected): void {
     const parsed = this.#waiting.shift()!;
     if (this.#waiting.length === 0) this.#chars = 0;
-    if (parsed.isRequest) this.#inFlightCount++;
+    if (parsed.isRequest) {
+      const weight = weightOf(parsed.request);
+      this.#inFlightCount++;
+      this.#weight += weight;
+      if (weight > 1) this.#options.turns.charge(weight - 1);
+    }
     // A watch waits for changes, and must not take the turn of other clients meanwhile.
     const isWatch = parsed.isRequest && parsed.request.op === "watch";
     if (isWatch) {
