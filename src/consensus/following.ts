@@ -1,5 +1,5 @@
 /**
- * The state of this member as a follower: up to which entry its log matches that of the leader, and what it has
+ * The state of this member as a follower: how far its log matches the leader's log, and which entries it has
  * acknowledged. `progress.ts` is the leader's view.
  * @module
  */
@@ -39,8 +39,8 @@ export class Following {
     const isRepeated = end <= this.#matched;
     this.#matched = Math.max(this.#matched, end);
     this.#round = Math.max(this.#round, round);
-    // Why answer repeated entries: the first acknowledgement may be lost, and the leader must not mistake a
-    // slow disk for a dead member.
+    // Repeated entries are answered too. Why: the first acknowledgement may be lost, and the leader must not
+    // mistake a slow disk for a dead member.
     if (end <= savedIndex || isRepeated) this.#isAnswerDue = true;
   }
 
@@ -61,8 +61,8 @@ export class Following {
 
   /** Rejects entries whose previous entry, at `index`, does not match. The leader continues from `next`. */
   reject(index: number, next: number): Appended {
-    // Why round 0: the term may not be on disk yet, and only a member that remembers its term may confirm a
-    // round.
+    // A rejection carries round 0. Why: the term may not be on disk yet, and only a member that remembers its
+    // term may confirm a round.
     return { kind: "appended", term: this.#term, match: 0, round: 0, rejected: { index, next } };
   }
 }

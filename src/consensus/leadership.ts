@@ -14,7 +14,10 @@ import type { ReadRounds, ReadTicket } from "./read_rounds.ts";
 /** Number of heartbeats in one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 3;
 
-/** Number of election timeouts from the start of a failed transfer to the next one without a request. */
+/**
+ * Number of election timeouts from the start of a failed transfer until the leader may start another
+ * unrequested one.
+ */
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
 /** The state and functions of a member that its leadership uses. */
@@ -71,8 +74,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether this leader may start a transfer without a request. Why a pause after a failed one: the leader
-   * serves nothing during a transfer, and the next one may fail too, for example if all disks are full.
+   * Whether this leader may start a transfer without a request. The leader pauses after a failed transfer.
+   * Why: the leader serves nothing during a transfer, and the next transfer may fail too, for example if all
+   * disks are full.
    */
   get mayHandOver(): boolean {
     const { nowMs, timeoutMs } = this.#options;
@@ -100,9 +104,9 @@ export class Leadership<C> {
    * Replicates to the members in the latest membership. New members get the log from `next` on, and report
    * which entries they lack.
    *
-   * Why learners wait until the change is committed: a member that restarts in the same directory under a new
-   * name drops its old state when it first hears from the leader. By then nothing may depend on the old state
-   * (HAZARD H29).
+   * New learners wait until the change is committed. Why: a member that restarts in the same directory under
+   * a new name drops its old state when it first hears from the leader. By then nothing may depend on the old
+   * state (HAZARD H29).
    */
   updateMembers(next: number): void {
     const { voters, learners } = this.#log.membership;
@@ -217,8 +221,8 @@ export class Leadership<C> {
       (voter) => voter === self ? savedIndex() : this.#progress.get(voter)!.match,
     );
     if (reached <= commit()) return commit();
-    // Why the term is compared: an entry of an earlier term can still be replaced, even if a majority has it
-    // on disk (Raft, figure 8).
+    // Only an entry of this term is committed by counting copies. Why: an entry of an earlier term can still
+    // be replaced, even if a majority has it on disk (Raft, figure 8).
     return this.#log.termAt(reached) === term ? reached : commit();
   }
 
@@ -323,7 +327,7 @@ export class Leadership<C> {
     return entries;
   }
 
-  /** Of the other voters that were not silent for an election timeout, the one with the longest log. */
+  /** The voter with the longest log, among the other voters that have answered within an election timeout. */
   #pickTarget(): MemberName | undefined {
     const { self, timeoutMs } = this.#options;
     const nowMs = this.#options.nowMs();

@@ -1,5 +1,6 @@
 /**
- * Messages between the members of one group, and the entries of their log. Wire format: only append.
+ * Messages between the members of one group, and the entries of their log. These types are a wire format, so
+ * they may only be extended.
  *
  * `C` is the type of a command. `Raft` does not interpret commands.
  * @module
@@ -27,7 +28,7 @@ export interface Entry<C> {
   readonly membership?: Membership;
 }
 
-/** Asks for a vote. With `pre` it only asks whether the member would grant one (Raft thesis, 9.6). */
+/** Asks for a vote. With `pre`, asks only whether the member would grant its vote (Raft thesis, 9.6). */
 export interface VoteRequest {
   readonly kind: "request_vote";
   readonly term: number;

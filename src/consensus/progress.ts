@@ -76,8 +76,8 @@ export class Progress {
 
   /** The acknowledgements are overdue. Moves `next` back, so that the entries are sent again. */
   resend(): void {
-    // Why not from `match` on: `match` is 0 until the member has answered once, and the leader's log may not
-    // go back that far.
+    // Resending starts at the oldest append in flight, not at `match`. Why: `match` is 0 until the member has
+    // answered once, and the leader's log may not go back that far.
     this.next = Math.max(this.match + 1, this.#inFlight[0]?.first ?? 0);
     this.#inFlight = [];
     this.#isProbing = true;

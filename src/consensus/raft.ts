@@ -457,7 +457,7 @@ export class Raft<C> {
       this.#effects.push({ kind: "entries_lost", index: previous, last: lastIndex });
     }
     const next = previous > lastIndex ? lastIndex + 1 : this.#log.firstOfTermAt(previous);
-    // Why never ask for committed entries: those entries match, and the leader may have compacted them.
+    // Never ask for committed entries. Why: those entries match, and the leader may have compacted them.
     this.#send([leader], this.#following.reject(previous, Math.max(next, this.#commit + 1)));
   }
 

@@ -2,7 +2,9 @@
 import { assert } from "../base/assert.ts";
 import type { Entry, MemberName, Membership } from "./messages.ts";
 
-/** The entry before the kept ones: the last one that was compacted, or that a snapshot includes. */
+/**
+ * The entry just before the retained entries: the last entry that was compacted, or that a snapshot includes.
+ */
 export interface LogBegin {
   readonly index: number;
   readonly term: number;
@@ -59,9 +61,9 @@ export class RaftLog<C> {
   }
 
   /**
-   * Whether a member is a voter, or its removal is not committed yet. Why the second: if only the removed
-   * member has the entry with its removal, that member votes for no other member. The others may need its
-   * vote, so the removed member must be able to win an election.
+   * Whether a member is a voter, or its removal is not committed yet. Why: if only the removed member has the
+   * entry with its removal, that member votes for no other member. The others may need its vote, so the
+   * removed member must be able to win an election.
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;
@@ -79,9 +81,10 @@ export class RaftLog<C> {
    * Whether this member needs a snapshot up to this entry. `commit` is the local commit index. `keptFrom` is
    * the last entry that the leader has compacted.
    *
-   * Why not if the log has the entry: the snapshot would replace later entries, which may be acknowledged.
-   * Why not if the leader has all entries after `commit`: those entries are enough, and show whether the
-   * leader has lost committed entries.
+   * False if the log has the entry. Why: the snapshot would replace later entries, which may be acknowledged.
+   *
+   * Also false if the leader has all entries after `commit`. Why: those entries are enough, and show whether
+   * the leader has lost committed entries.
    */
   lacks({ index, term }: Pick<LogBegin, "index" | "term">, commit: number, keptFrom = Infinity): boolean {
     return index > commit && this.termAt(index) !== term && commit < keptFrom;

@@ -24,7 +24,7 @@ export interface Chosen<Value> {
   readonly value: Value;
 }
 
-/** The state of a voter, which must be on disk before an answer leaves. */
+/** The state of a voter, which must be on disk before an answer is sent. */
 export interface VoterState<Value> {
   readonly chosen: Chosen<Value>;
   /** Proposals for the next change are accepted only with this ballot or a greater one. */
@@ -43,7 +43,7 @@ export interface Proposal<Value> {
   readonly value: Value;
 }
 
-/** A question to a voter. `number` is that of the change. */
+/** A question to a voter. `number` is the number of the change. */
 export type Question<Value> =
   | { readonly kind: "prepare"; readonly number: number; readonly ballot: Ballot }
   | ({ readonly kind: "accept"; readonly number: number } & Proposal<Value>)
@@ -110,8 +110,8 @@ export interface ProposeOptions<Value> {
   readonly ballot: Ballot;
   readonly voters: readonly string[];
   /**
-   * The members that learn a chosen value before all others: those that it does not remove. Requires: not
-   * empty.
+   * The members that learn a chosen value first: those that the value does not remove. Requires: the result
+   * is not empty.
    */
   readonly stayingIn: (value: Value) => readonly string[];
   /** Sends a question to one voter; undefined if it does not answer. */
@@ -129,8 +129,9 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
   if (accepted.kind === "chosen") return accepted;
   if (accepted.kind !== "granted") return { ...accepted, mayHappen: true };
   const next = { number, value };
-  // Why wait until a staying member knows the value: removed members, such as the proposer, may stop as soon
-  // as they know it, without telling another member. The others learn it when they next ask a member.
+  // Wait until a remaining member knows the value. Why: removed members, such as the proposer, may stop as
+  // soon as they know the value, without telling another member. The other members learn the value when they
+  // next ask a member.
   const learned = await poll({ ...options, voters: options.stayingIn(value) }, {
     kind: "learn",
     chosen: next,
@@ -141,9 +142,9 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
 }
 
 /**
- * The ballot that restores a vote is so many rounds above all known promises. Why: the voter may have promised a
- * greater ballot that the others do not know yet. If its forgotten promise still counted, that ballot could win
- * although another value is chosen.
+ * The ballot that restores a vote is this many rounds above all known promises. Why: the voter may have
+ * promised a greater ballot that the others do not know yet. If its forgotten promise still counted, that
+ * ballot could win although another value is chosen.
  */
 const RECOVERY_ROUNDS = 1000;
 
@@ -171,8 +172,9 @@ export async function recoverVote<Value>(
   );
   if (known.length < others.length) return undefined;
   const accepted = lastAccepted(known);
-  // Why `abstainsLater`: the accepted value may be chosen. The voter may have known this, and may have forgotten
-  // votes on the changes after it. If no other voter has accepted a value, there are no such votes.
+  // With an accepted value, the vote is restored only for the next change. Why: that value may be chosen. The
+  // voter may have known the outcome, and may have forgotten votes on later changes. If no other voter has
+  // accepted a value, there are no such votes.
   return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
 }
 
@@ -200,7 +202,7 @@ function poll<Value>(
   const majority = Math.floor(voters.length / 2) + 1;
   const granted = new Map<string, Answer<Value>>();
   let openCount = voters.length;
-  /** The greatest round of a ballot above ours. */
+  /** The greatest round of a ballot above the proposer's ballot. */
   let round: number | undefined;
   const onAnswer = (voter: string, answer: Answer<Value> | undefined): void => {
     openCount--;

@@ -61,7 +61,7 @@ export class Saves {
     return this.#isDiskFull;
   }
 
-  /** Lets `next` write again what a full disk refused. */
+  /** Lets `next` repeat the writes that a full disk refused. */
   retry(): void {
     this.#isDiskFull = false;
   }
@@ -83,8 +83,9 @@ export class Saves {
   next(state: HardState, last: number): NextSave | undefined {
     if (this.#isDiskFull) return undefined;
     const first = this.#firstUnsaved;
-    // Why the state is written again with entries while its first write is pending: a full disk may refuse
-    // the first write and accept the second, and no stored entry may have a later term than the stored state.
+    // While the first write of the state is pending, the state is written again with new entries. Why: a full
+    // disk may refuse the first write and accept the second, and no stored entry may have a later term than
+    // the stored state.
     const isNew = first > last ? !this.isSubmitted(state) : !this.holds(state);
     if (!isNew && first > last) return undefined;
     const unsaved = isNew ? state : undefined;
@@ -109,12 +110,13 @@ export class Saves {
     if (!isStored) {
       this.#isDiskFull = true;
       if (state !== undefined) this.#submitted = this.#state;
-      // Why never below `#index`: a snapshot may have replaced the entries that the disk refused.
+      // Entries up to `#index` are never written again. Why: a snapshot may have replaced the entries that
+      // the disk refused.
       if (last >= first) this.#firstUnsaved = Math.min(this.#firstUnsaved, Math.max(first, this.#index + 1));
       return;
     }
     if (state !== undefined) this.#state = state;
-    // Why the condition: entries after a gap are not part of the log yet.
+    // `#index` advances only without a gap. Why: entries after a gap are not part of the log yet.
     if (last >= first && first <= this.#index + 1) this.#index = Math.max(this.#index, last);
   }
 

@@ -52,7 +52,7 @@ export function watchDirectory(disk: DenoDisk, onLost: (loss: DirectoryLostError
     const loss = await disk.findLoss();
     if (isStopped) return;
     if (loss !== undefined) return onLost(loss);
-    // Why not an interval: checks must not pile up when the disk hangs.
+    // Each check schedules the next check. Why: with an interval, checks would pile up when the disk hangs.
     timer = setTimeout(check, CHECK_MS);
   };
   let timer = setTimeout(check, CHECK_MS);
@@ -71,12 +71,12 @@ export function checkKeys(engine: Engine, config: ClusterConfig): void {
   const problem = keysProblem(stored, config);
   if (problem !== undefined) throw new DirectoryError(problem);
   const write = keysWrite(stored, config);
-  // Why not wait for the write: the log keeps the order, so the record is durable before any data of a new
-  // keyspace, unless the disk is full. Then a later start writes the record.
+  // The write is not awaited. Why: the log keeps the order, so the record is durable before any data of a new
+  // keyspace. If the disk is full, a later start writes the record.
   if (write !== undefined) engine.apply([write], () => {});
 }
 
-/** Whether a data directory is as old as its cluster, not added later; undefined until this is known. */
+/** Whether a data directory dates from the bootstrap of its cluster; undefined until this is known. */
 export function isFirstDirectory(store: StoreReader): boolean | undefined {
   const layout = store.get(FILLED_KEY);
   return layout && decodeLayout(layout).founding === true;

@@ -22,7 +22,7 @@ export class DirectoryLostError extends Error {
 export class DenoDisk implements Disk {
   readonly directory: string;
   readonly pace = new SyncPace();
-  /** The locked file. Why keep it open: closing it would release the lock. */
+  /** The locked file, which stays open. Why: closing the file would release the lock. */
   #lock: { readonly name: string; readonly file: Deno.FsFile; readonly inode: string } | undefined;
   /** The inode of the directory when it was locked. */
   #inode = "";
@@ -89,7 +89,8 @@ export class DenoDisk implements Disk {
   }
 
   pause(ms = 0): Promise<void> {
-    // Why not always a timer: a timer waits for at least a millisecond, even if no other event is waiting.
+    // A delay of 0 uses no timer. Why: a timer waits for at least a millisecond, even if no other event is
+    // waiting.
     return new Promise((resolve) => void (ms === 0 ? setImmediate(resolve) : setTimeout(resolve, ms)));
   }
 
@@ -97,7 +98,7 @@ export class DenoDisk implements Disk {
    * Checks that the locked directory still exists with all known files. If not, resolves to the error with
    * which running and later calls fail, except reads of open files.
    *
-   * Why check the lock file: while it is open, no other file can get its inode.
+   * The lock file identifies the directory. Why: while that file is open, no other file can get its inode.
    */
   async findLoss(): Promise<DirectoryLostError | undefined> {
     if (this.#lock === undefined || this.#loss !== undefined) return this.#loss;
@@ -106,7 +107,8 @@ export class DenoDisk implements Disk {
       const found = await inodeAt(join(this.directory, name));
       if (found !== inode) return this.#lose(await this.#describeLoss(name));
       const present = new Set(await this.#list());
-      // Why check again: files may have been created or renamed while the list was read.
+      // Files that seem to be missing are checked again. Why: files may have been created or renamed while
+      // the list was read.
       const missing = [...this.#names].find((each) => !present.has(each) && !this.#exists(each));
       return missing === undefined ? undefined : this.#lose(missingFileText(this.directory, missing));
     } catch (cause) {
@@ -122,8 +124,8 @@ export class DenoDisk implements Disk {
   }
 
   /**
-   * Throws for a failed sync. Why never `DiskFullError`: a sync must not be retried, as it may have lost
-   * data.
+   * Throws for a failed sync, but never a `DiskFullError`. Why: a failed sync may have lost data, and must
+   * not be retried.
    */
   failSync(cause: unknown): never {
     throw codeOf(cause) === undefined ? cause : new DiskError(this.directory, cause);
@@ -139,8 +141,8 @@ export class DenoDisk implements Disk {
   }
 
   /**
-   * Like `explain`, for a read. Why damage: the rest of the disk may work, and other replicas may have the
-   * data.
+   * Like `explain`, for a read, but reports `EIO` as damaged data. Why: the rest of the disk may work, and
+   * other replicas may have the data.
    */
   explainRead(cause: unknown, file: string, { offset, length }: { offset: number; length: number }): unknown {
     if (codeOf(cause) !== "EIO") return this.explain(cause);
@@ -161,7 +163,7 @@ export class DenoDisk implements Disk {
       this.requireKept();
       return value;
     } catch (cause) {
-      // Why look for a loss: a removed directory causes various errors.
+      // Check whether the directory is lost. Why: a removed directory causes various errors.
       if (!isDiskFull(cause)) await this.findLoss();
       throw this.#loss ?? this.explain(cause);
     }
@@ -280,7 +282,8 @@ class DenoDiskFile implements DiskFile {
     } catch (cause) {
       this.#disk.failSync(cause);
     }
-    // Why after the sync: data in a removed directory is lost even if it was synced.
+    // The directory is checked after the sync. Why: data in a removed directory is lost even if it was
+    // synced.
     this.#disk.requireKept();
   }
 

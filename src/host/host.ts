@@ -1,6 +1,6 @@
 /**
  * Runs one replica on the real machine: connects the replica with its data directory, storage engine,
- * connections and timer. Independent of the command line, and never ends the process.
+ * connections and timer. The host does not know the command line, and never ends the process.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -161,7 +161,8 @@ export class Host {
       draw: () => Math.random(),
       onChange: () => onFaults(),
     });
-    // Events up to the next flush usually share one time, because reading the clocks for each is slow.
+    // Events up to the next flush usually share one timestamp, because reading the clocks for each event is
+    // slow.
     let turnNow: Now | undefined;
     const flush = guarded(() => {
       runner.flush();
@@ -210,11 +211,12 @@ export class Host {
         if (!local.onReply(requestId, result)) transport.reply(requestId, result);
       },
       flush: () => transport.flush(),
-      // Why two microtasks: reads that ended together resume before the second one, so that all of them are
-      // handled before the flush.
+      // The flush waits for two microtasks. Why: reads that ended together resume before the second
+      // microtask, so all of them are handled before the flush.
       wake: () => queueMicrotask(() => queueMicrotask(flush)),
     });
-    // Why guarded: an exception in the replica must stop it, and not only fail this request.
+    // The call is guarded. Why: an exception in the replica must stop the replica, and not only fail this
+    // request.
     const local = new LocalClient((requestId, request) =>
       guarded(() => runner.feed({ kind: "request", id: requestId, request }))()
     );
@@ -247,7 +249,8 @@ export class Host {
       onLink: (peer, state, version) => isOver || runner.feed({ kind: "link", peer, state, version }),
       onRejected: (reason) => runner.feed({ kind: "rejected", reason }),
       onRequest: (requestId, request) => {
-        // Why answer faults here: a paused replica must still accept the request that ends the pause.
+        // The host answers fault requests itself. Why: a paused replica must still accept the request that
+        // ends the pause.
         const answer = request.op === "fault" ? answerFault(request) : undefined;
         const reply = (result: Result<Reply, Failure>): void => {
           transport.reply(requestId, result);
@@ -366,7 +369,7 @@ export class Host {
     changeLive(this.#options.config, config);
   }
 
-  /** Whether the data directory is as old as the cluster; undefined until this is known. */
+  /** Whether the data directory dates from the bootstrap of the cluster; undefined until this is known. */
   get isFirst(): boolean | undefined {
     return isFirstDirectory(this.#parts.store.engine.reader);
   }
@@ -405,7 +408,7 @@ export class Host {
     stopTicking();
     faults?.heal();
     await Promise.all([this.#transport.stop({ drainMs: 0 }), this.#http?.stop({ drainMs: 0 })]);
-    // Why close the engine: a removed file uses disk space until it is closed.
+    // Close the engine. Why: a removed file uses disk space until it is closed.
     await store.engine.close().catch((cause) => {
       // The engine's last write fails with the loss that is already being handled.
       if (cause !== loss) throw cause;
@@ -448,9 +451,11 @@ export class Host {
     this.#isStopping = true;
     // A paused replica could not complete its requests.
     faults?.heal();
-    // Why before the stop: otherwise clients of strong keyspaces would have to wait for an election.
+    // Transfer leadership before the stop. Why: otherwise clients of strong keyspaces would have to wait for
+    // an election.
     await handOver();
-    // Why another time limit: the store must be closed cleanly even if a connection does not close.
+    // The wait has its own time limit. Why: the store must be closed cleanly even if a connection does not
+    // close.
     const late = Promise.withResolvers<void>();
     const timer = setTimeout(late.resolve, DRAIN_MS + CLOSE_MS);
     const drained = Promise.all([
@@ -463,7 +468,8 @@ export class Host {
     // A pause may have been injected since, and a runner cannot be paused twice.
     faults?.heal();
     if (this.#stoppedServing !== undefined) store.disk.close();
-    // Why not after a failure, for example because of a damaged table: the replica cannot be paused.
+    // The store is not passed on after a failure, such as a damaged table. Why: a failed replica cannot be
+    // paused.
     else if (next !== undefined && !runner.isBusy && isSameStore(this.#options, next)) {
       // Why: this replica must write nothing after the next one has read the store.
       runner.pause();

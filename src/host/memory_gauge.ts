@@ -23,8 +23,8 @@ const YOUNG_BYTES = 96 * MIB;
 const BASE_BYTES = 50 * MIB;
 
 /**
- * Memory per byte of V8's heap. Why more than 1: each small typed array also takes about 100 bytes outside
- * the heap.
+ * Memory per byte of V8's heap, which is more than 1. Why: each small typed array also takes about 100 bytes
+ * outside the heap.
  */
 const PER_HEAP_BYTE = 1.9;
 
@@ -53,7 +53,7 @@ const PRESSURE_BYTES = 256 * MIB;
  */
 const GROWTH_MAX = 1.3;
 
-/** Growth that is allowed in addition, so that a small heap is not collected all the time. */
+/** Additional growth that is allowed, so that a small heap is not collected all the time. */
 const GARBAGE_BYTES = 16 * MIB;
 
 /** V8 has this function only with the flag `--expose-gc`. */

@@ -1,6 +1,6 @@
 /**
  * The memory limit of this process: free memory of the machine, limits of its cgroups, and `ulimit`. Only
- * Linux reports all of them. On other systems only the machine's memory is known.
+ * Linux reports all three; on other systems only the machine's memory is known.
  * @module
  */
 
@@ -17,8 +17,8 @@ const NO_LIMIT_BYTES = 2 ** 60;
 /**
  * The memory limit of a process that uses `usedBytes`; `Infinity` if unknown.
  *
- * Why the used plus the free memory, and not the size of the machine or the limit of the cgroup: other
- * processes may use a part of both.
+ * The limit is the used plus the free memory, not the size of the machine or the limit of the cgroup. Why:
+ * other processes may use a part of both.
  */
 export function memoryLimit(usedBytes: number, read: ReadText = readFile): number {
   return Math.min(usedBytes + machineRoom(read), groupLimit(usedBytes, read), processLimit(usedBytes, read));

@@ -13,8 +13,8 @@ const CLIENTS_MIN = 4;
 const SOCKETS_MAX = 4 * CONNECTIONS_MAX;
 
 /**
- * If open files are limited, connections leave at least about one in this many free. Why: the store has up to
- * about 150 tables, and the replica halts if the store cannot open a file.
+ * If open files are limited, connections leave at least about `1 / STORE_SHARE` of the limit free. Why: the
+ * store has up to about 150 tables, and the replica halts if the store cannot open a file.
  */
 const STORE_SHARE = 5;
 
@@ -63,10 +63,10 @@ export function filesNeeded(need: FilesNeed): number {
 }
 
 /**
- * The connection limits for a limit on open files; undefined if there is no room for a few clients.
+ * The connection limits for a limit on open files; undefined if that limit does not allow even a few clients.
  *
- * Why only a third of the files if the limit is low: each closed connection may leave a lingering socket, and
- * as many more connections may be open until they are refused.
+ * With a low limit, served connections get only a third of the files. Why: each closed connection may leave a
+ * lingering socket, and as many more connections may be open until they are refused.
  */
 export function placesWithin(filesMax: number, { peerCount, hasHttp }: FilesNeed): Places | undefined {
   const reserved = filesMax === Infinity ? 0 : Math.max(FILES_RESERVED, Math.floor(filesMax / STORE_SHARE));

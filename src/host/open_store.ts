@@ -1,6 +1,6 @@
 /**
- * The open data directory of a replica. When one replica replaces another in the same process, it continues
- * with the open store of the old one if possible, because closing and opening a store can take seconds.
+ * The open data directory of a replica. A replica that replaces another in the same process takes over the
+ * open store if possible, because closing and opening a store can take seconds.
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
@@ -18,7 +18,7 @@ import type { HostOptions } from "./host_options.ts";
 /** Interval at which the host calls `Engine.tick`. */
 export const TICK_MS = 20;
 
-/** The options in which a replica may differ from the one that it replaces. */
+/** The options in which a replica may differ from the replica that it replaces. */
 export type Replacement = Pick<HostOptions, "config" | "id" | "dataDirectory">;
 
 /** The open store of one data directory. */
@@ -27,7 +27,7 @@ export class OpenStore {
   readonly engine: Engine;
   readonly leaves: Leaves;
   readonly epoch: string;
-  /** Called when the store fails. Each replica that uses the store sets its own. */
+  /** Called when the store fails. Each replica that uses the store sets its own callback. */
   halt: (cause: unknown) => void;
 
   private constructor(
@@ -80,7 +80,9 @@ export class OpenStore {
   }
 }
 
-/** Whether a replica with the options `next` can use the open store of one with the options `before`. */
+/**
+ * Whether a replica with the options `next` can use the open store of a replica with the options `before`.
+ */
 export function isSameStore(before: Replacement, next: Replacement): boolean {
   return describe(before) === describe(next);
 }

@@ -62,7 +62,7 @@ export interface Replaceable {
   readonly release: () => void;
   /** Changes settings of the running replica. Requires: `isLiveChange`. */
   readonly configure: (config: ClusterConfig) => void;
-  /** Whether the data directory is as old as the cluster; undefined until this is known. */
+  /** Whether the data directory dates from the bootstrap of the cluster; undefined until this is known. */
   readonly isFirst: () => boolean | undefined;
   /** Ends the process as a stop signal does, because the cluster has removed the replica. */
   readonly leave: () => void;
@@ -95,7 +95,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   let store: OpenStore | undefined;
   const front = new HttpFront(changesView);
   const turns = new AnswerTurns((wake) => void setTimeout(wake));
-  /** Why only for the first start: a restart must not force the recovery of the keyspaces again. */
+  /**
+   * Only the first start uses this option. Why: a restart must not force the recovery of the keyspaces again.
+   */
   let { acceptLoss } = options;
   const isMendable = (cause: unknown): cause is CorruptionError =>
     cause instanceof CorruptionError && isTable(cause.file) && !damaged.includes(cause.file);
@@ -111,7 +113,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     log.write("error", `halted: ${text}`, { exit: exitCode });
     if (cause instanceof Error && cause.stack) log.write("error", cause.stack);
     if (log.isFile) printError(`error: ${id} halted: ${text}`);
-    // Why exit at once: nothing may be acknowledged after the error.
+    // Exit at once. Why: nothing may be acknowledged after the error.
     Deno.exit(exitCode);
   };
   haltOnUncaught(halt);
@@ -200,8 +202,8 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       status.peers.every(({ id, alive, recovering }) => !alive || !recovering || !peers.includes(id));
   };
   /**
-   * The peers whose answers counted when requests began to wait. Why not when this replica restarts: its
-   * peers may have restarted before it, and may still be recovering.
+   * The peers whose answers counted when requests began to wait. The list is not taken later, when this
+   * replica restarts. Why: its peers may have restarted first, and may still be recovering.
    */
   let counted: readonly ReplicaId[] | undefined;
   const hold = async (): Promise<void> => {
@@ -224,7 +226,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     let before: readonly ReplicaId[] = [];
     let isRefused = false;
     restarted = (async () => {
-      // Why first: requests in flight would fail when the links to the peers close.
+      // Hold requests first. Why: requests in flight would fail when the links to the peers close.
       await hold();
       before = counted ?? [];
       // The replica may have found a damaged table meanwhile.
@@ -232,7 +234,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       const replaced = host!;
       faults = continuedIn(next.config, replaced.status.faults ?? []);
       host = undefined;
-      // Why not with `between`: that callback may change the directory.
+      // The store is not kept open if `between` is given. Why: that callback may change the directory.
       store = await replaced.stop({ isReplaced: true, ...(between === undefined && { next }) });
       await between?.();
       damaged.length = 0;
@@ -242,7 +244,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
         await (await start()).ready;
       } catch (cause) {
         if (between !== undefined || !isOfConfig(cause)) throw cause;
-        // Why go back: the same error would end every replica of the cluster.
+        // Return to the previous configuration. Why: the same error would end every replica of the cluster.
         log.write("error", `cannot use the new configuration: ${describeHalt(cause).text}`);
         if (cause instanceof HttpAddressError) wire = undefined;
         current = former;
@@ -258,13 +260,14 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       !known.includes(peer) && !keyspaces.some((keyspace) => keyspace.gainsKeys(peer));
     const peers = next.config.members.map((member) => member.id)
       .filter((peer) => peer !== next.id && isNeeded(peer));
-    // Why before requests continue: without its peers this replica may lack data, or have none.
+    // Requests continue only after the wait for the peers. Why: without its peers this replica may lack data,
+    // or have none.
     const met = waitUntil(() => peers.every((peer) => alivePeers().includes(peer)), MEET_MS)
       .then(() => waitUntil(() => isWhole(before), HOLD_MS))
       .then(release);
     return { met, isRefused };
   };
-  // Why before the start: the first HTTP request may already replace the replica.
+  // The callback runs before the start. Why: the first HTTP request may already replace the replica.
   options.onReplaceable?.({
     replace,
     alivePeers,
@@ -277,7 +280,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     isFirst: () => host?.isFirst,
     leave: () => left.resolve("removed"),
   });
-  // Why a separate variable: a restart may replace `host` before the replica is ready.
+  // The first host has its own variable. Why: a restart may replace `host` before the replica is ready.
   const first = await start();
   const member = config.members.find((candidate) => candidate.id === id)!;
   const address = placeText({ host: member.host, port: first.port });
@@ -309,7 +312,10 @@ export async function waitUntil(holds: () => boolean, withinMs: number): Promise
   }
 }
 
-/** The faults that continue with another configuration. Why not a pause: a paused replica cannot start. */
+/**
+ * The faults that continue with another configuration. A pause is dropped. Why: a paused replica cannot
+ * start.
+ */
 function continuedIn({ members }: ClusterConfig, faults: readonly ActiveFault[]): ActiveFault[] {
   return faults.flatMap((fault): ActiveFault[] => {
     if (fault.kind !== "cut") return fault.kind === "pause" ? [] : [fault];
@@ -330,7 +336,7 @@ function isTable(file: string): boolean {
 
 /** Makes SIGHUP reopen the log file, for log rotation, instead of ending the process. */
 export function reopenOnHangup(log: HostLog): void {
-  // Why not on Windows: there SIGHUP means that the console closes, which ends the process.
+  // Windows is excluded. Why: there SIGHUP means that the console closes, which ends the process.
   if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => log.reopen());
 }
 
@@ -339,7 +345,8 @@ export function describeHalt(cause: unknown): { text: string; exitCode: number }
   const text = cause instanceof Error
     ? `${cause.name === "Error" ? "" : `${cause.name}: `}${cause.message}`
     : String(cause);
-  // Why not unread files: the disk may have failed for a moment, so a service manager should start again.
+  // A failed read does not count as damage. Why: the disk may have failed only for a moment, so a service
+  // manager should restart the replica.
   const isDamaged = cause instanceof CorruptionError ? !cause.isUnread : cause instanceof DirectoryLostError;
   return { text, exitCode: isDamaged ? EXIT.corrupt : EXIT.bug };
 }

@@ -19,9 +19,9 @@ const STALL_MS = 20;
 /** After this number of small syncs on another thread, the disk is tested again. */
 const TEST_INTERVAL = 200;
 
-/** The pace of one disk. */
+/** Tracks whether the syncs of one disk are fast or slow. */
 export class SyncPace {
-  /** The number of slow syncs that count against the disk. A fast one resets it. */
+  /** The number of slow syncs that count against the disk. A fast sync resets the count. */
   #slowCount = 0;
   /** The number of small syncs on another thread until the next test. */
   #restCount = 0;

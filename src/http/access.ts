@@ -23,8 +23,8 @@ export class Access {
   /**
    * The error for a request with a foreign `Host`, if this replica listens on a loopback address.
    *
-   * Why check the header: with DNS rebinding, a web page points its own name at this address, and the browser
-   * would let the page read the answers.
+   * Why: with DNS rebinding, a web page points its own name at this address, and the browser would let the
+   * page read the answers.
    */
   hostProblem({ headers }: Pick<HttpRequest, "headers">): HttpResponse | undefined {
     const host = headers.get("host");
@@ -36,8 +36,8 @@ export class Access {
   }
 
   /**
-   * The error for a POST from a page of another site. Why only POST: before a PUT or DELETE to another site,
-   * a browser sends a preflight request (OPTIONS), which this API rejects.
+   * The error for a POST from a page of another site. Only POST is checked. Why: before a PUT or DELETE to
+   * another site, a browser sends a preflight request (OPTIONS), which this API rejects.
    */
   originProblem({ method, headers }: Pick<HttpRequest, "method" | "headers">): HttpResponse | undefined {
     const origin = headers.get("origin");

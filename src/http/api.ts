@@ -1,6 +1,6 @@
 /**
- * The HTTP API of one replica: checks whether a request is allowed, and calls the route of its path.
- * Independent of sockets.
+ * The HTTP API of one replica: checks whether a request is allowed, and calls the route of its path. The API
+ * does not know about sockets.
  * @module
  */
 import type { Place } from "../config/cluster.ts";
@@ -108,8 +108,8 @@ export class HttpApi {
     const keys = pairs.filter((pair) => pair.startsWith("key="));
     const [key] = keys;
     if (key === undefined || keys.length > 1) return request;
-    // Why a letter is escaped: a PUT to /kv-store/update_view may change the members, and one to
-    // /kv-store/%75pdate_view always writes the key.
+    // A leading lower-case letter is escaped. Why: a PUT to /kv-store/update_view may change the members, but
+    // a PUT to /kv-store/%75pdate_view always writes the key.
     const text = escapePart(key.slice("key=".length))
       .replace(/^[a-z]/, (letter) => `%${letter.charCodeAt(0).toString(16)}`);
     const path = `${request.path}/${text}`;

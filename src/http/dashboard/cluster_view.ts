@@ -1,6 +1,6 @@
 /**
  * The status of every member, for the dashboard. Members are asked only when a request arrives, and requests
- * shortly after it get the same answer.
+ * that follow shortly get the same answer.
  * @module
  */
 import { placeText } from "../../config/cluster.ts";
@@ -14,7 +14,7 @@ import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.t
 /** Requests within this time after the first one get the same answer. */
 const FRESH_MS = 900;
 
-/** Timeout for the status of another member. A slower one is listed without its status. */
+/** Timeout for the status of another member. A slower member is listed without its status. */
 const STATUS_MS = 700;
 
 /** Timeout for asking a silent member whether it is paused. */

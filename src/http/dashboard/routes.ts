@@ -24,7 +24,7 @@ import { DASHBOARD_PAGE } from "./page.ts";
 /** Timeout for the answer of another member. */
 const MEMBER_MS = 1000;
 
-/** Error codes for an invalid request. If a member answers with one of them, its answer is the response. */
+/** Error codes for an invalid request. If a member answers with such a code, that answer is the response. */
 const REQUEST_ERRORS: ReadonlySet<string> = new Set([
   "malformed_request",
   "key_out_of_range",

@@ -158,7 +158,7 @@ function isSession(value: unknown): value is string {
   return typeof value === "string" && value.length <= TOKEN_CHARS_MAX && parseSession(value) !== undefined;
 }
 
-/** A name or key as text. Why a check: the conversion of an object could throw. */
+/** A name or key as text; empty for an object. Why: the conversion of an object could throw. */
 function textOf(name: unknown): string {
   return typeof name === "object" ? "" : String(name);
 }

@@ -1,8 +1,9 @@
 /**
  * `If-Match`, `If-None-Match` and `ETag`: the tag of a key is its version. A read may name the version that
- * the client has. A write may have a condition only in a strong keyspace. Other keyspaces compare nothing
- * before a write: the condition would be ignored, and the write could replace a version that the client has
- * not seen.
+ * the client has.
+ *
+ * A write may have a condition only in a strong keyspace. Why: other keyspaces compare nothing before a
+ * write, so the write could replace a version that the client has not seen.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -81,7 +82,7 @@ export function withWriteTag(
  * The response to a read. A value has its version as the tag, unless it has siblings. The status becomes 304
  * if the read found a value, and `If-None-Match` contains that tag or `*`.
  *
- * Why a weak tag outside strong keyspaces: a weak tag never fulfils `If-Match` (RFC 9110, 13.1.1).
+ * Outside strong keyspaces the tag is weak. Why: a weak tag never fulfils `If-Match` (RFC 9110, 13.1.1).
  */
 export function withReadTag(
   { headers }: Pick<HttpRequest, "headers">,
@@ -102,7 +103,7 @@ export function withReadTag(
     each.trim().replace(/^W\//, "")
   );
   const isKnown = known.includes("*") || tag !== undefined && known.includes(tag.replace(/^W\//, ""));
-  // Why not if it may be stale: a 304 could not say so.
+  // A value that may be stale gets no 304. Why: a 304 could not report that the value may be stale.
   return isKnown && !maybe_stale ? { ...tagged, status: 304, body: "", bytes: undefined } : tagged;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Requests for one key. The fields of an HTTP request become a request of the wire protocol, and the parser
- * of that protocol checks them. So fields with the same name mean the same in both protocols.
+ * Converts an HTTP request for one key into a request of the wire protocol. The parser of that protocol
+ * checks the fields, so fields with the same name mean the same in both protocols.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";

@@ -63,8 +63,8 @@ function isForm(as: string): as is keyof typeof FORMS {
 }
 
 /**
- * Whether the headers select a binary value. Why not if they also list other media types: programs that
- * accept any response do so, and expect JSON.
+ * Whether the headers select a binary value. False if the header also lists other media types. Why: programs
+ * that accept any response send such a list, and expect JSON.
  */
 function isForBytes(op: KeyOp, { headers }: HttpRequest): boolean {
   const type = headers.get(op === "put" ? "content-type" : "accept") ?? "";

@@ -215,7 +215,8 @@ function kvFields(request: HttpRequest): Result<KvFields, HttpResponse> {
   if (typeof session !== "string") {
     return fail(kvProblem('"causal_payload" is not text; send the payload of the last response'));
   }
-  // Why check the token here: the error of the replica would name the field `session`, which this path lacks.
+  // The token is checked here. Why: the error of the replica would name the field `session`, which this path
+  // lacks.
   if (session.length > TOKEN_CHARS_MAX || parseSession(session) === undefined) {
     return fail(
       kvProblem(

@@ -25,18 +25,21 @@ export interface LiveView {
   /** Finishes the HTTP requests in flight, and makes new ones wait for the next view, for a limited time. */
   prepare(): Promise<void>;
   /**
-   * Applies a view from another member if it is later than the current view, and resolves when this member
-   * runs with it. With `isNew` this member joins the cluster with an empty directory, even if the view is
-   * older. False if the view is malformed, or if this member cannot join.
+   * Applies a view from another member if that view is later than the current view, and resolves when this
+   * member runs with the view. With `isNew` this member joins the cluster with an empty directory, even if
+   * the view is older. False if the view is malformed, or if this member cannot join.
    */
   accept(given: { readonly view: unknown; readonly isNew: boolean }): Promise<boolean>;
   /** Makes this server and the one at an address members of the same cluster. */
   add(address: string): Promise<Result<ChangedView, Failure>>;
-  /** Removes the member at an address. If it is alive, the other members first get data that they lack. */
+  /**
+   * Removes the member at an address. If that member is alive, the other members first get data that they
+   * lack.
+   */
   remove(address: string): Promise<Result<ChangedView, Failure>>;
 }
 
-/** The replica behind the API. */
+/** The replica that serves the API. */
 export interface Backend {
   readonly config: ClusterConfig;
   readonly selfId: string;

@@ -20,7 +20,7 @@ export class Router {
   /**
    * All routes that match the path, for all methods.
    *
-   * Why decode after matching: `%2F` is a slash within a key, and does not separate segments.
+   * Parameters are decoded after matching. Why: `%2F` is a slash within a key, and does not separate segments.
    */
   find(path: string): Match[] {
     return this.#entries.flatMap(({ route, pattern }) => {

@@ -112,7 +112,8 @@ export function binaryReply(result: Result<Reply, Failure>): HttpResponse {
   if (bytes === undefined) return malformed("the value is not base64; read it with as=text");
   const headers = {
     ...(receipt.session !== undefined && { [SESSION.header!]: receipt.session }),
-    // Why not with siblings: the context would also replace the values that the client has not received.
+    // A reply with siblings has no context. Why: the context would also replace the values that the client
+    // has not received.
     ...(receipt.context !== undefined && siblings === undefined && { [CONTEXT.header!]: receipt.context }),
     ...(receipt.maybe_stale && { "X-Quartet-Maybe-Stale": "true" }),
   };

@@ -58,7 +58,8 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       const parsed = parseAsWire({ op: "watch", keyspace, ...given, after, wait_ms: 0 });
       if (!parsed.ok) return errorResponse(parsed.failure);
       if (parsed.value.op !== "watch") return replyResponse(await ask(parsed.value));
-      // Why a first request: an error must be the response, and not an event.
+      // A first request is sent before the stream begins. Why: an error must be the response, and not an
+      // event.
       const { key, prefix } = parsed.value;
       const first = await ask(parsed.value);
       if (!first.ok && first.failure.code !== "compacted") return errorResponse(first.failure);
@@ -79,8 +80,8 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
 }
 
 /**
- * The events of a watch. Why no request is repeated after a failure: only this replica is asked, and the
- * client may connect to another one.
+ * The events of a watch. No request is repeated after a failure. Why: only this replica is asked, and the
+ * client may connect to another replica.
  */
 async function* eventsOf(
   ask: Backend["ask"],
@@ -90,7 +91,8 @@ async function* eventsOf(
   options.signal.addEventListener("abort", () => end.abort(), { once: true });
   let failure: Failure | undefined;
   yield `retry: ${RETRY_MS}\n\n`;
-  // Why at once: a client that loses the connection before the first change must know where to continue.
+  // The cursor is sent at once. Why: a client that loses the connection before the first change must know
+  // where to continue.
   if (options.after !== undefined) {
     yield eventOf({ changes: [], next: options.after, isReset: false, isStale: false });
   }

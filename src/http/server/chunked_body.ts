@@ -1,4 +1,4 @@
-/** Decodes a chunked body (RFC 9112, 7.1) as its bytes arrive. Does no I/O. @module */
+/** Decodes a chunked body (RFC 9112, 7.1) as its bytes arrive. The decoder does no I/O. @module */
 
 /** The state of a body after the bytes decoded so far. */
 export type ChunkedState = "open" | "ended" | "invalid" | "too_large";
@@ -19,7 +19,7 @@ const LF = 10;
 export class ChunkedBody {
   readonly #bytesMax: number;
   /**
-   * The decoded bytes, in an array that usually grows by doubling. Why not a list of pieces: a piece of one
+   * The decoded bytes, in one array that usually grows by doubling. Why: in a list of pieces, a piece of one
    * byte would take about 100 bytes of memory.
    */
   #kept = new Uint8Array(0);

@@ -1,9 +1,10 @@
 /**
- * One HTTP connection: splits its bytes into requests, answers them in order, and closes if the client
- * is too slow. The connection does not know the API.
+ * One HTTP connection: splits its bytes into requests, answers them in order, and closes if the client is too
+ * slow. The connection does not know the API.
  *
- * Why not `node:http`: its limits for time, size and number of requests differ between versions of Deno, and
- * a compiled binary may be based on a version without them. See `DESIGN.md`.
+ * The server does not use `node:http`. Why: the limits of that module for time, size and number of requests
+ * differ between versions of Deno, and a compiled binary may be based on a version without them. See
+ * `DESIGN.md`.
  * @module
  */
 import type { Socket } from "node:net";
@@ -274,7 +275,7 @@ export class HttpConnection {
     this.#isNew = false;
     const { bodyBytesMax } = this.#context;
     const isComplete = head.value.length !== "chunked" && head.value.length <= input.length;
-    // Why before the body arrives: a client without access must not use the memory.
+    // The request is checked before its body arrives. Why: a client without access must not use the memory.
     const refusal = isComplete ? undefined : this.#context.refusal(head.value);
     if (refusal !== undefined) return this.#refuseRest(refusal, head.value);
     if (head.value.length !== "chunked" && head.value.length > bodyBytesMax) {
@@ -319,7 +320,7 @@ export class HttpConnection {
     if (this.#context.turns.enter(this.#expected, this.#begin)) this.#begin();
   }
 
-  /** Why one function for each connection: `AnswerTurns` tells clients apart by this function. */
+  /** Each connection has its own function. Why: `AnswerTurns` tells clients apart by this function. */
   readonly #begin = (): boolean => {
     const next = this.#next;
     this.#next = undefined;
@@ -439,9 +440,8 @@ export class HttpConnection {
   }
 
   /**
-   * Ends the connection after the last response.
-   *
-   * Why not close at once: unread input would reset the connection, and the client could lose the response.
+   * Ends the connection after the last response, but does not close it at once. Why: unread input would reset
+   * the connection, and the client could lose the response.
    */
   #linger(): void {
     this.#state = "lingering";

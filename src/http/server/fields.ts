@@ -131,8 +131,8 @@ function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules)
 }
 
 /**
- * The text of a body; undefined if it is invalid. Why decode `text` separately: a value keeps its byte-order
- * mark.
+ * The text of a body; undefined if the body is invalid. The format `text` is decoded separately. Why: a value
+ * keeps its byte-order mark.
  */
 function bodyText(body: Uint8Array, kind: "json" | "form" | "text"): string | undefined {
   if (kind !== "text") {
@@ -148,9 +148,9 @@ function bodyText(body: Uint8Array, kind: "json" | "form" | "text"): string | un
 }
 
 /**
- * Whether a text body seems to be the JSON object of a put with the wrong media type. Why the charset
- * matters: `fetch`, C# and others send every string as `text/plain; charset=utf-8` by default, but
- * `text/plain` alone only if the program asks for it.
+ * Whether a text body seems to be the JSON object of a put with the wrong media type. Only a type with a
+ * charset is suspect. Why: `fetch`, C# and others send every string as `text/plain; charset=utf-8` by
+ * default, but `text/plain` alone only if the program asks for it.
  */
 function isMislabelled(text: string, type: string | undefined, rules: FieldRules): boolean {
   if (!/;\s*charset=/i.test(type ?? "") || !/^[\uFEFF\s]*\{/.test(text)) return false;
@@ -167,7 +167,7 @@ function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
 
 /** The format of the body, or the error if it is not supported. */
 function formatOf(type: string | undefined, { body }: FieldRules): BodyFormat | HttpResponse {
-  // Why any type: curl labels the body from `--data-binary` as a form.
+  // Any media type is accepted for bytes. Why: curl labels the body from `--data-binary` as a form.
   if (body[0] === "bytes") return "bytes";
   const [name = "", ...parameters] = (type ?? "").split(";").map((part) => part.trim().toLowerCase());
   const charset = parameters.find((parameter) => parameter.startsWith("charset="))?.slice("charset=".length);

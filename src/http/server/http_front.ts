@@ -12,7 +12,7 @@ export type HttpServing = Pick<
   "port" | "connectionCount" | "heldBytes" | "counters" | "onShortage" | "pause" | "resume" | "stop"
 >;
 
-/** The server, and the replica behind it. */
+/** The server, and the replica that answers its requests. */
 export class HttpFront {
   #server: HttpServer | undefined;
   /** The functions of the current replica; undefined while there is none. */

@@ -17,7 +17,7 @@ import { Listener } from "./listener.ts";
 /** Options of `HttpServer`. */
 export interface HttpServerOptions {
   readonly place: Place;
-  /** Read for each request, because the next replica behind `HttpFront` may have another limit. */
+  /** Read for each request, because the next replica that `HttpFront` serves may have another limit. */
   readonly valueBytesMax: number;
   /**
    * Limit for connections that are served at the same time. Default and maximum: `HTTP_CONNECTIONS_MAX`.
@@ -200,7 +200,8 @@ export class HttpServer {
       },
       onBug: (cause) => {
         this.counters.internalErrors++;
-        // Why not halt for every bug: a request must not stop a replica whose state is intact.
+        // Only a violated invariant halts the replica. Why: a request must not stop a replica whose state is
+        // intact.
         if (cause instanceof InvariantError) halt(cause);
         else onError(cause);
       },
@@ -208,8 +209,9 @@ export class HttpServer {
   }
 
   /**
-   * Whether one more client may connect. At the limit, closes the oldest connection without a first
-   * request head, or else the one that has been idle the longest, if for at least `displaceMs`.
+   * Whether one more client may connect. At the limit, closes the oldest connection without a first request
+   * head, or else the connection that has been idle the longest, if it has been idle for at least
+   * `displaceMs`.
    */
   #hasRoom(): boolean {
     if (this.#connections.size < this.#connectionsMax) return true;
@@ -255,7 +257,8 @@ export class HttpServer {
     if (this.#options.turns === undefined) this.#context.turns.sweep();
     for (const connection of this.#connections) connection.sweep(nowMs);
     for (const connection of this.#refused) connection.sweep(nowMs);
-    // Why not wait until all connections are closed: a client may keep an idle connection open.
+    // A stop waits only for responses, not until all connections are closed. Why: a client may keep an idle
+    // connection open.
     if (this.#isEmpty && !this.#isBusy()) this.#isEmpty();
   }
 

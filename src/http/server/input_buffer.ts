@@ -1,4 +1,4 @@
-/** The unused input of one connection. Does no I/O. @module */
+/** The unused input of one connection. The buffer does no I/O. @module */
 
 const NOTHING = new Uint8Array(0);
 const CR = 13;
@@ -26,7 +26,7 @@ export class InputBuffer {
   /** Appends received bytes. Requires: the caller does not modify them afterwards. */
   push(piece: Uint8Array): void {
     if (this.length === 0) {
-      // Why not copy the piece: most requests arrive in one piece.
+      // The piece is used without a copy. Why: most requests arrive in one piece.
       this.#bytes = piece;
       this.#begin = this.#searched = 0;
       this.#end = piece.length;

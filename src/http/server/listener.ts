@@ -1,9 +1,9 @@
 /**
  * Accepts connections at one address.
  *
- * Why the listener tests itself: if the process runs out of file descriptors, even for a moment, a `node:net`
- * listener silently stops accepting connections forever. So the listener connects to itself after a time
- * without connections, and is replaced if it does not accept.
+ * The listener connects to itself after a time without connections, and is replaced if it does not accept.
+ * Why: if the process runs out of file descriptors, even for a moment, a `node:net` listener silently stops
+ * accepting connections forever.
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
@@ -40,8 +40,8 @@ export class Listener {
   /** Starts to listen. Its errors are usually those of `Deno.listen`. */
   static async start(options: ListenerOptions): Promise<Listener> {
     const { host: hostname, port } = options.place;
-    // Why try `Deno.listen` first: callers need the class of the error, such as `AddrInUse`, and errors of
-    // `node:net` have only a message.
+    // `Deno.listen` is tried first. Why: callers need the class of the error, such as `AddrInUse`, and errors
+    // of `node:net` have only a message.
     if (port !== 0) Deno.listen({ hostname, port }).close();
     const listener = new Listener(options);
     await listener.#listen(port);
@@ -90,7 +90,8 @@ export class Listener {
   async #accepts(): Promise<boolean> {
     const sinceMs = this.#acceptedMs;
     using _probe = await Deno.connect({ hostname: this.#options.place.host, port: this.#port });
-    // Why several checks: a process that was paused needs time to accept the waiting connections.
+    // The test checks several times. Why: a process that was paused needs time to accept the waiting
+    // connections.
     for (let check = 0; check < CHECKS && this.#acceptedMs === sinceMs && !this.#isClosed; check++) {
       await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
     }
@@ -98,7 +99,8 @@ export class Listener {
   }
 
   #makeServer(): Server {
-    // Why half open: a client may close its side after its last request, and still read the response.
+    // Connections may be half open. Why: a client may close its side after its last request, and still read
+    // the response.
     return createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (socket) => {
       this.#acceptedMs = performance.now();
       this.#options.onSocket(socket);

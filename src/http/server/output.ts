@@ -6,7 +6,10 @@
 import type { Socket } from "node:net";
 import type { OutputTurns } from "../../transport/connection/output_turns.ts";
 
-/** Maximum size of a piece. Why so small: the server sees the progress of a slow client after each piece. */
+/**
+ * Maximum size of a piece. Pieces are small. Why: the server sees the progress of a slow client after each
+ * piece.
+ */
 const PIECE_BYTES = 64 * 1024;
 
 /** Queues bytes and writes them in order. */

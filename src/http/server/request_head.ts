@@ -1,5 +1,5 @@
 /**
- * Parses the head of an HTTP/1 request (RFC 9112). Strict: if a proxy and this server read a head
+ * Parses the head of an HTTP/1 request strictly (RFC 9112). Why: if a proxy and this server read a head
  * differently, a client can smuggle a request past the proxy.
  * @module
  */
@@ -52,7 +52,8 @@ const SINGLE = new Set([
 export function parseRequestHead(text: string): Result<RequestHead, HttpResponse> {
   const lines = text.split("\r\n");
   const line = REQUEST_LINE.exec(lines[0]!);
-  // Why a copy: a substring keeps the whole head in memory, and a value in the query may be stored.
+  // The target is copied. Why: a substring keeps the whole head in memory, and a value in the query may
+  // be stored.
   const target = line === null ? undefined : parseTarget(byteString(encodeText(line[2]!)));
   if (line === null || target === undefined) return refuse(requestLineProblem(lines[0]!));
   if (lines.length - 1 > HTTP_FIELDS_MAX) {
@@ -129,7 +130,7 @@ function addHeader(headers: Map<string, string>, line: string): string | undefin
 }
 
 /**
- * The rest of a line without the spaces and tabs around it. Why no regular expression: `[ \t]+$` can
+ * The rest of a line without the spaces and tabs around it. Uses no regular expression. Why: `[ \t]+$` can
  * take quadratic time.
  */
 function withoutBlanks(line: string, begin: number): string {
@@ -140,7 +141,9 @@ function withoutBlanks(line: string, begin: number): string {
   return line.slice(begin, end);
 }
 
-/** The length of the body. Why so strict: request smuggling uses ambiguous lengths (RFC 9112, 6.3). */
+/**
+ * The length of the body. Ambiguous lengths are rejected. Why: request smuggling uses them (RFC 9112, 6.3).
+ */
 function bodyLength(
   headers: ReadonlyMap<string, string>,
   isOld: boolean,
