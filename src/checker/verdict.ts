@@ -33,7 +33,7 @@ export interface Judgement {
   readonly measured?: string;
 }
 
-/** The verdict on a history under a model. `sentence` explains it. */
+/** The verdict on a history under a model. `sentence` explains the verdict. */
 export type Verdict =
   | { readonly outcome: "ok"; readonly sentence: string }
   | { readonly outcome: "unknown"; readonly sentence: string }

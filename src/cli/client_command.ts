@@ -18,7 +18,7 @@ const LOCAL_NAMES: readonly string[] = [...LOCAL_VERBS.map((verb) => verb.name),
 
 /** Runs `quartet client …` and returns the exit code. */
 export async function clientCommand(args: readonly string[]): Promise<number> {
-  // Why before parsing: with --json, a parse error must be JSON too.
+  // Look for --json before parsing. Why: with --json, a parse error must be JSON too.
   const end = args.indexOf("--");
   const beforeEnd = args.slice(0, end < 0 ? undefined : end);
   const output = new Output({ isJson: beforeEnd.includes("--json") });
@@ -43,7 +43,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
     const timeoutText = given.flags.get("timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
     const { options, config, file, found } = await accessOf(given.flags, timeoutMs);
-    // Why not for every verb: scripts would print this note again and again.
+    // Only the console and `status` print this note. Why: scripts would print it again and again.
     const isAboutCluster = action === undefined ? isAtTerminal() : findVerb(name!)?.name === STATUS.name;
     if (found !== undefined && isAboutCluster) output.note(found);
     if (action === undefined) {

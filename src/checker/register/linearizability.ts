@@ -105,7 +105,8 @@ export function judgeLinearizability(
 function violationOf(operations: readonly Operation[], atMs: number): Violation {
   const budget = { steps: TRIAL_STEPS_MAX };
   const isWrong = (subset: readonly Operation[]): boolean => linearize(subset, budget).outcome === "none";
-  // Why first without later operations: such operations seldom matter, although the search looks ahead.
+  // Try without the later operations first. Why: such operations seldom matter, although the search looks
+  // ahead.
   const early = withWriters(operations.filter(({ invokedMs }) => invokedMs <= atMs), operations);
   const smallest = [...smallestWrong(isWrong(early) ? early : operations, isWrong)]
     .sort((a, b) => a.invokedMs - b.invokedMs);

@@ -163,9 +163,8 @@ class Search {
     if ((placed & bit) !== 0n || !mayFollow(step, content)) return undefined;
     if (needsReader && step.reads === undefined) return undefined;
     const writes = step.writes!;
-    // Why this condition: a write that no step will read can wait until it ends, or be placed just before
-    // another write. A successful compare-and-set cannot wait, because the value that it reads may be
-    // overwritten.
+    // Why: a write that no step will read can wait until it ends, or be placed just before another write. A
+    // successful compare-and-set cannot wait, because the value that it reads may be overwritten.
     const canWait = step.reads === undefined || step.isOptional;
     if (!isDue && canWait && this.#isUseless(step, placed)) return undefined;
     let now = placed | bit;

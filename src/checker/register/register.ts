@@ -19,7 +19,7 @@ export interface RegisterStep {
   readonly readsOtherThan?: Content;
   /** The content that the operation writes; absent if it writes nothing. */
   readonly writes?: Content;
-  /** Whether the outcome is unknown. Then the operation may never take effect. */
+  /** Whether the outcome is unknown, so that the operation may never take effect. */
   readonly isOptional: boolean;
 }
 
@@ -42,7 +42,7 @@ export function registerSteps(operations: readonly Operation[]): RegisterStep[] 
     const { op, value, expected, outcome } = operation;
     const isOptional = outcome === "info";
     if (hasLost(operation)) {
-      // Why this condition: if no operation writes the expected value, a conflict is always possible.
+      // Why: if no operation writes the expected value, a conflict is always possible and needs no check.
       const isPossible = expected === undefined || written.has(expected);
       if (isPossible) steps.push({ operation, readsOtherThan: contentOf(expected), isOptional });
     } else if (outcome === "fail" || isOptional && op === "get") {

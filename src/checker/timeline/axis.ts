@@ -1,9 +1,9 @@
 /**
- * Maps times to positions on the timeline.
+ * Maps times to positions on the timeline. The mapping is not linear.
  *
- * Why not linear: requests take milliseconds and histories take minutes, so most bars would be hairlines.
- * Here the width between two successive instants depends on the time between them, but has a minimum and a
- * maximum. So the order is always visible, and distances are proportional within these limits.
+ * Why: requests take milliseconds and histories take minutes, so most bars would be hairlines. The width
+ * between two successive instants depends on the time between them, but has a minimum and a maximum. So the
+ * order is always visible, and distances are proportional within these limits.
  * @module
  */
 

@@ -84,7 +84,10 @@ export interface Layout {
   readonly faults: readonly HistoryFault[];
 }
 
-/** Lays out these operations, and the faults during their time. With all operations, lays out all faults. */
+/**
+ * Lays out these operations and the faults that overlap them. If all operations are given, lays out all
+ * faults.
+ */
 export function layOut(
   story: TimelineStory,
   operations: readonly Operation[],

@@ -142,5 +142,5 @@ show(document.getElementById("g1"));
 addEventListener("beforeprint",()=>{for(const each of document.querySelectorAll("details"))each.open=true;});
 `;
 
-/** The hash of `TIMELINE_SCRIPT`, the only script that the page allows. A test checks it. */
+/** The hash of `TIMELINE_SCRIPT`, the only script that the page allows. A test checks the hash. */
 export const TIMELINE_SCRIPT_HASH = "sha256-xm2yD+38SURH8K7t2AMHQiZ1z4xEqL18tgWgcn7Qu1c=";

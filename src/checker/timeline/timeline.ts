@@ -36,7 +36,7 @@ const CLOSE_MAX = 40;
 /** Limit on the violations listed after the first one. */
 const OTHERS_MAX = 20;
 
-/** If the separate picture has operations on more keys than this, it does not show their final versions. */
+/** The separate picture omits the final versions if its operations use more than this many keys. */
 const NOTED_KEYS_MAX = 2;
 
 const STAMPS = { ok: "✓ OK", violated: "✗ VIOLATED", unknown: "? UNKNOWN" } as const;

@@ -82,7 +82,7 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
   };
 }
 
-/** The members that the cluster has now; those of the cluster file if no replica answers. */
+/** The current members of the cluster; the members in the cluster file if no replica answers. */
 async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddress[]> {
   const caller = new Caller({ ...options, coordinator: undefined });
   const present = await presentCluster({ caller }).finally(() => caller.close());

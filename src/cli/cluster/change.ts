@@ -32,7 +32,7 @@ export interface ChangeOptions {
   readonly isDryRun: boolean;
   /** Whether to make the change without asking the user. */
   readonly isAgreed: boolean;
-  /** Replicas that never return. */
+  /** Replicas that are permanently lost. */
   readonly gone?: readonly string[];
 }
 
@@ -104,17 +104,19 @@ async function askAllStatuses(call: Call): Promise<StatusView[]> {
   return cluster.ok ? await askStatuses(call.caller, cluster.value.members, ANSWER_MS) : [];
 }
 
-/** Whether a replica cannot be reached. One that is only slow has a timeout. */
+/** Whether a replica cannot be reached. A slow replica times out instead, and does not count as down. */
 function isDown({ result }: StatusView): boolean {
   return !result.ok && result.failure.code === "unavailable";
 }
 
-/** The running move of keys; undefined if none is known. `views` are statuses that the caller already has. */
+/**
+ * The move of keys in progress; undefined if none is known. `views` are statuses that the caller already has.
+ */
 export async function findMove(
   call: Pick<Call, "caller">,
   views: readonly StatusView[] = [],
 ): Promise<MoveView | undefined> {
-  // Why skip silent replicas: asking them would cost another timeout.
+  // Skip the replicas whose status request failed. Why: asking them could cost another timeout.
   const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
   const known = (await askConfigurations(call, silent)).flatMap((answer) => answer.ok ? [answer.value] : []);
   const newest = newestOf(known);
@@ -168,8 +170,8 @@ export async function askConfigurations(
 }
 
 /**
- * Proposes the change, and waits until it is in effect. Returns the number of the configuration. `down`: the
- * replicas that were down before. Only a move of keys waits for them.
+ * Proposes the change, waits until it is in effect, and returns the number of the configuration. `down` lists
+ * the replicas that were down before the change. Only a move of keys waits for these replicas.
  */
 async function carryOut(
   call: Call,

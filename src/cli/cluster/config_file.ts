@@ -105,7 +105,7 @@ function withoutNameless(problems: readonly ConfigProblem[]): readonly ConfigPro
   ];
 }
 
-/** The message of a problem. For an unknown key it may contain a suggestion. */
+/** The message of a problem. The message for an unknown key may contain a suggestion. */
 function suggest({ path, message }: ConfigProblem): string {
   const [, known] = /^unknown key; known here: (.*)$/.exec(message) ?? [];
   if (known === undefined) return message;

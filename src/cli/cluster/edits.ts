@@ -1,4 +1,4 @@
-/** Edits of a cluster file in its parsed form. Pure; the caller checks the result. @module */
+/** Pure functions that edit a parsed cluster file. The caller validates the result. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ClusterTable } from "../../config/agreed.ts";
 import { settingNames } from "../../config/cluster.ts";
@@ -52,7 +52,7 @@ export function withoutKeyspace(content: ClusterTable, name: string): Result<Clu
   return ok({ ...content, keyspace: rest });
 }
 
-/** Sets a setting, or with a name such as `main.default_level` an option of a keyspace. */
+/** Changes a setting, or an option of a keyspace if the name has the form `main.default_level`. */
 export function withSetting(content: ClusterTable, name: string, text: string): Result<ClusterTable, string> {
   const value = valueOf(text);
   if (name.includes(".")) {

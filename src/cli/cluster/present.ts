@@ -1,6 +1,6 @@
 /**
- * The cluster as it is now. After changes from the command line, such as `member add`, it can differ from the
- * cluster file of the client.
+ * The current members and configuration of a cluster. After a command such as `member add`, both can differ
+ * from the client's cluster file.
  * @module
  */
 import { ok, type Result } from "../../base/failure.ts";
@@ -15,7 +15,10 @@ import type { Call } from "../text/verb.ts";
 /** Time limit for the answer of each replica. */
 const ANSWER_MS = 1000;
 
-/** Time limit for other answers after the first one. Why so short: a paused replica does not answer. */
+/**
+ * Time limit for the other answers after the first one. The limit is short. Why: a paused replica does not
+ * answer.
+ */
 const OTHERS_MS = 100;
 
 /**

@@ -53,7 +53,8 @@ export function secretProblem(
 ): { readonly text: string; readonly mend: string } | undefined {
   const text = openAddressProblem(config);
   if (text === undefined) return undefined;
-  // Why also with --insecure: the flag allows strangers to read and write, but not to inject faults.
+  // Faults require a secret even with --insecure. Why: the flag allows strangers to read and write, but not
+  // to inject faults.
   if (config.faults) {
     return {
       text: `faults = true, but ${text}: anyone could inject faults`,
@@ -82,7 +83,7 @@ function variable(name: string): Result<string | undefined, string> {
   try {
     return ok(Deno.env.get(name)?.replace(/\r$/, ""));
   } catch (cause) {
-    // Why not `cause.message`: the message contains the value.
+    // Do not report `cause.message`. Why: that message contains the value.
     if (cause instanceof Deno.errors.InvalidData) return fail(`${name} is not UTF-8`);
     throw cause;
   }

@@ -36,7 +36,8 @@ const TOKENS =
 /**
  * Finds numbers with a point as thousands separator, which TOML reads as fractions. Requires: valid TOML.
  *
- * Why only numbers with a zero at the end: 1.125 is probably a fraction, 1.500 and 100.000 are probably not.
+ * Only numbers that end in a zero are reported. Why: 1.125 is probably a fraction, but 1.500 and 100.000 are
+ * probably not.
  */
 function groupedNumbers(text: string): TomlProblem[] {
   const problems: TomlProblem[] = [];
@@ -86,7 +87,7 @@ function typingProblem(
 ): string | undefined {
   if (line.trimStart().startsWith("```")) return `line ${at.line} is a Markdown fence; remove it`;
   if (/=\s*[+-]?\d{1,3}([.,'’ \u00A0\u202F]\d{3})+\s*(#.*)?$/.test(line)) {
-    // Why an example instead of the number: the number may be a secret without quotes.
+    // Show an example instead of the number. Why: the number may be a secret without quotes.
     return "numbers have no thousands separators; write 100000, for example";
   }
   const rest = line.slice(at.index);
@@ -115,7 +116,7 @@ function bracketsHint(reason: string, line: string): string {
 
 /** Adds the key or table of the line to the reason, if the line has one. */
 function withSource(reason: string, line: string): string {
-  // Why not the whole line: a value, or a line without `=`, may be the secret.
+  // Never show the whole line. Why: a value, or a line without `=`, may be the secret.
   const [source = ""] = /^\s*(\[[^\]]*\]*|[A-Za-z0-9_.-]+\s*=)/.exec(line) ?? [];
   return source === "" ? reason : `${reason}: ${source.trim()}${source.endsWith("=") ? " …" : ""}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Completes the last word of a command line, for the console and for shells. The candidates follow from the
- * operands and flags that a verb declares. Pure.
+ * Completes the last word of a command line, for the console and for shells. The candidates come from the
+ * operands and flags that a verb declares.
  * @module
  */
 import type { Level } from "../../protocol/level.ts";

@@ -1,4 +1,4 @@
-/** Completion scripts for shells. Each one asks the binary for candidates. @module */
+/** Completion scripts for shells. Each script asks the binary for candidates. @module */
 
 /** The supported shells. */
 export const SHELLS = ["bash", "zsh", "fish"] as const;

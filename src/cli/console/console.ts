@@ -57,7 +57,8 @@ class Console {
       onSearched: () => this.#prompt(),
       takesPaste: (text) => this.#takesPaste(text),
     });
-    // Why remove the line: one line of a quoted value is not a command, and must not be recalled as one.
+    // Keep the lines of a multi-line value out of readline's history. Why: such a line is not a command, and
+    // must not be recalled as one.
     terminal.on("history", (lines: string[]) => {
       const typed = new CommandReader();
       if (this.#command.openQuote !== undefined || typed.add(lines[0] ?? "") === undefined) lines.shift();
@@ -69,7 +70,8 @@ class Console {
       if (this.#running === undefined) this.#work().then(() => this.#isClosed && resolve(), reject);
     });
     terminal.on("SIGINT", () => this.#interrupt());
-    // Why Ctrl-Z does not suspend: a parent process such as `npx` would keep running and hold the terminal.
+    // Ctrl-Z does not suspend the console. Why: a parent process such as `npx` would keep running and hold
+    // the terminal.
     terminal.on(
       "SIGTSTP",
       () => this.#running ?? this.#say("(Ctrl-Z does not suspend the console; type exit or Ctrl-D to leave)"),
@@ -101,13 +103,14 @@ class Console {
   async #work(): Promise<void> {
     let isTypedAhead = false;
     for (let line = this.#lines.shift(); line !== undefined; line = this.#lines.shift()) {
-      // Why print the line again: lines typed ahead were shown before the output of the first command.
+      // Print the line again. Why: lines typed ahead were shown before the output of the first command.
       if (isTypedAhead) this.#aside(() => process.stdout.write(`${this.#promptText}${printable(line)}\n`));
       isTypedAhead = true;
       const command = this.#command.add(line);
       if (command === undefined) continue;
       this.#history.add(command);
-      // Why before the first await: a Ctrl-C right after the line must interrupt this command.
+      // Create the controller before the first await. Why: a Ctrl-C right after the line must interrupt this
+      // command.
       this.#running = new AbortController();
       // Text typed while a command runs gets a line without a prompt.
       this.#terminal.setPrompt("");
@@ -131,8 +134,8 @@ class Console {
   }
 
   /**
-   * Whether pasted text may be inserted. Why reject several lines: three lines pasted after `put 7 ` would
-   * store the first and run the other two.
+   * Whether pasted text may be inserted. Several lines after unquoted text are rejected. Why: three lines
+   * pasted after `put 7 ` would store the first and run the other two.
    */
   #takesPaste(text: string): boolean {
     const { line } = this.#terminal;

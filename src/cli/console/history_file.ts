@@ -49,10 +49,10 @@ export class HistoryFile {
     this.#lines.push(line);
     if (this.#lines.length > LINE_COUNT_MAX) this.#lines.shift();
     if (line.length > LINE_LENGTH_MAX) return;
-    // Why append: two consoles that run at the same time keep each other's lines.
+    // Append to the file. Why: two consoles that run at the same time must keep each other's lines.
     this.#attempt((file) => {
       Deno.mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-      // Why not `writeTextFileSync`: that call would also change the mode of an existing file, such as a
+      // Avoid `writeTextFileSync`. Why: that call would also change the mode of an existing file, such as a
       // device.
       using handle = Deno.openSync(file, { append: true, create: true, mode: 0o600 });
       writeAll(handle, `${line}\n`);
@@ -69,7 +69,7 @@ export class HistoryFile {
     }
     const lines = text.split("\n").filter((line) => line !== "");
     this.#lines = lines.slice(-LINE_COUNT_MAX);
-    // Why only a regular file: the path may be /dev/null, whose mode must not be changed.
+    // Change only a regular file. Why: the path may be /dev/null, whose mode must not be changed.
     if (!Deno.statSync(file).isFile) return;
     // An existing file may be readable by others.
     if (Deno.build.os !== "windows") Deno.chmodSync(file, 0o600);

@@ -71,7 +71,8 @@ export class LineKeys {
     this.#pasted = isBegin ? "" : undefined;
     if (isBegin || text === undefined || text === "") return;
     this.#endSearch();
-    // Why insert the text at once: its tabs are kept, and all its lines are queued before the first has run.
+    // Insert the whole text at once. Why: its tabs are kept, and all its lines are queued before the first
+    // has run.
     if (this.#options.takesPaste(text)) this.#type(text, {});
   }
 
@@ -91,7 +92,10 @@ export class LineKeys {
     }
   }
 
-  /** Shows the latest line up to index `last` that contains the query. Without a match, the line stays. */
+  /**
+   * Shows the latest line up to index `last` that contains the query. Without a match, the shown line does
+   * not change.
+   */
   #find(query: string, last = Infinity): void {
     const lines = this.#options.history();
     const wanted = query.toLowerCase();

@@ -29,7 +29,8 @@ export async function runScript(
     if (isBlankLine(text)) continue;
     const code = await session.run(text, output.isJson ? new Output({ isJson: true, line }) : output);
     if (code !== 0) {
-      // Why stop despite --keep-going: the next lines may be the rest of the value, not commands.
+      // If a quote may have ended a value too early, stop despite --keep-going. Why: the next lines may be
+      // the rest of the value, not commands.
       const continues = keepsGoing && !endsTooEarly(text);
       const end = continues ? "" : keepsGoing ? "; stopped" : "; stopped (--keep-going continues)";
       const [first = ""] = text.trim().split("\n", 1);
@@ -93,7 +94,8 @@ export async function* linesOf(stream: AsyncIterable<Uint8Array>): AsyncGenerato
   for await (const chunk of stream) {
     decoder ??= new ScriptDecoder(chunk);
     const [first, ...others] = decoder.decode(chunk).split("\n");
-    // Why not split `rest + chunk`: a long line arrives in many chunks, and each split would scan all of it.
+    // Split only the chunk, not `rest + chunk`. Why: a long line arrives in many chunks, and each split would
+    // scan the whole line.
     rest += first;
     for (const next of others) {
       yield rest.replace(/\r$/, "");
@@ -126,7 +128,7 @@ class ScriptDecoder {
     try {
       text = this.#decoder.decode(chunk, { stream: true });
     } catch {
-      // In UTF-8, this skips the rest of a character that began in the previous chunk.
+      // In UTF-8, skip the rest of a character that began in the previous chunk.
       const begin = chunk.findIndex((byte) => (byte & 0xc0) !== 0x80);
       const [valid = ""] = new TextDecoder(this.#encoding).decode(chunk.subarray(begin)).split("\ufffd", 1);
       throw this.#notText(this.#line + valid.split("\n").length - 1);

@@ -1,5 +1,5 @@
 /**
- * A session with a cluster: runs commands through one coordinator. The console and scripts use it.
+ * A session with a cluster, which runs the commands of the console or a script through one coordinator.
  * @module
  */
 import { invisibleName } from "../../base/typed_text.ts";
@@ -108,7 +108,7 @@ export class Session {
       reader.add(command);
       const words = reader.end();
       isRead = true;
-      // Why before parsing the flags: the flags of some shell verbs are unknown here.
+      // Reject shell verbs before parsing the flags. Why: the flags of some shell verbs are unknown here.
       refuseShellVerb(words[0] ?? "");
       const given = parseArguments(words, { ...LINE_FLAGS, ...flagsOf(VERBS) });
       refuseDoubtfulBlank(given.words, reader.blanksBeside);
@@ -147,8 +147,8 @@ export class Session {
 
   /**
    * Checks whether the coordinator is up. If not, returns a message that names the live replicas, if any.
-   * With `--failover`, switches to one of them instead, and the message names it. `lost` is the verb that
-   * failed.
+   * With `--failover`, switches to a live replica instead, and the message names that replica. `lost` is the
+   * verb that failed.
    */
   async checkCoordinator(
     paint: Paint,
@@ -208,7 +208,8 @@ export class Session {
     const present = await presentCluster({ caller: this.caller, config: this.#config });
     if (!present.ok) return;
     const { config } = present.value;
-    // If no replica reports a change, this is the cluster file, which may be older than the known state.
+    // If no replica reports a change, the result comes from the cluster file, which may be older than the
+    // known state.
     if (config === undefined || config !== this.#config) this.state.cluster = knownCluster(present.value);
   }
 
@@ -256,7 +257,8 @@ export class Session {
     );
     if (code === undefined) return interrupted(verb, output);
     if (caller.coordinator !== state.coordinator) {
-      // Why no warning about writes: a replica that is down or refuses a request has not applied it.
+      // No warning about writes is needed. Why: a replica that is down or refuses a request has not applied
+      // the write.
       const gone = output.paintErr.yellow(`${state.coordinator} does not accept requests`);
       output.note(`${gone}: switched to ${caller.coordinator}`);
       this.#switchTo(caller.coordinator);

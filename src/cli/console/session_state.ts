@@ -1,7 +1,4 @@
-/**
- * State of a console or script between lines: keyspace, level, coordinator, and recent keys. Pure.
- * @module
- */
+/** The state of a console or script between lines: keyspace, level, coordinator, and recent keys. @module */
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { PresentCluster } from "../cluster/present.ts";

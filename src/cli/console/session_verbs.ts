@@ -12,7 +12,7 @@ import type { SessionState } from "./session_state.ts";
 /** The part of `Session` that these verbs use. */
 export interface SessionControl {
   readonly state: SessionState;
-  /** A verb sets this to end the session. */
+  /** A verb sets this flag to end the session. */
   isOver: boolean;
   /** The lines of the history, oldest first. */
   readonly history: () => readonly string[];
@@ -23,7 +23,7 @@ export interface SessionControl {
 /** A verb of the session. Without operands, a verb that sets a value shows the current one. */
 export interface SessionVerb extends CommandShape {
   readonly details: string;
-  /** Whether the verb needs the present replicas and keyspaces of the cluster. */
+  /** Whether the verb needs the current replicas and keyspaces of the cluster. */
   readonly isAboutCluster?: true;
   /** Runs the verb and returns the exit code. Throws `UsageError`. */
   run(words: readonly string[], session: SessionControl, output: Output): number | Promise<number>;

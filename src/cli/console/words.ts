@@ -82,7 +82,8 @@ export function quoteWord(word: string): string {
     });
     return `$'${text}'`;
   }
-  // Why not double quotes for every word: a shell interprets \ $ ` and ! within them.
+  // Use double quotes only for a word without special characters. Why: a shell interprets \ $ ` and ! within
+  // double quotes.
   if (word.includes("'") && !/["\\$`!]/.test(word)) return `"${word}"`;
   return `'${word.replaceAll("'", `'\\''`)}'`;
 }
@@ -181,7 +182,7 @@ export class WordReader {
         // Within double quotes a backslash escapes only " and \; in a shell also $ and `.
         this.#partial += text[++at];
       } else {
-        // Why not character by character: a value may have millions of them.
+        // Read up to the next special character in one step. Why: a value may have millions of characters.
         const special = SPECIAL[this.#open];
         special.lastIndex = at + 1;
         const piece = text.slice(at, special.exec(text)?.index);

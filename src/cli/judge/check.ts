@@ -13,7 +13,7 @@ import { orUsageError, readText, writeTimeline } from "./named_file.ts";
 const MODEL_DEFAULT: Model = "quorum";
 const EXIT: Readonly<Record<Verdict["outcome"], number>> = { ok: 0, violated: 1, unknown: 2 };
 
-/** Maximum size of a history file. Why a limit: the whole history is read into memory. */
+/** Maximum size of a history file. Why: the whole history is read into memory. */
 const HISTORY_BYTES_MAX = 512 * 1024 * 1024;
 
 /** Maximum number of lines that are printed with the same error. */

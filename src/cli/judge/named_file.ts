@@ -16,8 +16,8 @@ export async function orUsageError<T>(problem: string, work: Promise<T>): Promis
 }
 
 /**
- * Reads a text of limited size from a file, or from stdin if the path is "-". Throws `UsageError` if it is
- * larger.
+ * Reads a text of limited size from a file, or from stdin if the path is "-". Throws `UsageError` if the text
+ * exceeds the limit.
  */
 export async function readText(path: string, bytesMax: number): Promise<string> {
   const refuse = (size: string): UsageError =>
@@ -26,7 +26,7 @@ export async function readText(path: string, bytesMax: number): Promise<string> 
   if (size > bytesMax) throw refuse(`${size}`);
   const { readable } = path === "-" ? Deno.stdin : await Deno.open(path);
   let byteCount = 0;
-  // Why count: pipes have no size, and a file may grow.
+  // Count the bytes while reading. Why: pipes have no size, and a file may grow.
   const limited = readable.pipeThrough(
     new TransformStream<Uint8Array<ArrayBuffer>, Uint8Array<ArrayBuffer>>({
       transform(part, controller): void {

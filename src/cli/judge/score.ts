@@ -39,7 +39,7 @@ export async function scoreCommand({ words, flags }: Arguments, output: Output):
   if (first === undefined) {
     throw new UsageError("sim --score takes .toml files, or a directory with .toml files");
   }
-  // Why read all files before the first run: an error in the last file must be reported at once.
+  // Read all files before the first run. Why: an error in the last file must be reported at once.
   const scenarios = await Promise.all(files.map(scenarioOf));
   const savedPath = join(dirname(first), SAVED_NAME);
   const saved = await readSaved(savedPath);

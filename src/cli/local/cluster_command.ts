@@ -89,7 +89,7 @@ async function control(setup: ClusterSetup, verb: string, ids: readonly string[]
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);
     }
-    // Why one after another: the rest of the cluster keeps answering.
+    // Restart the replicas one at a time. Why: the rest of the cluster keeps answering.
     const batches = verb === "restart" ? ids.map((id) => [id]) : [ids];
     for (const batch of batches) print(await askSupervisor(file, verb, ...batch));
   } else if (replicas.length > 0) {

@@ -34,7 +34,7 @@ export async function askSupervisor(
   ...words: readonly string[]
 ): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
-  // Why not fetch: the request would use a proxy that is set in HTTP_PROXY.
+  // Avoid `fetch`. Why: the request would use a proxy that is set in HTTP_PROXY.
   const options = { host: HOST, port: controlPort, method: "POST", headers: { authorization: token } };
   request(options, resolve).on("error", reject).end(words.join(" "));
   const response = await promise;

@@ -88,8 +88,8 @@ export function leftoverText({ file, replicas }: FoundCluster, setup: ClusterSet
 
 /** Stops replicas whose supervisor has exited or cannot be reached. Returns one line for each replica. */
 export async function endLeftovers(dataDirectory: string, cluster: FoundCluster): Promise<string> {
-  // Why the supervisor first, and with more time: the supervisor stops its replicas itself, and would report
-  // a problem if they ended first.
+  // End the supervisor first, with a longer timeout. Why: the supervisor stops its replicas itself, and would
+  // report a problem if they ended first.
   if (cluster.supervisor) await endProcess(cluster.supervisor, 2 * STOP_WITHIN_MS);
   const lines = await Promise.all(cluster.replicas.map(async (replica) => {
     const hasStopped = await endProcess(replica, STOP_WITHIN_MS);
@@ -115,7 +115,7 @@ export async function claimDirectory(setup: ClusterSetup, report: (line: string)
   if (file) report(`removed ${shortPath(path)} of supervisor ${file.supervisor.pid}, which has exited`);
   ignoreMissing(() => Deno.removeSync(path));
   refuse(...addressProblems(setup));
-  // Why `createNew`: another command may have created the file in the meantime.
+  // Use `createNew`. Why: another command may have created the file in the meantime.
   await Deno.writeTextFile(path, "", { createNew: true, mode: 0o600 })
     .catch(() =>
       refuse(`another command is starting a cluster here, or ${shortPath(path)} cannot be written`)

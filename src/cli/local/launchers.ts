@@ -1,7 +1,7 @@
 /**
- * Watches the commands that started this process: `npx`, its shell, `deno task`, and the `quartet` of the npm
- * package. If one of them is killed, this process keeps running, so a supervisor in the foreground must stop
- * itself. Linux only.
+ * On Linux, watches the commands that started this process: `npx`, its shell, `deno task`, and the `quartet`
+ * of the npm package. This process keeps running if one of these commands is killed, so a supervisor in the
+ * foreground must stop itself.
  * @module
  */
 import { findProcess, isRunning, type ListedProcess } from "./os_process.ts";
@@ -12,8 +12,8 @@ const POLL_MS = 500;
  * The command line of `deno task cluster` or `quartet replica --local`, with or without `npx`. npm renames
  * its process to `npm exec …`.
  *
- * Why no other command: a shell or script may end while the cluster that it started in the background
- * continues, as in `bash -c "deno task cluster &"`.
+ * No other command counts as a launcher. Why: a shell or script may end while the cluster that it started in
+ * the background continues, as in `bash -c "deno task cluster &"`.
  */
 const LAUNCHER =
   /^(npm exec|(\S*node )?\S*(deno|npx|quartet(\.js)?)) (\S+ )*(task cluster|replica (\S+ )*--local)( |$)/;

@@ -117,7 +117,7 @@ function setupOf(path: string, given: string | undefined, config: ClusterConfig)
 /**
  * If other programs use ports of the cluster file, replaces the ports with free ones and returns true. Does
  * nothing if replicas of this cluster are running, or if clients have changed the configuration, because the
- * edited file would undo their changes. A start with ports in use then fails and says why.
+ * edited file would undo their changes. A start with ports in use then fails and reports the reason.
  */
 async function movePorts({ config: { members }, configFile, dataDirectory }: ClusterSetup): Promise<boolean> {
   const { supervisor, replicas } = findCluster(dataDirectory);

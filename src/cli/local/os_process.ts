@@ -66,7 +66,7 @@ export function isRunning({ pid, startMark }: OsProcess): boolean {
 
 /**
  * Sends SIGTERM, and SIGKILL if the process is still running after `timeoutMs`. Resolves when the process has
- * ended: to false if it needed SIGKILL. On Windows SIGTERM ends it at once.
+ * ended; the result is false if SIGKILL was needed. On Windows, SIGTERM ends the process at once.
  */
 export async function endProcess(process: OsProcess, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs;
@@ -125,7 +125,8 @@ function readProc(pid?: number): ListedProcess[] {
 
 /** The fields of `/proc/PID/stat` from field 3 on. */
 function statFields(stat: string): string[] {
-  // Why the last bracket: the process name is in brackets and may itself contain brackets and spaces.
+  // Search for the last bracket. Why: the process name is in brackets and may itself contain brackets and
+  // spaces.
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 

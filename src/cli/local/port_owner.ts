@@ -19,7 +19,9 @@ export function whyTaken(host: string, port: number): string | undefined {
   }
 }
 
-/** The process that uses the address, as text; `another process` if unknown. Only Linux reports it. */
+/**
+ * The process that uses the address, as text; `another process` if unknown. Only Linux reports the process.
+ */
 function describeOwner(host: string, port: number): string {
   const sockets = listeningSockets(host, port);
   const isOwner = ({ pid }: OsProcess): boolean => {

@@ -54,7 +54,7 @@ export function typedProgram(): string {
     return `${typedDeno()} run -A ${isAbsolute(main) ? typedPath(main) : main}`;
   }
   const path = Deno.execPath();
-  // Why by name: a user may have a link to the binary in PATH.
+  // Prefer the bare name to the path. Why: a user may have a link to the binary in PATH.
   for (const name of new Set(["quartet", basename(path)])) {
     const found = fileInPath(name);
     if (found !== undefined && found === attempt(() => Deno.realPathSync(path))) return name;
@@ -63,7 +63,7 @@ export function typedProgram(): string {
   return /[/\\]/.test(typed) ? typed : Deno.build.os === "windows" ? `.\\${typed}` : `./${typed}`;
 }
 
-/** The file that runs when users type this name, after links; undefined if there is none in PATH. */
+/** The file that runs when users type this name, with links resolved; undefined if there is none in PATH. */
 function fileInPath(name: string): string | undefined {
   return (Deno.env.get("PATH") ?? "").split(Deno.build.os === "windows" ? ";" : ":")
     .map((directory) => attempt(() => Deno.realPathSync(join(directory, name))))

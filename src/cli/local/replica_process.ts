@@ -30,7 +30,10 @@ export class StartError extends Error {
   override readonly name = "StartError";
 }
 
-/** Why so long: on a busy machine, the first start with Deno may take half a minute. */
+/**
+ * Time limit for a replica to become ready. Why: on a busy machine, the first start with Deno may take half a
+ * minute.
+ */
 const READY_WITHIN_MS = 90_000;
 /** Time for a replica to finish the requests in flight before it is killed. */
 export const STOP_WITHIN_MS = 5000;
@@ -51,8 +54,8 @@ export class ReplicaProcess {
   #child: Deno.ChildProcess | undefined;
 
   /**
-   * `onEnd` is called each time the process ends. `wasExpected` is true if the end was requested, or if it
-   * makes `start` fail. `onLost` is called when the replica reports that its data directory no longer exists.
+   * `onEnd` is called each time the process ends. `wasExpected` is true if the end was requested, or makes
+   * `start` fail. `onLost` is called when the replica reports that its data directory no longer exists.
    */
   constructor(
     readonly id: string,
@@ -77,7 +80,7 @@ export class ReplicaProcess {
     const files = ["--data", this.dataDirectory, "--log", this.logFile];
     const [command, ...first] = this.launch.program;
     const args = [...first, ...words, ...files, ...flags];
-    // Why detached: Ctrl-C must reach only the supervisor, which then stops each replica once.
+    // The child is detached. Why: Ctrl-C must reach only the supervisor, which then stops each replica once.
     const options = { args, stdin: "null", stdout: "piped", stderr: "piped", detached: true } as const;
     this.#child = new Deno.Command(command, options).spawn();
     this.process = identify(this.#child.pid);
@@ -105,7 +108,7 @@ export class ReplicaProcess {
    * Windows the process ends at once.
    */
   async stop(): Promise<void> {
-    // Why SIGCONT: a stopped process handles SIGTERM only when it continues.
+    // Send SIGCONT too. Why: a stopped process handles SIGTERM only when it continues.
     const ended = this.#end("SIGTERM", "SIGCONT");
     const timer = setTimeout(() => {
       this.#log(`was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`);
@@ -131,7 +134,8 @@ export class ReplicaProcess {
     this.#signal("SIGSTOP");
     this.state = "paused";
     const hasStopped = (): boolean => (findProcess(this.#child?.pid ?? 0)?.state ?? "T") === "T";
-    // Why wait: the process stops some time after the signal, and callers expect a stopped process.
+    // Wait until the process has stopped. Why: the signal takes effect with a delay, and callers expect a
+    // stopped process.
     while (Deno.build.os === "linux" && !hasStopped()) await pause(1);
   }
 
@@ -180,7 +184,7 @@ export class ReplicaProcess {
   }
 
   #log(text: string): void {
-    // Why create the file only at the start: if a user removes it later, it must not reappear.
+    // Create the file only while the replica starts. Why: a file that a user removes later must not reappear.
     const options = { append: true, create: this.state === "starting", mode: 0o600 };
     const line = formatLogLine(new Date(), "error", text);
     // If the line cannot be written, for example because the disk is full, it is lost.
@@ -195,7 +199,7 @@ export class ReplicaProcess {
 
 /**
  * Finds the replicas that were started for this data directory, and their supervisor, by their command lines.
- * Why not with `cluster.json`: this file is lost if the directory is removed.
+ * Does not use `cluster.json`. Why: that file is lost if the directory is removed.
  */
 export function findReplicas(
   dataDirectory: string,

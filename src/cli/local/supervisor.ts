@@ -52,7 +52,7 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   const supervisor = new Supervisor(setup, report);
   let isInterrupted = false;
   const stop = (why: string): void => {
-    // Why once: with `deno task`, the signal of Ctrl-C arrives twice.
+    // Report only the first request to stop. Why: with `deno task`, the signal of Ctrl-C arrives twice.
     if (!isInterrupted) report(`${why}: stopping`);
     isInterrupted = true;
     supervisor.run("stop");
@@ -61,8 +61,8 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   const signals = isWindows ? ["SIGINT"] as const : ["SIGINT", "SIGTERM", "SIGHUP"] as const;
   for (const signal of signals) Deno.addSignalListener(signal, () => stop(signal));
   if (!isDetached) watchLaunchers(() => stop("the command that started this cluster has exited"));
-  // Why not suspend: a parent process such as `deno task` would keep running, and the shell would not get the
-  // terminal back.
+  // Ctrl-Z does not suspend the supervisor. Why: a parent process such as `deno task` would keep running, and
+  // the shell would not get the terminal back.
   let hint =
     "Ctrl-Z does not suspend the cluster; Ctrl-C stops all replicas, and -d runs them in the background";
   const explain = (): void => {
@@ -257,7 +257,8 @@ class Supervisor {
       const result = await connection.request({ op: "status" }, options).finally(() => connection.close());
       if (!result.ok || result.value.kind !== "status") return [`${id} does not report its status`];
       const { recovering, peers } = result.value.status;
-      // Why `recovering`: the answers of such a replica do not count towards any level in eventual keyspaces.
+      // A recovering replica does not count as up. Why: its answers do not count towards any level in
+      // eventual keyspaces.
       const up = [{ id, recovering, alive: true }, ...peers].filter((peer) => peer.alive && !peer.recovering);
       const missing = ready.filter((other) => !up.some((peer) => peer.id === other.id));
       return missing.map((other) => `${id} sees ${other.id} as down or recovering`);
@@ -282,8 +283,8 @@ class Supervisor {
       replicas: this.#replicas.flatMap(({ id, process }) => process ? [{ id, ...process }] : []),
     };
     const path = clusterFilePath(this.setup.dataDirectory);
-    // Why rename: a reader must not see an incomplete file. If the directory no longer exists, no file is
-    // written.
+    // Write a temporary file and rename it. Why: a reader must not see an incomplete file. If the directory
+    // no longer exists, no file is written.
     ignoreMissing(() => {
       Deno.writeTextFileSync(`${path}.new`, JSON.stringify(content, undefined, 2) + "\n", { mode: 0o600 });
       Deno.renameSync(`${path}.new`, path);

@@ -44,10 +44,10 @@ const LOOK_INTERVAL_MS = 500;
 /** While all members are connected and there is no move, only one in this many comparisons is made. */
 const IDLE_LOOKS = 20;
 const ANSWER_MS = 2000;
-/** Time limit for waiting until the live member with the next lower id runs with a configuration. */
+/** Time limit for the live member with the next lower id to apply a configuration. */
 const TURN_MS = 15_000;
 
-/** A proposer without a majority makes new attempts for about this long. By default, clients wait longer. */
+/** A proposer without a majority retries for about this long. By default, clients wait longer. */
 const PROPOSE_MS = 1500;
 const PROPOSE_PAUSE_MS = 100;
 
@@ -72,14 +72,17 @@ export class AgreedConfiguration {
   #running: { readonly number: number; readonly config: ClusterConfig };
   #members: MemberClient;
   #process: Replaceable | undefined;
-  /** Resolves when the last work on the vote has ended. Invariant: votes are stored one after the other. */
+  /** Resolves when the last operation on the vote has ended. Invariant: votes are stored one at a time. */
   #voted: Promise<unknown> = Promise.resolve();
   /** Resolves when the last call of `#take` has ended. */
   #taken: Promise<void> = Promise.resolve();
   /** The reason why a step of a move had not ended at this replica's last check, if any. */
   #waitsFor: string | undefined;
   #lookCount = 0;
-  /** Selects the next member to ask. Why not `#lookCount`: when idle, it could always select the same one. */
+  /**
+   * Selects the next member to ask. Why: while the cluster is idle, `#lookCount` could always select the same
+   * member.
+   */
   #askedCount = 0;
   #isLooking = false;
 
@@ -129,7 +132,7 @@ export class AgreedConfiguration {
     let vote = stored?.vote;
     const isChanged = stored === undefined || isEdited(stored, file.content);
     if (vote === undefined || isChanged) {
-      // Why ask: the cluster may have changed since the file was written.
+      // Ask the other members. Why: the cluster may have changed since the file was written.
       const joined = isOld && isMember ? undefined : await findCluster(id, file, onWait);
       if (joined === "left out") {
         return fail(
@@ -138,7 +141,7 @@ export class AgreedConfiguration {
       }
       if (!isMember && joined === undefined) return fail(`no replica "${id}"`);
       const edited = { number: vote?.chosen.number ?? 0, value: afterEdit(vote?.chosen.value, file) };
-      // Why the former vote stays: another voter may rely on it.
+      // Keep the previous vote. Why: another voter may rely on that vote.
       vote = vote && joined
         ? answerTo(vote, { kind: "learn", chosen: joined }).state
         : { ...vote, chosen: joined ?? edited, ...(!isOld && { abstains: true }) };
@@ -159,7 +162,8 @@ export class AgreedConfiguration {
   /** Sets the process that runs the replica, and starts to look for newer configurations. */
   begin(process: Replaceable): void {
     this.#process = process;
-    // Why now: the next start finds files in the directory, and would let this replica vote.
+    // Store the abstention now. Why: the next start finds files in the directory, and would otherwise let
+    // this replica vote.
     if (this.#vote.abstains) {
       void this.#inTurn(async () => {
         await Deno.mkdir(this.#directory, { recursive: true, mode: 0o700 });
@@ -229,7 +233,8 @@ export class AgreedConfiguration {
     }
     for (const member of next.value.members) {
       const before = config.members.find(({ id }) => id === member.id) ?? member;
-      // Why HTTP too: the process listens there until it ends, so that clients stay connected.
+      // The HTTP address cannot change either. Why: the process listens on that address until it ends, so
+      // that clients stay connected.
       const changed = placeText(before) !== placeText(member)
         ? "address"
         : before.http && (!member.http || placeText(before.http) !== placeText(member.http)) &&
@@ -257,7 +262,7 @@ export class AgreedConfiguration {
       return staying.length === 0 ? members : staying;
     };
     for (;;) {
-      // Why a random part: two proposals of one replica must not have the same ballot.
+      // The ballot has a random part. Why: two proposals of one replica must not have the same ballot.
       const ballot = { round, by: `${this.#id}.${crypto.randomUUID()}` };
       const outcome = await propose({ chosen, value, ballot, voters, stayingIn, ask });
       if (outcome.kind === "chosen") {
@@ -274,7 +279,8 @@ export class AgreedConfiguration {
         return mayHappen && number > chosen.number + 1 ? failed(failure.message) : failure;
       }
       mayHappen ||= outcome.mayHappen;
-      // Why also without a greater ballot: voters that promised this one would refuse a lesser id.
+      // Raise the round even if no voter reported a higher ballot. Why: voters that promised this ballot
+      // would refuse a lower id in the same round.
       round = (outcome.kind === "outbid" ? outcome.round : round) + 1;
       if (performance.now() > endMs) {
         if (outcome.kind === "outbid") return failed("other changes are under way; try again");
@@ -292,7 +298,7 @@ export class AgreedConfiguration {
     if (voter === this.#id) return await this.#answer(question);
     const asked = { op: "vote", question: { ...question }, from: this.#id } as const;
     const reply = await this.#askMember(voter, asked);
-    // Why not checked: members trust each other, and the secret, if there is one, keeps others out.
+    // The answer is not validated. Why: members trust each other, and the secret, if set, keeps others out.
     return reply?.kind === "voted" ? reply.answer as unknown as Answer<Agreed> : undefined;
   };
 
@@ -311,14 +317,17 @@ export class AgreedConfiguration {
     };
   }
 
-  /** The reply of a member; undefined if the request fails, or if an injected fault cuts the member off. */
+  /**
+   * The reply of a member; undefined if the request fails, or if an injected fault blocks the link to the
+   * member.
+   */
   async #askMember(member: ReplicaId, request: Request): Promise<Reply | undefined> {
     if (this.#process?.isCutFrom(member)) return undefined;
     const reply = await this.#members.ask(member, request, ANSWER_MS);
     return reply.ok ? reply.value : undefined;
   }
 
-  /** Answers a question about the configuration. A changed vote is on disk before the answer leaves. */
+  /** Answers a question about the configuration. A changed vote is on disk before the answer is sent. */
   #answer(question: Question<Agreed>): Promise<Answer<Agreed>> {
     return this.#inTurn(async () => {
       const before = this.#vote;
@@ -326,7 +335,8 @@ export class AgreedConfiguration {
       if (state === before) return answer;
       if (!await this.#store(state)) return { chosen: before.chosen, isGranted: false };
       if (question.kind === "learn") this.#taken = this.#taken.then(() => this.#take());
-      // Why hold requests: until all replicas have changed, requests that need several of them could fail.
+      // Hold client requests. Why: until all replicas have changed, requests that need several replicas could
+      // fail.
       else if (question.kind === "accept" && this.#isDisturbing(question.value)) void this.#process?.hold();
       return answer;
     });
@@ -359,7 +369,9 @@ export class AgreedConfiguration {
     return next.ok && JSON.stringify(digestOf(next.value)) !== JSON.stringify(digestOf(this.#running.config));
   }
 
-  /** Lets the replica run with the newest configuration. Ends the process if the cluster has removed it. */
+  /**
+   * Runs the replica with the newest configuration. Ends the process if the cluster has removed the replica.
+   */
   async #take(): Promise<void> {
     const { number, value } = this.#vote.chosen;
     const { config: before } = this.#running;
@@ -374,7 +386,7 @@ export class AgreedConfiguration {
     this.#log()?.write("info", "the configuration has changed", { configuration: number });
     if (isLiveChange(before, config)) this.#process.configure(config);
     else {
-      // Why one after the other: the other replicas serve requests meanwhile.
+      // The replicas restart one at a time. Why: the other replicas serve requests meanwhile.
       if (!this.#isDisturbing(value)) await this.#turnOf(number);
       const { isRefused } = await this.#process.replace({ ...this.start, config });
       // The replica still runs with the former configuration.
@@ -392,8 +404,8 @@ export class AgreedConfiguration {
   }
 
   /**
-   * Waits until the live member with the next lower id runs with a configuration and is connected, or a time
-   * limit has passed.
+   * Waits until the live member with the next lower id has applied a configuration and is connected, or a
+   * time limit has passed.
    */
   async #turnOf(number: number): Promise<void> {
     const alive = this.#process!.alivePeers();
@@ -450,7 +462,7 @@ export class AgreedConfiguration {
     let vote: VoterState<Agreed> | undefined = this.#process!.isFirst() ? { chosen } : undefined;
     const isPossible = others.length < voters.length && others.every((id) => alive.includes(id));
     if (vote === undefined && !isPossible) return;
-    // Why several attempts: replicas that start together may refuse each other's ballots.
+    // Make several attempts. Why: replicas that start together may refuse each other's ballots.
     for (let attempt = 0; vote === undefined && attempt < RECOVERIES_MAX; attempt++) {
       vote = await recoverVote({ chosen, by: this.#id, others, ask: this.#ask });
     }

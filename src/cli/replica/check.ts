@@ -42,7 +42,8 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const unknown = failing("id", ...splitWayOut(idProblem(id, file, path), ""), FAIL_EXIT.change);
   if (id === undefined) return [...findings, unknown];
   const dataDirectory = options.dataDirectory(id);
-  // Why not the file: if commands have changed the cluster, the replica starts with the changed configuration.
+  // Check the agreed configuration, not the file. Why: if commands have changed the cluster, the replica
+  // starts with the changed configuration.
   const agreed = await AgreedConfiguration.open({ id, dataDirectory, config: file }, {
     path,
     isRebuilt: false,

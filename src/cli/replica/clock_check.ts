@@ -1,13 +1,13 @@
 /**
- * Compares the clocks of this and other replicas with their median, as `status` does. With one other replica,
- * compares the two clocks. Pure.
+ * Compares the clocks of this and other replicas with their median, as `status` does. If there is only one
+ * other replica, compares the two clocks.
  * @module
  */
 import { spanText } from "../../base/span_text.ts";
 import { referenceClockMs } from "../../replica/core/clock_watch.ts";
 import { FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
 
-/** Clock differences up to this are no problem. */
+/** The largest clock difference that is not reported as a problem. */
 const SKEW_MS_TOLERATED = 1000;
 
 /** The clock of another replica. */

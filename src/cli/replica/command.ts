@@ -31,7 +31,7 @@ import { AgreedConfiguration } from "./agreed_configuration.ts";
 import { LiveMembers } from "./live_members.ts";
 import { hasView, type ViewStart } from "./view_start.ts";
 
-/** Exit code for problems that may pass, such as an address in use, and for most failures of `--local`. */
+/** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
 
 /** Runs `quartet replica …` and returns the exit code. */
@@ -157,7 +157,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   if (!agreed.ok) {
     const isMember = config.value.members.some((member) => member.id === id);
     if (!isMember) throw new UsageError(idProblem(id, config.value, path));
-    // Why: the agreed configuration in the directory of another replica need not contain this one.
+    // Why: the agreed configuration in the directory of another replica may not contain this replica.
     throw new UsageError(
       await foreignProblem(dataDirectory, { cluster: config.value.cluster, id }) ?? agreed.failure,
     );
@@ -380,7 +380,7 @@ function startFailure(
   return describeHalt(cause);
 }
 
-/** Prints to stdout. An error does not stop the replica, because the log says the same. */
+/** Prints to stdout. An error does not stop the replica, because the log has the same information. */
 function print(line: string): void {
   try {
     writeAll(Deno.stdout, `${line}\n`);

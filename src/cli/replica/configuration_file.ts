@@ -21,8 +21,8 @@ export interface StoredConfiguration {
 const PAST_MAX = 1000;
 
 /**
- * Whether the cluster file overrides the agreed configuration, because somebody has edited it. Never while
- * keys move: the other replicas could refuse this one, and the move would wait for it.
+ * Whether the cluster file was edited, and so overrides the agreed configuration. Always false while keys
+ * move. Why: the other replicas could refuse this replica, and the move would wait for it.
  */
 export function isEdited({ vote, file, past = [] }: StoredConfiguration, content: ClusterTable): boolean {
   return vote.chosen.value.step === undefined && !isSameContent(file, content) &&
@@ -55,7 +55,8 @@ export async function readConfiguration(directory: string): Promise<StoredConfig
   } catch {
     // Not JSON, or without these fields.
   }
-  // Why not during a change: the file has the vote of this replica, which the others may rely on.
+  // The file must not be removed during a change. Why: the file holds this replica's vote, which the other
+  // voters may rely on.
   throw new UsageError(
     `${path} is damaged; remove it to start with the cluster file, but not while the configuration is being changed`,
   );

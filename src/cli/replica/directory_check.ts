@@ -99,7 +99,7 @@ export async function writeFinding(topic: Topic, directory: string): Promise<Fin
   const path = join(directory, `quartet-check-${Deno.pid}.tmp`);
   const begin = performance.now();
   try {
-    // Why not check the mode: the file system may be mounted read-only.
+    // Write a file instead of checking the mode. Why: the file system may be mounted read-only.
     const file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
     try {
       await file.write(new Uint8Array(4096));
@@ -184,7 +184,7 @@ async function contentFindings(directory: string, config: ClusterConfig): Promis
 
 async function isLocked(path: string): Promise<boolean> {
   using file = await Deno.open(path, { read: true });
-  // Why a shared lock: two checks at the same time must not mistake each other for a replica.
+  // The lock is shared. Why: two concurrent checks must not mistake each other for a replica.
   // deno-lint-ignore no-boolean-literal-for-arguments
   return !await file.tryLock(false);
 }

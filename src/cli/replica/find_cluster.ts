@@ -6,13 +6,13 @@ import { MemberClient } from "../../host/member_client.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 
-/** Pause before a cluster that does not know the replica yet is asked again. */
+/** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
 
 /** Timeout for asking the other members for the configuration before the replica starts. */
 const JOIN_MS = 1000;
 
-/** A replica that the cluster does not know yet waits for `member add`, at most for about this long. */
+/** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
 const ADDED_WITHIN_MS = 10_000;
 
 /** An agreed configuration and its number. */

@@ -61,7 +61,7 @@ export function exitOf(findings: readonly Finding[]): number {
   return [FAIL_EXIT.damaged, FAIL_EXIT.change, FAIL_EXIT.passes].find((exit) => exits.has(exit)) ?? 0;
 }
 
-/** Whether all failures are those of peers that may answer later. */
+/** Whether all failures concern peers that may answer later. */
 function onlyPeersAreDown(findings: readonly Finding[]): boolean {
   return findings.every(({ level, topic, exit }) =>
     level !== "fail" || (topic === "peer" && exit === FAIL_EXIT.passes)

@@ -77,7 +77,7 @@ export class LiveMembers implements LiveView {
   #lookCount = 0;
   /** The number of calls of `prepare`. */
   #holdCount = 0;
-  /** Until this time, a new member does not replace the older views that it finds in comparisons. */
+  /** Until this time, a new member does not send its view to members that have an older view. */
   #quietUntilMs = 0;
 
   private constructor(env: ReadonlyMap<string, string>, start: ViewStart, secret: string | undefined) {
@@ -163,15 +163,15 @@ export class LiveMembers implements LiveView {
       }
       const canJoin = this.#view.members.length === 1 && await this.#isEmpty();
       const isFree = server.view.members.length === 1 && server.isEmpty;
-      // A server that is empty and alone joins the other one, whichever was asked. If both are, the one with
-      // the higher id joins.
+      // An empty server without other members joins the other server, whichever received the request. If both
+      // are empty and alone, the server with the higher id joins.
       const joins = canJoin && (!isFree || idOfAddress(server.address) < idOfAddress(this.#self));
       const result = joins
         ? await this.#requests.change(server.address, "add", this.#self)
         : await this.#order("add", server.address);
       const isFinal = result.ok || !joins && !isFree && result.failure.code === "conflict";
       if (isFinal || performance.now() > endMs) return result;
-      // The other server may be about to join another one.
+      // The other server may be about to join a third server.
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
@@ -189,7 +189,7 @@ export class LiveMembers implements LiveView {
     const live = [this.#self, ...this.#alive].filter((member) => member !== address);
     for (const maker of viewOf(0, live, undefined).members) {
       if (maker === this.#self) break;
-      // Why ask first: a dead member may still count as alive for a while.
+      // Check first that the member answers. Why: a dead member may still count as alive for a while.
       if ((await this.#requests.look(maker)).ok) return await this.#requests.change(maker, type, address);
     }
     this.#makingCount++;
@@ -212,7 +212,7 @@ export class LiveMembers implements LiveView {
       return fail({ code: "conflict", message });
     }
     const after = viewOf(this.#nextMs, [...members, address], copies);
-    // Why first: if the new member refuses, nothing has to be undone.
+    // Tell the new member first. Why: if the new member refuses, nothing has to be undone.
     if (!await this.#requests.tell(address, bridgeBetween(before, after), { isNew: true })) {
       return fail({ code: "unavailable", message: `${address} has not joined; try again` });
     }
@@ -257,7 +257,8 @@ export class LiveMembers implements LiveView {
    */
   async #missing(after: View, leaving: readonly string[]): Promise<string | undefined> {
     const live = holdersOf(after).filter((member) => member === this.#self || this.#alive.includes(member));
-    // Why less time if a member is down: the new holders may wait for data that only the dead member has.
+    // The time limit is shorter if a member is down. Why: the new holders may wait for data that only the
+    // dead member has.
     const isWhole = this.#alive.length + 1 === this.#view.members.length;
     const endMs = performance.now() + (isWhole ? FILL_MS : FILL_PARTLY_MS);
     for (const member of live) {
@@ -280,7 +281,8 @@ export class LiveMembers implements LiveView {
   /** Sends a view to all live members, including those that it removes, and to `others`. */
   async #spread(view: View, others: readonly string[] = []): Promise<void> {
     const told = [...new Set([...this.#alive, ...others])].filter((member) => member !== this.#self);
-    // Why hold requests first: a request forwarded to another replica could fail when that replica restarts.
+    // All members hold their requests first. Why: a request forwarded to another replica could fail when that
+    // replica restarts.
     const answers = await Promise.all([
       ...told.map((member) => this.#requests.prepare(member)),
       this.prepare(),
@@ -292,7 +294,7 @@ export class LiveMembers implements LiveView {
     ]);
   }
 
-  /** The other members that this one considers alive. */
+  /** The other members that this member considers alive. */
   get #alive(): readonly string[] {
     const alive = this.#process!.alivePeers();
     return this.#view.members.filter((address) => alive.includes(idOfAddress(address)));
@@ -337,14 +339,14 @@ export class LiveMembers implements LiveView {
         await this.#store(view);
       };
       if (isSame) await between();
-      // Why quiet: before the others get the view, the member that makes the change lets them hold requests.
-      // If that member dies, this new member sends them the view later.
+      // A new member does not send the view to the others yet. Why: the member that makes the change first
+      // tells the others to hold requests. If that member dies, the new member sends the view later.
       if (isNew) this.#quietUntilMs = performance.now() + JOIN_MS;
       this.#view = view;
       this.#start = await this.#startNow();
       if (isSame) return release();
       const { met } = await replace(this.start, between);
-      // Why a new member does not wait: the others apply the view only after this member has answered.
+      // A new member does not wait. Why: the others apply the view only after this member has answered.
       if (!isNew) await met;
     });
     this.#taken = turn.catch(() => {});
@@ -378,7 +380,7 @@ export class LiveMembers implements LiveView {
   /** Reads the stored view. Returns the problem, if any. */
   async #recover(): Promise<string | undefined> {
     const { dataDirectory } = this.#start;
-    // The process ended while it moved the old data. Move the rest too: the replica cannot start with it.
+    // The process ended while moving the old data. Move the rest too: the replica cannot start with old data.
     if (await hasFiles(join(dataDirectory, INCOMPLETE))) await emptyOut(dataDirectory);
     const path = join(dataDirectory, VIEW_FILE);
     let text: string;
@@ -425,8 +427,8 @@ function parseStored(text: string): Stored | undefined {
 }
 
 /**
- * Moves the data in a data directory into a subdirectory. Why not a rename: the data directory may be a
- * mounted volume.
+ * Moves the data in a data directory into a subdirectory, and does not rename the directory itself. Why: the
+ * data directory may be a mounted volume.
  */
 async function emptyOut(directory: string): Promise<void> {
   const old = join(directory, INCOMPLETE);

@@ -25,7 +25,8 @@ export interface PeerCheck {
 /**
  * Connects to a replica as a client. In the handshake, both sides prove that they know the secret, if any.
  *
- * Why not as a peer: the local replica, if it is running, could lose its connection to this peer.
+ * Does not connect as a peer. Why: the local replica, if it is running, could lose its connection to this
+ * peer.
  */
 export async function checkPeer(member: Member, config: ClusterConfig): Promise<PeerCheck> {
   const { id, host, port } = member;

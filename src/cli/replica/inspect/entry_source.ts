@@ -21,7 +21,7 @@ const EVERYTHING: KeyRange = { begin: "" as ByteString, end: "\u0100" as ByteStr
 
 /** The kind of each keyspace; empty if none is stored. Throws `CorruptionError`. */
 export async function readKinds({ disk }: StoppedDirectory): Promise<Kinds> {
-  // Why not the merge function of a replica: that function depends on the kinds of the keyspaces.
+  // A replica's merge function cannot be used here. Why: that function depends on the kinds of the keyspaces.
   const store = await readStore(disk, (key, held, incoming) => key === KEYS_KEY ? incoming : held);
   try {
     const stored = store.get(KEYS_KEY);
@@ -62,7 +62,8 @@ export async function* readEntries(
     throw new UsageError(`--keyspace ${keyspace}: no keyspace "${keyspace}"; known: ${known.join(", ")}`);
   }
   const store = await readStore(directory.disk, mergeOf({ keyspaces: new Map() }));
-  // Why skip the Merkle leaves and indexes of a single keyspace: both are derived from its keys.
+  // Skip the Merkle leaves and indexes if a single keyspace is selected. Why: both are derived from the keys
+  // of the keyspace.
   const ranges = keyspace === undefined
     ? [EVERYTHING]
     : [dataRange(keyspace), HINT_RANGE, OWED_RANGE, groupRange(keyspace, "")];

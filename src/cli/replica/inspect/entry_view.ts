@@ -1,4 +1,4 @@
-/** Decodes the entries of a store into text for people and fields for programs. Pure. @module */
+/** Decodes the entries of a store into text for people and fields for programs. @module */
 import { type ByteString, decodeText, textOfByteString } from "../../../base/bytes.ts";
 import {
   decodeStamp,
@@ -249,7 +249,10 @@ function versionsView(
   };
 }
 
-/** The wire form of a key. `kind` is the kind of its keyspace. Without it, a printable key is text. */
+/**
+ * The wire form of a key. `kind` is the kind of its keyspace. Without `kind`, a printable key is treated as
+ * text.
+ */
 function wireKey(key: ByteString, kind: string | undefined): WireKey {
   const isByte = key.length === 1 && (kind?.split(" ").includes("byte") ?? !/[ -~]/.test(key));
   return isByte ? key.charCodeAt(0) : textOfByteString(key);

@@ -108,7 +108,7 @@ function requireStore(path: string, names: readonly string[]): void {
 async function lock(path: string, names: readonly string[]): Promise<Deno.FsFile | undefined> {
   if (!names.includes(LOCK_FILE)) return undefined;
   const file = await Deno.open(join(path, LOCK_FILE), { read: true });
-  // Why a shared lock: several checks can run at the same time.
+  // The lock is shared. Why: several checks can run at the same time.
   // deno-lint-ignore no-boolean-literal-for-arguments
   if (await file.tryLock(false)) return file;
   const holder = await holderOf(file);

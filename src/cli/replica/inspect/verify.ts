@@ -80,7 +80,7 @@ export function dataOf({ flags, words }: Arguments, name: string): string {
   );
 }
 
-/** Prints a finding, but not the fix for damage: the summary has it. */
+/** Prints a finding. The fix for damage is left to the summary. */
 function show(finding: Finding, output: Output): void {
   if (output.isJson) return;
   const shown = finding.exit === FAIL_EXIT.damaged ? { ...finding, mend: undefined } : finding;
