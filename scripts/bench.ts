@@ -21,7 +21,8 @@ import { runTask } from "./task.ts";
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, peer, tableName, compareName, saveName, binary } = options;
   if (mode === "engine") {
-    // Why another process: LevelDB is a native addon, and only `scripts/bench/engine/deno.json` lists it.
+    // The comparison runs in another process. Why: LevelDB is a native addon, and only
+    // `scripts/bench/engine/deno.json` lists it.
     const flags = ["-A", "--v8-flags=--expose-gc", "--config", "scripts/bench/engine/deno.json"];
     return await runDeno(["run", ...flags, "scripts/bench/engine/main.ts", ...Deno.args]);
   }
@@ -29,13 +30,13 @@ async function bench(options: BenchOptions): Promise<number> {
     print(mode === "help" ? HELP : markdownLines(loadResults(tableName!)).join("\n"));
     return 0;
   }
-  // Why first: a wrong name or a missing program must be reported before the measurement.
+  // These steps come first. Why: a wrong name or a missing program must be reported before the measurement.
   const before = compareName === undefined ? undefined : loadResults(compareName);
   const peerVersion = peer && await PEERS[peer].version();
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
   const whyNoSyncs = options.isSyncCounted ? await whyNoStrace() : undefined;
   if (whyNoSyncs !== undefined) throw new UsageError(`--syncs needs strace, but ${whyNoSyncs}`);
-  // Why not the default directory for temporary files: /tmp may be in memory, where a sync costs nothing.
+  // Avoids the default directory for temporary files. Why: /tmp may be in memory, where a sync costs nothing.
   const directory = join(ROOT, "data");
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);

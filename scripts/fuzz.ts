@@ -82,7 +82,7 @@ export function parseFuzzOptions(args: readonly string[], drawnSeed: number): Fu
     throw new UsageError(`--${name} ${text}: allowed: yes, no, both`);
   };
   const [secrets, faults] = [which("secret"), which("faults").toReversed()];
-  // Why not all combinations: two clusters are enough to cover each value once.
+  // Not all combinations are run. Why: two clusters are enough to cover each value once.
   const clusters = Array.from({ length: Math.max(secrets.length, faults.length) }, (_, index) => ({
     hasSecret: secrets[index % secrets.length]!,
     hasFaults: faults[index % faults.length]!,

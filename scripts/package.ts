@@ -28,7 +28,8 @@ const BUNDLES = [
   { path: "main.js", source: "main.ts", head: "" },
   { path: "bin/quartet.js", source: "scripts/package/command.ts", head: "#!/usr/bin/env node\n" },
   { path: "lib/deno_on_node.js", source: "scripts/package/deno_on_node.ts", head: "" },
-  // Why the import: the code then uses this `Deno` instead of the global one, which Node does not have.
+  // The bundle imports `Deno`. Why: the code then uses the imported `Deno` instead of the global one, which
+  // Node does not have.
   { path: "lib/client.js", source: CLIENT, head: 'import { Deno } from "./deno_on_node.js";\n' },
   { path: "lib/testing.js", source: TESTING, head: "" },
 ];
@@ -56,7 +57,8 @@ function manifest(): Record<string, unknown> {
         default: "./lib/needs_deno.js",
       },
     },
-    // Why optional: the client library does not need Deno, which takes 100 MB. `--omit=optional` omits it.
+    // The dependency is optional. Why: the client library does not need Deno, which takes 100 MB.
+    // `--omit=optional` omits it.
     optionalDependencies: { deno: DENO_VERSION },
   };
 }
@@ -79,8 +81,8 @@ export async function makePackage(directory: string): Promise<void> {
   await Deno.writeTextFile(join(directory, "package.json"), `${JSON.stringify(manifest(), null, 2)}\n`);
   await Deno.copyFile(join(ROOT, "LICENSE"), join(directory, "LICENSE"));
   await Deno.copyFile(join(ROOT, "scripts/package/readme.md"), join(directory, "README.md"));
-  // Why also a tarball: for a folder, npm only creates a link, and does not install the dependencies of the
-  // package.
+  // Also makes a tarball. Why: for a folder, npm only creates a link, and does not install the dependencies
+  // of the package.
   const args = ["-czf", `${directory}.tgz`, "-C", dirname(directory), basename(directory)];
   const { success, stderr } = await new Deno.Command("tar", { args }).output();
   if (!success) throw new CompileError(`tar failed: ${new TextDecoder().decode(stderr)}`);

@@ -16,7 +16,7 @@ import { testFilesIn } from "./test.ts";
 
 /** Runs the chosen parts, and prints a line before each. */
 async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Promise<ReportData> {
-  // Why first: the page must name the commit on which the tests began.
+  // This step comes first. Why: the page must name the commit on which the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
   print(`report 1/${stepCount}  tests`);

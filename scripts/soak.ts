@@ -11,7 +11,10 @@ import { parseSoakOptions, type SoakOptions, USAGE } from "./soak/soak_options.t
 import { describeSoak, runsToShrink, SoakTally } from "./soak/soak_tally.ts";
 import { runTask } from "./task.ts";
 
-/** Offsets of the first seeds from `--from`. Why several: a single count depends on chance. */
+/**
+ * Offsets of the first seeds from `--from`. There are several searches. Why: a single count depends on
+ * chance.
+ */
 const PLANTED_STARTS = [0, 1000, 2000];
 const FIRST_PROGRESS_MS = 2000;
 const PROGRESS_MS = 10_000;

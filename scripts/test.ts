@@ -69,9 +69,11 @@ const KEPT_RUNNING = "setInterval(() => {}, 60_000);\n";
 const LEAVES_WORK = "sanitizeOps: false";
 
 /**
- * Writes a module for each test file, which imports it. If there are many quick test files, several of them
- * share a module. Resolves to the paths for `deno test`. Why shared: Deno starts a runtime for each module,
- * which takes longer than most test files. Exception: work that a test leaves would make later tests fail.
+ * Writes modules that import the test files, and resolves to their paths for `deno test`. If there are many
+ * quick test files, several of them share a module. Why: Deno starts a runtime for each module, which takes
+ * longer than most test files.
+ *
+ * A file whose tests leave pending work gets its own module, because that work would make later tests fail.
  */
 async function writeModules(
   directory: string,
@@ -134,8 +136,8 @@ async function run(args: readonly string[]): Promise<number> {
   const isQuick = filters.length === 0 && !words.includes("--all");
   const { paths, name } = pickTests(filters, isQuick ? all.filter((path) => !slow.includes(path)) : all);
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
-  // Why one more job than cores for quick tests: these tests often wait. Slow tests start clusters with
-  // deadlines, and need one core each.
+  // Quick tests get one more job than there are cores. Why: these tests often wait. Slow tests start clusters
+  // with deadlines, and need one core each.
   const jobs = Number(Deno.env.get("DENO_JOBS")) || navigator.hardwareConcurrency + (isQuick ? 1 : 0);
   const directory = await Deno.makeTempDir({ prefix: "quartet-tests-" });
   const report = join(directory, "report.xml");

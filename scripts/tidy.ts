@@ -64,7 +64,7 @@ const IMPORTS: ImportTable = {
   "client/tcp_link.ts": ["config"],
   "client/library": ["client", "versions", "transport/codec"],
   "client/library/connect.ts": ["cli/cluster/config_file.ts"],
-  // Why storage: the simulator runs the real engine and reads its content.
+  // `sim` may import storage. Why: the simulator runs the real engine and reads its content.
   sim: [
     "base",
     "ports",
@@ -81,7 +81,7 @@ const IMPORTS: ImportTable = {
     "checker",
     "consensus",
   ],
-  // Why http: the host starts the HTTP server in the process of the replica.
+  // `host` may import http. Why: the host starts the HTTP server in the process of the replica.
   host: [
     "base",
     "ports",

@@ -1,4 +1,4 @@
-/** The measured operations, and their requests and answers as text. All text is ASCII. @module */
+/** Defines the measured operations, and their requests and answers as ASCII text. @module */
 import type { Level } from "../../src/protocol/level.ts";
 
 /** One kind of load. `mix` contains, on average, nine gets at ONE for each put at TWO. */
@@ -22,7 +22,7 @@ export interface Answer {
   readonly error: string | undefined;
 }
 
-/** A wire format without state. */
+/** A stateless wire format. */
 export interface Dialect {
   put(key: string, value: string, client: number): string;
   get(key: string, client: number): string;

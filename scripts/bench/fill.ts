@@ -11,8 +11,8 @@ import type { Report } from "./report.ts";
 import type { Quartet } from "./stores.ts";
 
 /**
- * If a run has more puts than this, the sizes are first measured after about this many, otherwise after a
- * fifth.
+ * The sizes are first measured after about this many puts, or after a fifth of the puts if the run has no
+ * more than this many.
  */
 const EARLY_COUNT = 1_000_000;
 /** The usual number of puts between two reports of the progress. */

@@ -1,7 +1,6 @@
 /**
  * Compares puts at ONE over HTTP with puts over the wire protocol. In each round, the load generator of the
- * bench runs in turn with `wrk` and `ab`, if they are installed. All use the same replica and persistent
- * connections.
+ * bench alternates with `wrk` and `ab`, if installed, all on persistent connections to the same replica.
  * @module
  */
 import { join } from "@std/path";
@@ -39,8 +38,8 @@ end`;
   await Deno.writeTextFile(join(directory, "value"), value);
   const argumentsOf = {
     wrk: ["-t", "1", "-d", `${seconds}s`, "-s", join(directory, "put.lua")],
-    // Why `-l`: the versions in the answers differ in length, which `ab` would otherwise count as a failure.
-    // Why `-n`: without it, `ab` ends after 50,000 requests.
+    // `ab` needs `-l` and `-n`. Why: without `-l`, answers whose versions differ in length count as failures.
+    // Without `-n`, `ab` ends after 50,000 requests.
     ab: ["-kql", "-t", `${seconds}`, "-n", "50000000", "-u", join(directory, "value"), "-T", "text/plain"],
   };
   const programs: (keyof typeof argumentsOf)[] = [];

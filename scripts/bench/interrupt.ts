@@ -17,7 +17,8 @@ export function disposable(end: () => Promise<void>): AsyncDisposable {
 }
 
 async function endAll(): Promise<void> {
-  // Why a loop: more servers may start in the meantime. Why `allSettled`: an error must not stop the others.
+  // Repeats until no cleanup is left, and ignores errors. Why: more servers may start in the meantime, and
+  // one failed cleanup must not stop the others.
   while (endings.size > 0) await Promise.allSettled([...endings].map((end) => end()));
   Deno.exit(EXIT_STOPPED);
 }

@@ -1,5 +1,5 @@
 /**
- * A process that generates load. Each line of stdin is a command. For each, the process prints an empty line
+ * A process that generates load. For each command, which is a line of stdin, the process prints an empty line
  * when the measurement begins, and then the result.
  * @module
  */
@@ -43,7 +43,9 @@ const WARM_UP_MS = 300;
 const VALUE_COUNT = 64;
 /** The maximum time to wait for data, so that the run ends on time. */
 const WAIT_MS_MAX = 20;
-/** The process fails if requests are in flight, and no connection has data or room to send for this time. */
+/**
+ * The process fails if requests are in flight and no connection becomes readable or writable for this time.
+ */
 const SILENCE_MS_MAX = 10_000;
 
 interface Connection {
@@ -94,7 +96,7 @@ function run(command: LoadCommand): void {
       if (client === undefined) continue;
       const beganMs = connection.beganMs[client];
       if (!beganMs) throw new Error(`received an answer without a request: ${error}`);
-      // Why count errors in every phase: a failure during the warm-up also affects the measurement.
+      // Errors are counted in every phase. Why: a failure during the warm-up also affects the measurement.
       if (error !== undefined) {
         errors.errorCount++;
         errors.firstError ??= error;

@@ -24,8 +24,9 @@ export class LoadProcesses implements AsyncDisposable {
   }
 
   /**
-   * Runs a command on all processes, or on as many as there are connections. Each gets about the same number
-   * of clients and connections. `onMeasuring` is called when the measurement has begun in all processes.
+   * Runs a command on all processes, or on as many as there are connections. Each process gets about the same
+   * number of clients and connections. `onMeasuring` is called when the measurement has begun in all
+   * processes.
    */
   async run(command: LoadCommand, onMeasuring?: () => Promise<void>): Promise<LoadResult> {
     const used = this.#lines.slice(0, command.connectionCount);
@@ -56,7 +57,7 @@ export class LoadProcesses implements AsyncDisposable {
     // If a process has already ended, the signal may fail, and the input may already be closed.
     for (const child of this.#children) attempt(() => child.kill());
     await Promise.all(this.#writers.map((writer) => writer.close().catch(() => {})));
-    // Why read to the end: otherwise the pipe stays open.
+    // Reads the output to the end. Why: otherwise the pipe stays open.
     await Promise.all(this.#lines.map((lines) => Array.fromAsync(lines)));
     await Promise.all(this.#children.map(({ status }) => status));
   }

@@ -1,4 +1,4 @@
-/** Measures quartet, and a peer in turn with it, so that other programs affect both similarly. @module */
+/** Measures quartet and a peer alternately, so that other programs affect both similarly. @module */
 import type { Place } from "../../tests/harness/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
 import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
@@ -72,7 +72,7 @@ const SYNC_CALLS = ["fsync", "fdatasync", "sync_file_range", "msync"];
 /** Measures every run in `options` with each system that supports it. */
 export async function measure(systems: readonly System[], options: BenchOptions): Promise<Row[]> {
   const rows: Row[] = [];
-  // Why one value size after another: a get must find a value of this size under every key.
+  // Measures one value size after another. Why: a get must find a value of this size under every key.
   for (const valueBytes of options.valueSizes) {
     for (const system of systems) await warmUp(system, options, valueBytes);
     const runs = options.clientCounts.flatMap((clientCount) =>
@@ -109,7 +109,8 @@ export function runName(run: Run): string {
 async function warmUp(system: System, options: BenchOptions, valueBytes: number): Promise<void> {
   const clients = { clientCount: 64, valueBytes };
   const operations = options.operations.filter((each) => system.operations.includes(operationName(each)));
-  // Why QUORUM: every store supports it. In quartet, operations without a level use another keyspace.
+  // Puts with a level use QUORUM. Why: every store supports this level. In quartet, operations without a
+  // level use another keyspace.
   for (const level of new Set(operations.map(({ level }) => level && "QUORUM"))) {
     const command = await commandOf({ op: "put", level, ...clients }, system, options);
     const result = await system.load.run({ ...command, operationCount: options.keyCount });
@@ -183,7 +184,7 @@ function summarise(samples: readonly Sample[], tracedSyncsPerOperation: number |
 /** The number of syncs per operation, counted by strace; undefined without `--syncs`. */
 async function traceSyncs(system: System, run: Run, options: BenchOptions): Promise<number | undefined> {
   if (!options.isSyncCounted) return undefined;
-  // Why so few operations: strace makes the servers slow.
+  // The run has few operations. Why: strace makes the servers slow.
   const command = { ...await commandOf(run, system, options), operationCount: 1000 + 50 * run.clientCount };
   await using traces = new AsyncDisposableStack();
   const started = await Promise.all(

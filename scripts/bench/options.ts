@@ -87,7 +87,8 @@ export const parseBenchOptions = (args: readonly string[]) => {
     clientCounts: integers("clients", mode === "http" ? "64" : "1,16,64,256", 4000),
     /** If undefined, there is one connection for every `clientsPerConnection` clients. */
     connectionCount: flags.has("connections") ? integer("connections", 1, 4000) : undefined,
-    // Why 64: a put costs etcd half the CPU time when its clients share few connections.
+    // With etcd, 64 clients share a connection. Why: a put costs etcd half the CPU time when its clients
+    // share few connections.
     clientsPerConnection: peer === "etcd" ? 64 : 1,
     seconds: integer("seconds", 3, 3600),
     rounds: integer("rounds", 5, 1000),

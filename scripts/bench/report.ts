@@ -92,7 +92,7 @@ export function resultLines({ rows, load }: Results): string[] {
 
 /**
  * A line for each missed goal, or one line if all goals are met. Only linearizable operations have goals. The
- * result is empty if none was compared with a peer.
+ * result is empty if no such operation was compared with a peer.
  */
 export function goalLines(rows: readonly Row[]): string[] {
   const judged = rows.filter(({ run, ratio }) => run.level === undefined && ratio !== undefined);

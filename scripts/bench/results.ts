@@ -49,7 +49,7 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
 
 /** Saves results under a name, with one row on each line. Returns the path of the file. */
 export function saveResults(name: string, { rows, ...head }: Results, directory = DIRECTORY): string {
-  // Why six digits: more would be noise.
+  // Numbers are rounded to six digits. Why: further digits would be noise.
   const text = (value: unknown): string =>
     JSON.stringify(value, (_, part) => typeof part === "number" ? Number(part.toPrecision(6)) : part);
   const file = join(directory, name + SUFFIX);

@@ -33,7 +33,7 @@ export async function takeTurns<Sample extends { readonly perSecond: number }>(
   return samples;
 }
 
-/** The spread of at least one value. The median of an even number is the mean of the middle two. */
+/** The spread of one or more values. The median of an even number of values is the mean of the middle two. */
 export function spreadOf(values: readonly number[]): Spread {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = (sorted.length - 1) / 2;

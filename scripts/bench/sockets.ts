@@ -1,7 +1,8 @@
 /**
- * TCP connections for ASCII text that use epoll instead of the sockets of Deno. Why: the load generator must
- * use little CPU time, and the sockets of Deno use several times as much. If more than 128 of them are busy
- * in one process, some starve, which would look like latency of the server.
+ * TCP connections for ASCII text that use epoll instead of the sockets of Deno.
+ *
+ * Why: the load generator must use little CPU time, and the sockets of Deno use several times as much. If
+ * more than 128 of these sockets are busy in one process, some starve, which would look like server latency.
  * @module
  */
 
@@ -15,7 +16,8 @@ const EPOLL_CTL_ADD = 1;
 /** The server has closed the connection. */
 const EPOLLRDHUP = 0x2000;
 /**
- * EPOLLIN, EPOLLOUT and EPOLLET: one event when new data arrives, and one when there is room to send again.
+ * EPOLLIN, EPOLLOUT and EPOLLET: one event when new data arrives, and one when the socket becomes writable
+ * again.
  */
 const EVENTS = 0x80000005 + EPOLLRDHUP;
 
@@ -83,8 +85,9 @@ export function receive(socket: number): string {
 }
 
 /**
- * Waits at most `timeoutMs` for connections that have new data or room to send. The caller must read all data
- * of these connections, because each event is reported only once. Throws if a server has closed a connection.
+ * Waits at most `timeoutMs` for connections that have new data or have become writable. The caller must read
+ * all data of these connections, because each event is reported only once. Throws if a server has closed a
+ * connection.
  */
 export function ready(timeoutMs: number): number[] {
   const ready: number[] = [];

@@ -1,4 +1,4 @@
-/** Starts the servers of quartet, Redis and etcd. All sync their log before they answer. @module */
+/** Starts the servers of quartet, Redis and etcd. All servers sync their logs before they answer. @module */
 import { join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import type { Status } from "../../src/protocol/reply.ts";
@@ -25,7 +25,8 @@ const ETCD_PACKAGES = "etcd-server golang-go golang-etcd-server-dev";
 /** The directory in which Debian packages install Go sources. */
 const GO_PATH = "/usr/share/gocode";
 /**
- * The size limit of etcd. Why not 2 GB, the default: etcd keeps all versions, so ten million puts fill it.
+ * The size limit of etcd, above the default of 2 GB. Why: etcd keeps all versions, so ten million puts would
+ * reach the default limit.
  */
 const STORED_BYTES_MAX = 8 * 1024 ** 3;
 
@@ -125,7 +126,8 @@ async function startEtcd(generatorCount: number): Promise<System> {
   return {
     ...servers,
     name: "etcd",
-    // Why these levels: etcd stores every put on at least two disks, and a serializable get is like ONE.
+    // Only these levels are compared. Why: etcd stores every put on at least two disks, and a serializable
+    // get is like ONE.
     operations: ["put", "get", "put-TWO", "put-QUORUM", "get-ONE", "mix"],
     leader: () => eventually(() => findLeader(places), { withinMs: 20_000, what: "etcd has a leader" }),
     syncCount: async () => (await readMetrics(places)).reduce((sum, text) => sum + syncsIn(text), 0),
@@ -135,7 +137,7 @@ async function startEtcd(generatorCount: number): Promise<System> {
 /** Builds and starts the load generator for etcd. The first build may take half a minute. */
 async function startEtcdLoad(count: number): Promise<LoadProcesses> {
   const file = join(ROOT, "data", "etcd_load");
-  // Why no modules: Go would download the sources, which are already installed.
+  // Go modules are turned off. Why: Go would download the sources, which are already installed.
   const settings = { GO111MODULE: "off", GOPATH: GO_PATH, GOFLAGS: "" };
   const { code, stderr } = await runCommand(
     "go",
@@ -151,8 +153,8 @@ async function startEtcdLoad(count: number): Promise<LoadProcesses> {
 export function syncsIn(metrics: string): number {
   const count = (name: string): number =>
     Number(new RegExp(`^etcd_disk_${name}_duration_seconds_count (\\S+)$`, "m").exec(metrics)?.[1] ?? 0);
-  // Why two for each commit of the store: one for the changed pages, and one for the page that refers to
-  // them.
+  // Each commit of the store counts as two syncs. Why: etcd syncs the changed pages, and then the page that
+  // refers to them.
   return count("wal_fsync") + 2 * count("backend_commit");
 }
 
@@ -184,7 +186,8 @@ async function startServers(
     const own = join(directory, place.id);
     Deno.mkdirSync(own);
     const args = argumentsOf(place, places, own);
-    // Why detached: Ctrl-C must reach only the bench, which then ends the servers and removes their data.
+    // The servers run detached. Why: Ctrl-C must reach only the bench, which then ends the servers and
+    // removes their data.
     const options = { args, stdin: "null", stdout: "null", stderr: "inherit", detached: true } as const;
     return new Deno.Command(program, options).spawn();
   });

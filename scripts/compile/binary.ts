@@ -1,6 +1,6 @@
 /**
- * Makes binaries. Each one contains the runtime of Deno for its system, and a bundle of the sources and the
- * packages that they use. Why the bundle: compiling the sources would embed every locked package.
+ * Makes binaries, each with the Deno runtime for its system and a bundle of the sources and the packages that
+ * they use. Why: without the bundle, Deno would embed every locked package.
  * @module
  */
 import { join } from "@std/path";
@@ -91,7 +91,8 @@ export class Bundle implements AsyncDisposable {
       output,
       this.#path,
     ];
-    // Why in the directory of the bundle: without a deno.json and a lock file, Deno embeds only the bundle.
+    // Deno runs in the directory of the bundle. Why: without a deno.json and a lock file, Deno embeds only
+    // the bundle.
     return runDeno(args, this.#directory, env);
   }
 }
@@ -124,7 +125,8 @@ export async function keepingUnlessMade(
   ignoreMissing(() => Deno.linkSync(path, kept));
   const problem = await make();
   if (problem !== undefined) ignoreMissing(() => Deno.renameSync(kept, path));
-  // Why also after the rename: a rename has no effect if both names refer to the same file.
+  // The link is removed even after the rename. Why: a rename has no effect if both names refer to the same
+  // file.
   ignoreMissing(() => Deno.removeSync(kept));
   return problem;
 }

@@ -15,8 +15,8 @@ const FILLED_WITHIN_MS = 20_000;
 /** The time limit for the end of all faults, longer than any fault that an attacker may request. */
 const FAULTS_END_WITHIN_MS = 5000;
 /**
- * The time limit for all copies to become equal. Why not 10 s, as documented: the machine may still be busy
- * with the attacks.
+ * The time limit for all copies to become equal. The limit is longer than the documented 10 s. Why: the
+ * machine may still be busy with the attacks.
  */
 const EQUAL_WITHIN_MS = 20_000;
 const SHOWN_MAX = 5;
@@ -48,7 +48,7 @@ export async function findDamage(
     const { result } = await caller.request({ op: "get", keyspace, key, level: "ALL" });
     return result.ok && result.value.kind === "value" ? result.value.value : undefined;
   };
-  // Why faults first: a replica that is still paused would make all other checks fail slowly.
+  // Faults are checked first. Why: a replica that is still paused would make all other checks fail slowly.
   const faultsLeft = !faults ? [] : await problemsAfter(FAULTS_END_WITHIN_MS, async () => {
     const list = { op: "fault", action: "list" } as const;
     const answers = await Promise.all(replicas.map(({ id }) => caller.ask(id, list)));
@@ -70,8 +70,8 @@ export async function findDamage(
   const compare = async (keyspace: string): Promise<string[]> => {
     const { keys, failures } = await askHoldings(caller, replicas, keyspace, []);
     const unequal = keys.filter(({ isEqual }) => !isEqual);
-    // Why reads: a faulty peer may have stored a value on one replica only. No replica has a hint for this
-    // value, but a read repairs the other copies.
+    // Reads the keys whose copies differ. Why: a faulty peer may have stored a value on one replica only. No
+    // replica has a hint for this value, but a read repairs the other copies.
     for (let begin = 0; begin < unequal.length; begin += GETS_AT_A_TIME) {
       await Promise.all(unequal.slice(begin, begin + GETS_AT_A_TIME).map(({ key }) => read(keyspace, key)));
     }

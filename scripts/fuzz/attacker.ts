@@ -1,7 +1,6 @@
 /**
- * The thread that runs the attacks. Why a separate thread: the attacks must not slow down the polite clients.
- * The thread pauses and resumes on request, counts its attacks and reports the counts every second. Each
- * attack is logged before it begins.
+ * Runs the attacks in a separate thread, so that they do not slow down the polite clients. The thread pauses
+ * and resumes on request, logs each attack before it begins, and reports its counts every second.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";

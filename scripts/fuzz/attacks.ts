@@ -115,8 +115,8 @@ function damagedMessages(scene: Scene): string | Uint8Array {
 const fault = line(oneOf(faultThatIs("correct"), faultThatIs("wrong")));
 const anyChangedFault = either(changed(faultThatIs("changed")), damaged(line(faultThatIs("changed"))));
 /**
- * Mutated requests for faults. Why no mutation if faults are enabled: a changed digit may request a fault
- * that lasts for minutes.
+ * Mutated requests for faults. The requests are not mutated if faults are enabled. Why: a changed digit may
+ * request a fault that lasts for minutes.
  */
 const changedFault: Content = (scene) => (scene.config.faults ? fault : anyChangedFault)(scene);
 
@@ -136,7 +136,7 @@ const mustBeLast: Attack["check"] = (line) =>
   / 200 OK\r$/.test(line) ? "a smuggled HTTP request was answered" : undefined;
 const checkFault: Attack["check"] = (line, { config }) => faultObjection(line, config);
 
-/** All attacks, by name. Why a fixed order: the attacks that a seed draws depend on it. */
+/** All attacks, by name, in a fixed order. Why: the attacks that a seed draws depend on the order. */
 export const ATTACKS: Readonly<Record<string, Attack>> = {
   valid_requests: { weight: 10, as: "client", steps: say(20, request) },
   mutated_values: { weight: 20, as: "client", steps: say(20, changed(REQUEST)) },

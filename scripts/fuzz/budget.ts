@@ -1,5 +1,5 @@
 /**
- * Limits the load that attackers cause. Why: without limits, they would use the processor time of the
+ * Limits the load that attackers cause. Why: without limits, attackers would use the processor time of the
  * replicas and the polite clients.
  * @module
  */
@@ -51,7 +51,7 @@ export class Budget {
     const nowMs = performance.now();
     this.#paidUntilMs = Math.max(nowMs, this.#paidUntilMs) + 1000 * bytes / BYTES_PER_SECOND;
     const waitMs = this.#paidUntilMs - nowMs;
-    // Why no short waits: a timer for each short line would cost more time than the line.
+    // Short waits are skipped. Why: a timer for each short line would cost more time than the line.
     if (waitMs > 50) await sleep(waitMs);
   }
 

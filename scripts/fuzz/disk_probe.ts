@@ -1,6 +1,6 @@
 /**
- * The thread that measures the disk: repeatedly writes a few bytes to a file, syncs the file, and reports
- * slow syncs. Why a separate thread: a pause of the main thread must not look like a slow disk.
+ * Measures the disk in a separate thread, which repeatedly writes a few bytes to a file, syncs the file, and
+ * reports slow syncs. Why: a pause of the main thread must not look like a slow disk.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
@@ -32,8 +32,8 @@ const EVERY_MS = 100;
 const TICK_MS = 20;
 
 if (parentPort !== null) {
-  // Why subtract the lost time: a sync also takes long if this thread gets no processor time, and then the
-  // disk is not the cause.
+  // The lost time is subtracted from the duration of a sync. Why: a sync also takes long if this thread gets
+  // no processor time, and then the disk is not the cause.
   let lostMs = 0;
   let lastMs = nowMs();
   setInterval(() => {
@@ -46,13 +46,14 @@ if (parentPort !== null) {
   const sinceMs = nowMs();
   for (let worst_ms = 0;;) {
     const [began_ms, lostBeforeMs] = [nowMs(), lostMs];
-    // Why always the same position: replicas also overwrite their log files in place. A growing file would
-    // also wait for the journal of the file system.
+    // Always writes at the same position. Why: replicas also overwrite their log files in place. A growing
+    // file would also wait for the journal of the file system.
     await file.seek(0, Deno.SeekMode.Start);
     await file.write(new TextEncoder().encode("a few bytes, again and again\n"));
     await file.syncData();
     const ended_ms = nowMs();
-    // Why wait here: the timer must run once more, so that `lostMs` includes all time lost during the sync.
+    // Waits before it computes the duration. Why: the timer must run once more, so that `lostMs` includes all
+    // time lost during the sync.
     await sleep(EVERY_MS);
     const waitedMs = ended_ms - began_ms - (lostMs - lostBeforeMs);
     worst_ms = Math.max(worst_ms, Math.round(waitedMs));

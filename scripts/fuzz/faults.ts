@@ -1,7 +1,8 @@
 /**
- * Requests that inject faults. Correct requests must not disturb the polite clients, so the requested faults
- * are weak or short, or affect only the member that never runs. Wrong requests have one invalid field. Also
- * checks the answers.
+ * Makes correct and wrong requests that inject faults, and checks the answers.
+ *
+ * Correct requests must not disturb the polite clients, so the requested faults are weak or short, or affect
+ * only the member that never runs. Wrong requests have one invalid field.
  * @module
  */
 import { FAULT_DELAY_MS_MAX, FAULT_MS_MAX, FAULT_SKEW_MS_MAX } from "../../src/protocol/limits.ts";
@@ -20,7 +21,7 @@ const set = (fault: Pattern, msMax = SHORT_MS): Fields => (
   { op: "fault", action: "set", fault, for_ms: between(1, msMax) }
 );
 const CUT = { kind: "cut", peers: [ABSENT_ID], way: oneOf("both", "to", "from") };
-/** Why only 10 ms: clients notice a paused replica at once. */
+/** A pause lasts only 10 ms. Why: clients notice a paused replica at once. */
 const PAUSE = set({ kind: "pause" }, 10);
 
 const CORRECT = oneOf(

@@ -7,7 +7,7 @@ import type { Place } from "../../src/config/cluster.ts";
 import { type Budget, sleep } from "./budget.ts";
 
 const CONNECT_TIMEOUT_MS = 5000;
-/** Why a limit: if the replica stops reading, a write never ends. */
+/** The lifetime of a connection is limited. Why: if the replica stops reading, a write never ends. */
 const LASTS_MS_MAX = 30_000;
 const PIECE_BYTES = 64 * 1024;
 

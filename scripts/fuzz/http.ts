@@ -1,4 +1,4 @@
-/** Patterns of HTTP requests. Some are invalid, ambiguous, incomplete, or slow to parse. @module */
+/** Patterns of HTTP requests, some of which are invalid, ambiguous, incomplete, or slow to parse. @module */
 import type { Random } from "../../src/base/random.ts";
 import { between, draw, drawText, maybe, oneOf, type Pattern, repeat, text } from "./pattern.ts";
 import { LARGE_BYTE_KEY, LEVEL, SMALL_BYTE_KEY } from "./wire.ts";

@@ -1,4 +1,4 @@
-/** The verdict on one cluster: a summary of the measurements, and the violations. A pure function. @module */
+/** Computes the verdict on one cluster: a summary of the measurements, and the violations. @module */
 import type { Spent } from "./budget.ts";
 import type { DiskRecord } from "./disk_probe.ts";
 import { isExplained, lengthMs, type Quantiles } from "./latencies.ts";
@@ -79,8 +79,8 @@ export function judge(seen: Observations, seconds: number): Summary {
   if (measured.quiet.count === 0 || measured.attacked.count === 0) {
     violations.push("no latency was measured under attack or without an attack, so the run proves nothing");
   }
-  // Why a limit below 1 even if the main thread was late: a run in which most requests fail proves nothing
-  // (HAZARD H24).
+  // The allowed share stays below 1 even if the main thread was late. Why: a run in which most requests fail
+  // proves nothing (HAZARD H24).
   const undoneShareMax = isStrict ? 0 : standstill.count > 0 ? 0.5 : 0.02;
   const undoneCount = polite.undoneCount - excused.size;
   if (undoneCount > undoneShareMax * polite.requestCount) {
@@ -117,8 +117,8 @@ export function judge(seen: Observations, seconds: number): Summary {
 }
 
 /**
- * The resident memory at the start, at the end and at its peak. Why medians of the first and last tenth:
- * garbage collection changes single values.
+ * The resident memory at the start, at the end and at its peak. The start and the end are medians of the
+ * first and last tenth of the samples. Why: garbage collection changes single values.
  */
 export function growthOf(sizes: readonly number[]): Growth {
   const window = Math.max(1, Math.floor(sizes.length / 10));

@@ -18,8 +18,8 @@ export function lengthMs(spans: readonly Span[]): number {
 }
 
 /**
- * Whether the disk stalled for at least half of the span. Why half: a stall of 0.3 s does not explain a
- * latency of 2 s.
+ * Whether the disk stalled for at least half of the span. Why: a stall of 0.3 s does not explain a latency of
+ * 2 s.
  */
 export function isExplained({ began_ms, ended_ms }: Span, stalls: readonly Span[]): boolean {
   const stalledMs = stalls.reduce(
@@ -31,8 +31,8 @@ export function isExplained({ began_ms, ended_ms }: Span, stalls: readonly Span[
 }
 
 /**
- * The latencies in all phases of one kind. Why slow requests are stored one by one: a stall is reported only
- * after it has ended.
+ * The latencies in all phases of one kind. Slow requests are stored individually. Why: a stall is reported
+ * only after it has ended.
  */
 export class Latencies {
   readonly #quick = new Histogram();

@@ -28,7 +28,7 @@ export function mutateJson(random: Random, value: unknown): string {
 
 function change(random: Random, value: unknown): unknown {
   const name = random.pick(NAMES);
-  // Why a computed name: `__proto__` then becomes an ordinary field and is sent.
+  // The property name is computed. Why: `__proto__` then becomes an ordinary field and is sent.
   if (value?.constructor === Object && random.chance(800)) return { ...value, [name]: random.pick(SCALARS) };
   const nulls = Array(random.pick([0, 2, 257, 1025])).fill(null);
   const scalars = Array.from({ length: 4 }, () => random.pick(SCALARS));

@@ -24,7 +24,7 @@ export class PoliteRecord {
   /** Undefined during the warm-up, in which no latency is recorded. */
   phase: "quiet" | "attacked" | undefined;
   requestCount = 0;
-  /** The number of failed requests. `undone` contains the first of them. */
+  /** The number of failed requests. `undone` contains the earliest ones. */
   undoneCount = 0;
   readonly undone: Undone[] = [];
   /** Wrong answers, and failed status requests. */
@@ -71,7 +71,7 @@ export class PoliteClient {
   constructor(options: PoliteOptions) {
     this.#options = options;
     const { random } = options;
-    // Why random names: attackers must not write to these keys.
+    // The keys have random names. Why: attackers must not write to these keys.
     for (let key = 0; key < KEY_COUNT; key++) {
       this.keys.set(`polite ${random.uint32()}${random.uint32()}`, new KnownKey());
     }

@@ -4,7 +4,7 @@ import { Worker } from "node:worker_threads";
 /** Runs a file of this folder in a thread until `end`. */
 export class Thread<Report> {
   last: Report | undefined;
-  /** Whether an error ended the thread. Its reports then prove nothing. */
+  /** Whether an error ended the thread. The reports of the thread then prove nothing. */
   hasFailed = false;
   readonly #worker: Worker;
 

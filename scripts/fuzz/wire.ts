@@ -4,11 +4,11 @@ import { REPAIR_KEYS_MAX } from "../../src/protocol/limits.ts";
 import { stampOf } from "../../src/versions/stamp.ts";
 import { between, drawText, list, maybe, oneOf, type Pattern, repeat, text } from "./pattern.ts";
 
-/** The size limit of a value. Why so small: lines over the limit must cost little. */
+/** The size limit of a value, which is small. Why: lines over the limit must be cheap to send. */
 export const VALUE_BYTES_MAX = 256 * 1024;
 /**
- * Byte keys from this one on have values up to the size limit. All other keys have small values, to limit the
- * size of the store.
+ * Byte keys from this number upwards have values up to the size limit. All other keys have small values, to
+ * limit the size of the store.
  */
 export const LARGE_KEY_FIRST = 252;
 /** The maximum size of the values of all other keys. */

@@ -21,7 +21,7 @@ export async function writeDeclarations(directory: string): Promise<string | und
     for (const source of SOURCES) await Deno.symlink(join(ROOT, source), join(copy, source));
     await Deno.copyFile(join(ROOT, "LICENSE"), join(copy, "LICENSE"));
     await Deno.copyFile(join(ROOT, "deno.lock"), join(copy, "deno.lock"));
-    // Why another name: `deno pack` accepts only names with a scope.
+    // The copy gets another package name. Why: `deno pack` accepts only names with a scope.
     const config = { ...deno, name: `@quartet/${deno.name}` };
     await Deno.writeTextFile(join(copy, "deno.json"), JSON.stringify(config));
     const args = ["pack", "--quiet", "--allow-dirty", "--no-source-maps", "--output", "package.tgz"];

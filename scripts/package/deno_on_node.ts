@@ -1,7 +1,7 @@
 /**
- * The part of the `Deno` namespace that the client library uses, for Node. The bundle of the npm package
- * imports `Deno` from this file, so that the sources need no second network and file layer. On Deno, this
- * file exports the real `Deno`.
+ * Provides Node with the part of the `Deno` namespace that the client library uses, and exports the real
+ * `Deno` on Deno. The bundle of the npm package imports `Deno` from this file, so that the sources need no
+ * second network and file layer.
  * @module
  */
 import { readFile, stat } from "node:fs/promises";

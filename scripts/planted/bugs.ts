@@ -1,6 +1,6 @@
 /**
- * All planted bugs. The product does not contain them. Each is planted in a copy of the code, where a checker
- * must find it or a test must fail. This shows that the checkers and tests find real bugs.
+ * Lists the planted bugs, which test the checkers and tests and are not part of the product. Each bug is
+ * planted in a copy of the code, where a checker must find it or a test must fail.
  * @module
  */
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
@@ -32,7 +32,7 @@ export function bugOf(name: BugName): Bug {
 
 /** The scenario options under which the bug can have an effect. */
 export function drawFor(name: BugName): DrawOptions {
-  // Why these defaults: anti-entropy would repair the effect of many bugs, and forwarding would change the
-  // coordinator.
+  // Anti-entropy and forwarding are off by default. Why: anti-entropy would repair the effect of many bugs,
+  // and forwarding would change the coordinator.
   return { antiEntropy: false, coordination: "asked", sessions: false, siblings: false, ...bugOf(name).draw };
 }

@@ -1,4 +1,4 @@
-/** Bugs in changes of the members and copies of a running cluster. @module */
+/** Bugs in changes of the members and replication factors of a running cluster. @module */
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 import type { Bug } from "./bug.ts";
 
@@ -17,7 +17,7 @@ const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 
 /** The planted bugs, by name. */
 export const MOVE_BUGS = {
-  /** The new replicas of a key count before they have copied it. */
+  /** The new replicas of a key count towards consistency levels before they have copied the key. */
   counted_at_once: {
     seed: 62,
     changes: [{
@@ -71,7 +71,10 @@ export const MOVE_BUGS = {
     }],
     draw: { moves: true, mode: "strong" },
   },
-  /** The new replicas of a key count during the step `copy`, in place of the former ones. */
+  /**
+   * The new replicas of a key count towards consistency levels during the step `copy`, in place of the former
+   * replicas.
+   */
   former_stop_counting: {
     changes: [{
       file: "config/agreed.ts",

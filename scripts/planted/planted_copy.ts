@@ -10,7 +10,7 @@ const MARK = "QUARTET_PLANTED";
 /** The files and directories in a copy. */
 const PARTS = ["deno.json", "main.ts", "src", "scripts", "tests"];
 
-/** One copy. Dispose it to delete it. */
+/** One copy of the code. Disposing deletes the copy. */
 export class PlantedCopy implements AsyncDisposable {
   /** The directory of the copy. */
   readonly root: string;

@@ -36,7 +36,7 @@ export async function lookForPlanted(bug: BugName, starts: readonly number[]): P
   return { bug, counts: counts.map(finite), median: finite(median), judges: [...judges] };
 }
 
-/** Whether a search did not find the bug. */
+/** Whether any search missed the bug. */
 export function hasEscaped({ counts }: PlantedRow): boolean {
   return counts.includes(null);
 }

@@ -48,7 +48,7 @@ export function renderReport(data: ReportData): string {
   return lines.join("\n") + "\n";
 }
 
-/** The lines that say whether everything passed, and what the report leaves out. */
+/** The lines that say whether everything passed, and which parts the report leaves out. */
 function verdictLines(data: ReportData): string[] {
   const problems = problemsOf(data);
   const omissions = omissionsOf(data);

@@ -3,8 +3,8 @@
 /** The result of one test, including its steps. */
 export interface TestResult {
   /**
-   * The path, relative to the repository, of the file that calls `Deno.test`; after `atHome`, of the test
-   * file.
+   * The path of the file that calls `Deno.test`, relative to the repository. `atHome` replaces it with the
+   * path of the test file.
    */
   readonly file: string;
   readonly name: string;
@@ -16,8 +16,8 @@ const CASE = /<testcase name="([^"]*)" classname="([^"]*)"[^>]*?(?:\/>|>([\s\S]*
 const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
 
 /**
- * Parses a JUnit file. The results are sorted by test file. Why no XML library: Deno writes all of these
- * files in the same form.
+ * Parses a JUnit file. The results are sorted by test file. No XML library is used. Why: Deno writes all of
+ * these files in the same form.
  */
 export function parseTestResults(xml: string): TestResult[] {
   const cases = [...xml.matchAll(CASE)].map(([, name = "", file = "", inside = ""]): TestResult => ({

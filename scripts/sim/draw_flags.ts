@@ -6,9 +6,9 @@ import { type BugName, drawFor } from "../planted/bugs.ts";
 export interface DrawFlags {
   /** Whether every keyspace is strong. */
   readonly isStrong?: boolean;
-  /** Whether members and copies change. */
+  /** Whether the members and replication factors change. */
   readonly isMoving?: boolean;
-  /** The bugs that are planted in this code. The scenario has the faults that the first one needs. */
+  /** The bugs that are planted in this code. The scenario has the faults that the first bug needs. */
   readonly bugs?: readonly BugName[];
 }
 

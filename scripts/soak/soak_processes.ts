@@ -1,5 +1,5 @@
 /**
- * The processes of a soak. Each runs its share of the seeds and prints a line of JSON for each run.
+ * The processes of a soak. Each process runs its share of the seeds and prints a line of JSON for each run.
  * @module
  */
 import { fromFileUrl } from "@std/path";
@@ -25,7 +25,7 @@ export async function runShare(options: SoakOptions, share: number): Promise<voi
   for (let index = share; index < seeds && performance.now() < endMs; index += cores) {
     const seed = from + index;
     const marks: MarkCounts = new Map();
-    // Why caught: an error is a failure of this seed, and the next seeds must still run.
+    // Errors are caught. Why: an error is a failure of this seed, and the next seeds must still run.
     const summary = await runSeed(seed, options, marks).then(
       (result) => summariseRun(result, marks),
       (cause) => brokenRun(seed, cause),
@@ -64,7 +64,10 @@ export class SoakProcesses {
     for (const child of this.#children) attempt(() => child.kill("SIGTERM"));
   }
 
-  /** Resolves when all processes have ended: to false if one of them failed and `stop` was not called. */
+  /**
+   * Resolves when all processes have ended. The result is false if a process failed and `stop` was not
+   * called.
+   */
   async ended(): Promise<boolean> {
     const successes = await Promise.all(this.#children.map(async (child) => {
       for await (const line of linesOf(child.stdout)) {

@@ -26,7 +26,7 @@ interface Counts {
   [name: string]: number | Counts;
 }
 
-/** Adds up the counts of runs in any order. Why no list of runs: a soak may take days. */
+/** Adds up the counts of runs in any order. Keeps no list of all runs. Why: a soak may take days. */
 export class SoakTally {
   readonly #counts = structuredClone({
     ...NO_COUNTS,
@@ -82,8 +82,8 @@ function bySeed(a: { readonly seed: number }, b: { readonly seed: number }): num
 }
 
 /**
- * The first `count` failed runs that can be shrunk. Why no broken run: no checker could tell whether a smaller
- * run still fails.
+ * The first `count` failed runs that can be shrunk. Runs that ended with an error are left out. Why: no
+ * checker could tell whether a smaller run still fails.
  */
 export function runsToShrink(failed: readonly FailedRun[], count: number): readonly FailedRun[] {
   return failed.filter(({ isBroken }) => !isBroken).slice(0, count);

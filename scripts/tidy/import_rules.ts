@@ -99,7 +99,7 @@ export function matches(owner: string, pattern: string): boolean {
   return owner.length >= pattern.length - 1 && owner.startsWith(before) && owner.endsWith(after);
 }
 
-/** Whether the import only brings names that give the same result everywhere. */
+/** Whether the import contains only names that give the same result everywhere. */
 function isDeterministic({ specifier, names }: Import): boolean {
   const name = /^\{\s*(\w+)(?:\s+as\s+\w+)?\s*,?\s*\}$/.exec(names.trim())?.[1];
   return specifier === "node:zlib" && name === "crc32" || specifier === "node:buffer" && name === "Buffer";

@@ -10,7 +10,7 @@ import { Buffer } from "node:buffer";
 export type ByteString = string & { readonly __brand: "byte_string" };
 
 const encoder = new TextEncoder();
-// Why ignoreBOM: the decoder then keeps a byte-order mark, which may be part of a value.
+// The decoders set `ignoreBOM`. Why: the decoder then keeps a byte-order mark, which may be part of a value.
 const looseDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** The character with which the loose decoder replaces invalid bytes. */
@@ -18,7 +18,7 @@ const REPLACEMENT = "\uFFFD";
 
 /** The bytes as a byte string. */
 export function byteString(bytes: Uint8Array): ByteString {
-  // Why not `String.fromCharCode`: for long strings it is much slower.
+  // Avoids `String.fromCharCode`. Why: that function is much slower for long strings.
   return Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length) as ByteString;
 }
 
@@ -87,7 +87,8 @@ export const BYTES_PER_UNIT_MAX = 3;
 /**
  * Decodes UTF-8. Throws `TypeError` when the bytes are not valid.
  *
- * Why two decoders: the strict one is slower, and is needed only if the text has a replacement character.
+ * The strict decoder runs only if the text has a replacement character. Why: it is slower than the loose
+ * decoder.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = looseDecoder.decode(bytes);

@@ -2,7 +2,8 @@
 
 /**
  * Keeps entries in two generations. When the young generation is full, it replaces the old generation. A read
- * copies an old entry to the young generation. Why not an LRU list: each read would have to update it.
+ * copies an old entry to the young generation. There is no LRU list. Why: each read would have to update the
+ * list.
  */
 export class Cache<K, V> {
   readonly #bytesMax: number;

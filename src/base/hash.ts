@@ -1,5 +1,5 @@
 /**
- * A synchronous 64-bit hash for traces and digests, based on FNV-1a in two 32-bit lanes. Not cryptographic.
+ * A synchronous, non-cryptographic 64-bit hash for traces and digests, based on FNV-1a in two 32-bit lanes.
  * @module
  */
 

@@ -1,6 +1,7 @@
 /**
- * A 64-bit hash, for example for the cells of text keys: 64-bit FNV-1a, then the finaliser of MurmurHash3
- * (`fmix64`), which distributes short and similar keys evenly. Not cryptographic. Disk format: never change.
+ * A non-cryptographic 64-bit hash, for example for the cells of text keys: 64-bit FNV-1a, then the finaliser
+ * of MurmurHash3 (`fmix64`), which distributes short and similar keys evenly. The hash is part of the disk
+ * format and must never change.
  * @module
  */
 import type { ByteString } from "./bytes.ts";
@@ -29,7 +30,9 @@ export function fnv1a64(bytes: ByteString): Hash64 {
   return { high, low };
 }
 
-/** MurmurHash3's `fmix64`: each input bit changes about half of the output bits. Bijective. */
+/**
+ * MurmurHash3's `fmix64`: each input bit changes about half of the output bits. The function is bijective.
+ */
 export function mix64({ high, low }: Hash64): Hash64 {
   // `x ^= x >>> 33` changes only the lower half, which is XORed with the upper half, shifted right by 1.
   low = (low ^ high >>> 1) >>> 0;

@@ -1,4 +1,4 @@
-/** A map through which many short-lived entries pass, such as the requests in flight. @module */
+/** A map for many short-lived entries, such as the requests in flight. @module */
 
 /**
  * The entries are copied into a new `Map` after at least this many calls of `set`, and at least four times as
@@ -9,10 +9,10 @@ const INSERTIONS_MIN = 1024;
 /**
  * A `Map` whose deleted entries are usually collected soon.
  *
- * Why not a `Map`: V8 often replaces its table, and links the old table to the new one. If one old table has
- * reached the old generation, all later tables and their entries survive until a full collection. With 256
- * requests in flight, this took a third of the CPU time of a client, and a fifth of that of a replica that
- * answers gets.
+ * Why: V8 often replaces the table of a plain `Map`, and links the old table to the new one. If one old table
+ * has reached the old generation, all later tables and their entries survive until a full collection. With
+ * 256 requests in flight, a plain `Map` costs a third of the CPU time of a client, and a fifth of the CPU
+ * time of a replica that answers gets.
  */
 export class PassingMap<Key, Value> {
   #map = new Map<Key, Value>();
@@ -24,7 +24,7 @@ export class PassingMap<Key, Value> {
     return this.#map.size;
   }
 
-  /** The key that was added first, of those in the map. */
+  /** The oldest key in the map. */
   get firstKey(): Key | undefined {
     for (const key of this.#map.keys()) return key;
     return undefined;

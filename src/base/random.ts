@@ -17,8 +17,8 @@ export class Random {
   }
 
   /**
-   * The stream for one purpose of a run. Why a name: further draws elsewhere do not change this stream, as
-   * they would with `fork`.
+   * The stream for one purpose of a run, derived from a name. Why: further draws elsewhere do not change this
+   * stream, as they would with `fork`.
    */
   static of(seed: number, name: string): Random {
     const hash = new TraceHash();

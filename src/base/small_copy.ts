@@ -1,8 +1,8 @@
 /**
- * Copies of byte arrays, for records that are kept. Small copies share a buffer. Why: the allocation of a
- * buffer takes longer than the encoding of a small record.
+ * Copies byte arrays for records that are kept, with a shared buffer for small copies. Why: allocating a
+ * buffer takes longer than encoding a small record.
  *
- * The cost: a single copy can keep a whole buffer in memory. This usually does not last, because most records
+ * A single copy can keep a whole buffer in memory. The buffer is usually freed soon, because most records
  * leave memory when their log segments are freed, and caches make their own copies.
  * @module
  */

@@ -20,7 +20,8 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 /** Parses a duration such as `500ms`, `2s`, `1.5m` or `7d` to milliseconds; undefined if it is invalid. */
 export function parseSpan(text: string): number | undefined {
   const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(plainWord(text)) ?? [];
-  // Why refuse 10.000ms: the user probably means ten seconds, but would get ten milliseconds.
+  // Rejects a duration such as 10.000ms. Why: the user probably means ten seconds, but would get ten
+  // milliseconds.
   if (digits === undefined || (unit === "ms" && ungrouped(digits) !== undefined)) return undefined;
   return Math.round(Number(digits) * UNITS_MS[unit]!);
 }

@@ -1,6 +1,6 @@
 /**
- * Decodes text files and request bodies. A byte-order mark selects the encoding and is removed. Invalid text
- * is rejected with its line number. Not for values, which are stored unchanged.
+ * Decodes text files and request bodies, but not values, which are stored unchanged. A byte-order mark
+ * selects the encoding and is removed, and invalid text is rejected with its line number.
  * @module
  */
 import { decodeText } from "./bytes.ts";
@@ -27,7 +27,7 @@ export function parseTextInput(bytes: Uint8Array): Result<string, TextProblem> {
     return fail({ reason: `is not ${encodingName(encoding)}`, line: wrongLine(bytes, encoding) });
   }
   if (text.startsWith(MARK)) text = text.slice(1);
-  // Why check only the first two characters: a later NUL may be intended.
+  // Checks only the first two characters. Why: a later NUL may be intended.
   if (text.slice(0, 2).includes("\0")) {
     return fail({ reason: "is not UTF-8 (it looks like UTF-16 or UTF-32)", line: 1 });
   }

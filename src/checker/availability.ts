@@ -1,7 +1,8 @@
 /**
- * Checks availability. If enough replicas were live, a request must succeed by its deadline, except for
- * errors such as a full disk. If all replicas of the key were live, no answer may be marked as possibly
- * stale.
+ * Checks availability.
+ *
+ * If enough replicas were live, a request must succeed by its deadline, except for errors such as a full
+ * disk. If all replicas of the key were live, no answer may be marked as possibly stale.
  *
  * Usually only a simulator knows how many replicas were live. Operations without `live` are not checked.
  * @module

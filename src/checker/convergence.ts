@@ -109,7 +109,7 @@ function firstDifference(
   return judgeConvergence(states, { ...comparison, holders: named });
 }
 
-/** The earliest time from which on each snapshot equals the final state of its replica. */
+/** The earliest time after which each snapshot equals the final state of its replica. */
 function equalSinceMs(
   snapshots: readonly Snapshot[],
   finals: ReadonlyMap<string, FinalState>,
@@ -131,7 +131,8 @@ function equalSinceMs(
  */
 function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombstones: boolean): boolean {
   const [one, two] = [heldVersions(a), heldVersions(b)];
-  // Why the other copy too: one snapshot may know that a version is a tombstone, and the other may not.
+  // Collects the tombstones of both copies. Why: one snapshot may know that a version is a tombstone, and the
+  // other may not.
   const deleted = new Set(
     [...one, ...two].filter(({ value }) => collectsTombstones && value === null).map(nameVersion),
   );

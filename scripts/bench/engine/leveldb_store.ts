@@ -3,8 +3,8 @@ import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { type BenchEngine, type BenchStore, CACHE_BYTES, TICK_MS, WRITE_BUFFER_BYTES } from "./store.ts";
 
 /**
- * The part of classic-level that is used here. Why not the types of the package: the type check of the
- * repository uses a `deno.json` that does not list the package.
+ * The part of classic-level that is used here. The types of the package are not imported. Why: the type check
+ * of the repository uses a `deno.json` that does not list the package.
  */
 interface ClassicLevel {
   open(): Promise<void>;

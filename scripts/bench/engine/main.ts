@@ -18,7 +18,7 @@ import { QUARTET } from "./quartet_store.ts";
 await runTask("bench", async (args) => {
   const { keyCount, valueSizes, rounds, isJson } = parseBenchOptions(args);
   const engines = [QUARTET, await loadLevelDb()] as const;
-  // Why not the default directory for temporary files: /tmp may be in memory, where a sync costs nothing.
+  // Avoids the default directory for temporary files. Why: /tmp may be in memory, where a sync costs nothing.
   await Deno.mkdir(join(ROOT, "data"), { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", join(ROOT, "data"));
   const machine = await describeMachine();

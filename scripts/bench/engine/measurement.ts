@@ -21,7 +21,7 @@ export interface EngineRow {
   readonly goal: number;
   readonly ours: Sample;
   readonly peer: Sample;
-  /** Our rate divided by that of the peer, within a round. */
+  /** The rate of quartet divided by the rate of the peer in the same round. */
   readonly ratio: Spread;
 }
 
@@ -97,7 +97,7 @@ class Place {
     if (work.isFill) await this.clear();
     this.#store ??= await this.#engine.open(this.#directory);
     const sample = await work.run(this.#store, data);
-    // Why wait: a compaction would slow down the other engine and the next reads.
+    // Waits for compactions to end. Why: a compaction would slow down the other engine and the next reads.
     if (work.isFill) await settle(this.#store);
     return sample;
   }

@@ -13,11 +13,14 @@ const GETS_MAX = 200_000;
 /** The maximum number of different keys that hot gets read. */
 const HOT_KEYS = 10_000;
 /**
- * The maximum number of entries in a scan, and the number of scans in flight. Why 2: LevelDB reads the
- * entries of one scan while JavaScript handles those of the other.
+ * The maximum number of entries in a scan, and the number of scans in flight. Why: with two scans in flight,
+ * LevelDB reads the entries of one scan while JavaScript handles those of the other.
  */
 const SCAN = { size: 100, atOnce: 2 };
-/** One in this many gets is timed. Why not all: reading the clock would take a large share of the time. */
+/**
+ * Only one in this many gets is timed. Why: reading the clock for every get would take a large share of the
+ * time.
+ */
 const TIMED_EVERY = 16;
 const KEY_BYTES = 16;
 
@@ -210,7 +213,8 @@ class Clock {
 }
 
 function keyOf(number: number): ByteString {
-  // Why convert to bytes and back: V8 would otherwise join the parts of the padded string during the run.
+  // Converts the key to bytes and back. Why: V8 would otherwise join the parts of the padded string during
+  // the run.
   return byteString(encodeShortText(String(number).padStart(KEY_BYTES, "0")));
 }
 

@@ -1,7 +1,9 @@
 /**
  * Checks causality across sessions: once a client has read a write, it also sees all writes that the writer
- * had seen. Without siblings, one order of all writes must explain all reads. `patterns.ts` finds a
- * violation. This file reduces it to a small set of operations, and explains it.
+ * had seen. Without siblings, one order of all writes must explain all reads.
+ *
+ * `patterns.ts` finds a violation. This file reduces the violation to a small set of operations, and explains
+ * it.
  * @module
  */
 import type { History, Operation } from "../history/history.ts";
@@ -24,7 +26,8 @@ export function judgeCausality({ operations }: Pick<History, "operations">): Jud
 }
 
 function violationOf(operations: readonly Operation[], pattern: Pattern): Violation {
-  // Why compare the kind: without some operations, the history may have a different violation.
+  // The subset must show the same kind of pattern. Why: without some operations, the history may have a
+  // different violation.
   const isWrong = (subset: readonly Operation[]): boolean =>
     findPattern(subset).pattern?.kind === pattern.kind;
   const some = withWriters(pattern.witness, operations);

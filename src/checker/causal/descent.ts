@@ -1,8 +1,9 @@
 /**
- * Determines whether one version of a key replaced another. A put with a causal context replaces the versions
- * in the context, and all versions that those had replaced. A put without a context may have replaced any
- * lower version, unless a get returned both versions together. Without contexts and siblings, each version
- * replaces all lower versions.
+ * Determines whether one version of a key replaced another.
+ *
+ * A put with a causal context replaces the versions in the context, and all versions that those had replaced.
+ * A put without a context may have replaced any lower version, unless a get returned both versions together.
+ * Without contexts and siblings, each version replaces all lower versions.
  * @module
  */
 import { compareVersions, type HistoryVersion, type Operation } from "../history/history.ts";

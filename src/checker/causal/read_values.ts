@@ -1,7 +1,9 @@
 /**
- * Checks values. Each value that a get returned must come from a write that did not fail (HAZARD H15). Each
- * put must have one version: a put with two versions was applied twice. Requires: the history has the values
- * of all writes, including failed writes.
+ * Checks the values of gets and puts.
+ *
+ * Each value that a get returned must come from a write that did not fail (HAZARD H15). Each put must have
+ * one version: a put with two versions was applied twice. Requires: the history has the values of all writes,
+ * including failed writes.
  * @module
  */
 import {

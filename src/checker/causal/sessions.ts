@@ -37,7 +37,7 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
 }
 
 /**
- * Reduces a cycle and describes it. Why reduce: with fewer operations, several steps of a session become one.
+ * Reduces a cycle and describes it. Why: with fewer operations, several steps of a session become one step.
  */
 function cycleViolation(cycle: readonly Demand[]): Violation {
   const cycleOf = (operations: readonly Operation[]): readonly Demand[] | undefined =>

@@ -1,6 +1,8 @@
 /**
- * Finds the write that each operation touched: the write that it made or read. Versions identify writes. If
- * some operations on a key have no version, values identify its writes, unless a value was put twice.
+ * Finds the write that each operation touched: the write that it made or read.
+ *
+ * Versions identify writes. If some operations on a key have no version, values identify its writes, unless a
+ * value was put twice.
  * @module
  */
 import { compareVersions, type HistoryVersion, type Operation, touchedVersions } from "../history/history.ts";

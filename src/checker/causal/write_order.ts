@@ -1,7 +1,8 @@
 /**
- * Demands on the order of one key's writes: one write must not be older than another. If the writes have
- * versions, each demand is checked at once. Otherwise most demands are edges between writes, and a cycle of
- * edges is a violation.
+ * Demands on the order of one key's writes: one write must not be older than another.
+ *
+ * If the writes have versions, each demand is checked at once. Otherwise most demands are edges between
+ * writes, and a cycle of edges is a violation.
  * @module
  */
 import type { Operation } from "../history/history.ts";

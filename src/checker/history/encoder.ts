@@ -68,7 +68,7 @@ export function encodeClocks(spreadMs: number): string {
   return line({ type: "clocks", spread_ms: spreadMs });
 }
 
-/** Encodes the new number of copies of each key after an increase. */
+/** Encodes the new replication factor after an increase. */
 export function encodeCopies(copies: number): string {
   return line({ type: "copies", copies });
 }
@@ -78,8 +78,8 @@ function eventsByTime({ operations, faults = [], diskLosses }: History): string[
   const events: { readonly ms: number; readonly text: string }[] = [];
   for (const fault of faults) events.push({ ms: fault.atMs, text: encodeFault(fault) });
   for (const loss of diskLosses) events.push({ ms: loss.atMs, text: encodeDiskLoss(loss) });
-  // Why sorted first: if a client's operation ends when its next operation begins, the completion must come
-  // first.
+  // The operations are sorted first. Why: if a client's operation ends when its next operation begins, the
+  // completion must come first.
   for (const operation of [...operations].sort((a, b) => a.invokedMs - b.invokedMs)) {
     events.push({ ms: operation.invokedMs, text: encodeInvocation(operation) });
     events.push({ ms: completionMs(operation), text: encodeCompletion(operation) });

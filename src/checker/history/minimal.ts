@@ -1,4 +1,4 @@
-/** Reduces a history to a small part that still shows a violation. Deterministic. @module */
+/** Deterministically reduces a history to a small part that still shows a violation. @module */
 import { hasLost } from "../register/register.ts";
 import { type Operation, touchedValues } from "./history.ts";
 
@@ -13,8 +13,9 @@ const WORK_MAX = 1_000_000;
  * violation, except a write that a remaining read may have read. The subset may be larger if the search
  * reaches the limit on work.
  *
- * Why keep writes that may have been read: removing a put, but not the get that returned its value, would add
- * a violation ("no client had put it") that the history does not have. Requires: `isWrong(operations)`.
+ * Writes that may have been read are kept. Why: removing a put, but not the get that returned its value,
+ * would add a violation ("no client had put it") that the history does not have. Requires:
+ * `isWrong(operations)`.
  */
 export function smallestWrong(
   operations: readonly Operation[],
@@ -26,13 +27,14 @@ export function smallestWrong(
     workLeft -= subset.length;
     return workLeft > 0 && isWrong(subset);
   };
-  // Why remove conflicts first: as long as one remains, all earlier writes of its key must remain too.
+  // Conflicts are removed first. Why: as long as a conflict remains, all earlier writes of its key must
+  // remain too.
   const withoutConflicts = operations.filter((operation) => !hasLost(operation));
   let kept = isStillWrong(withoutConflicts) ? withoutConflicts : operations;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = Math.floor(size / 2)) {
     for (let hasShrunk = true; hasShrunk && workLeft > 0;) {
       hasShrunk = false;
-      // Why remove from the beginning: the violation is usually near the end.
+      // Removal starts at the beginning. Why: the violation is usually near the end.
       for (let begin = 0; begin < kept.length;) {
         const end = Math.min(begin + size, kept.length);
         const rest = writers.close([...kept.slice(0, begin), ...kept.slice(end)], kept);

@@ -144,7 +144,8 @@ class HistoryParser {
       clockSpreadMs: this.#clockSpreadMs ?? Infinity,
       diskLosses: this.#diskLosses,
       faults: this.#faults,
-      // Why sort: a file may contain the snapshots of one replica after the snapshots of another.
+      // The snapshots are sorted by time. Why: a file may contain the snapshots of one replica after the
+      // snapshots of another.
       snapshots: [...this.#snapshots.values()].sort((a, b) => a.atMs - b.atMs),
       ...(this.#holders.size > 0 && { holders: this.#holders }),
     };
