@@ -20,7 +20,7 @@ export class Router {
   /**
    * All routes that match the path, for all methods.
    *
-   * Parameters are decoded after matching. Why: `%2F` is a slash within a key, and does not separate segments.
+   * Parameters are decoded after matching. Why: `%2F` is a slash within a key, not a separator.
    */
   find(path: string): Match[] {
     return this.#entries.flatMap(({ route, pattern }) => {
