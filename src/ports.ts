@@ -46,8 +46,8 @@ export interface Disk {
   /** Locks this directory for this process, with the file `name`. False if another process has the lock. */
   lock(name: string): Promise<boolean>;
   /**
-   * Waits for `ms` milliseconds (default 0), so that other events can be handled. Long tasks call it between
-   * steps.
+   * Waits for `ms` milliseconds (default 0), so that other events can be handled. Long tasks call this method
+   * between steps.
    */
   pause(ms?: number): Promise<void>;
 }
@@ -93,8 +93,8 @@ export type StoreResult =
   | { readonly kind: "disk_full" };
 
 /**
- * Combines the stored value with a new one; `undefined` removes the key. `store` has all earlier writes. Pure:
- * replay repeats it.
+ * Combines the stored value with a new one; `undefined` removes the key. `store` has all earlier writes. The
+ * function must be pure, because log replay repeats the call.
  */
 export type Merge = (
   key: ByteString,
@@ -110,7 +110,9 @@ export type Merge = (
 export interface EntryRange extends KeyRange {
   readonly countMax: number;
   readonly bytesMax: number;
-  /** A page also ends after this many deleted keys, even if it is empty, so that it does not take long. */
+  /**
+   * A page also ends after this many deleted keys, even if it is empty, so that the read does not take long.
+   */
   readonly passedMax?: number;
 }
 
@@ -147,8 +149,8 @@ export interface StoreView extends StoreReader {
 export type PutDerived = (key: ByteString, value: Uint8Array | undefined) => void;
 
 /**
- * Data that is derived from the entries of a store, such as a Merkle tree or an index, and stored as
- * further entries. The log does not contain them, because replay derives them again.
+ * Data that is derived from the entries of a store, such as a Merkle tree or an index, and stored as further
+ * entries. The log does not contain these entries, because replay derives them again.
  */
 export interface Derivation {
   /** Whether an entry with this key is derived data. An empty store may have such entries too. */
@@ -184,7 +186,7 @@ export interface KeyRange {
 export interface Store {
   /** Queues writes that are stored atomically. Writes apply in the order of the calls. */
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void;
-  /** Starts a group commit of the queued writes. If one is running, the next starts when it ends. */
+  /** Starts a group commit of the queued writes. If a commit is running, the next commit starts after it. */
   flush(): void;
   /** Whether a commit is running, so that queued writes wait for it. False while `done` callbacks run. */
   readonly isCommitting: boolean;

@@ -17,7 +17,7 @@ const DIRECT_PEERS_MAX = 3;
 /**
  * In small clusters, a busy link carries only every fourth heartbeat, which is enough to keep clock offsets
  * current. In large clusters, a peer gets heartbeats at this rate while only other members reach it, or while
- * there is something to tell it.
+ * this replica has an update for it.
  */
 const RARE_FACTOR = 4;
 
@@ -35,7 +35,7 @@ const SUSPICION_SHARE = 0.7;
 
 /** The longest time for which a live member normally sends nothing to a peer. */
 export function quietMsMax(peerCount: number, intervalMs: number): number {
-  // Why two rounds: a peer may be the first one in a round and the last one in the next.
+  // Gossip may take two rounds. Why: a peer may be the first one in a round and the last one in the next.
   return peerCount > DIRECT_PEERS_MAX ? 2 * roundMs(peerCount, intervalMs) : intervalMs;
 }
 
@@ -178,7 +178,8 @@ export class FailureDetector {
     const rareMs = RARE_FACTOR * this.#settings.intervalMs;
     if (!peer.isGossiping) return isSilent ? this.#settings.intervalMs : rareMs;
     const ageMs = Math.min(this.#gossip!.ageMs(id, nowMs), nowMs - peer.heardMs!);
-    // Why none to a dead peer: the peer still has its turns in gossip, and sends heartbeats on its return.
+    // A dead peer gets no extra heartbeats. Why: the peer still has its turns in gossip, and sends heartbeats
+    // when it returns.
     if (ageMs >= this.#settings.timeoutMs) return Infinity;
     if (silentMs >= this.#settings.timeoutMs) return rareMs;
     if (isSilent || ageMs >= SUSPICION_SHARE * this.#settings.timeoutMs) {

@@ -1,21 +1,21 @@
 /**
- * Gossip about which members are alive. Each member increments a count of its own, and heartbeats carry the
- * newest counts that their sender knows, each with its age. So a member learns within a few heartbeats that
- * another one is alive, without a message from it. The number of heartbeats that a member usually sends does
- * not depend on the size of the cluster.
+ * Gossip tells members which other members are alive.
  *
- * Why ages: a count that passed through many members would otherwise look new, and a dead member would seem
- * to live longer.
- * Why counts: each message takes time that ages do not include, so without counts two members could confirm
- * each other's old reports forever.
+ * Each member increments its own count, and heartbeats carry the newest counts that their sender knows, each
+ * with its age. So a member learns within a few heartbeats that another member is alive, without a direct
+ * message. The number of heartbeats that a member usually sends does not depend on the size of the cluster.
+ *
+ * Ages and counts are both needed. Why: without ages, a count that passed through many members would look
+ * new, and a dead member would seem to live longer. Ages do not include the transit time of messages, so
+ * without counts two members could confirm each other's old reports forever.
  * @module
  */
 import type { Lives } from "./messages.ts";
 import type { ReplicaId } from "./replica_id.ts";
 
 /**
- * The number of peers that a member sends heartbeats to in each interval. On average it gets as many
- * heartbeats, and answers them. With the default interval an idle member sends 16 messages per second.
+ * The number of peers that a member sends heartbeats to in each interval. On average a member receives as
+ * many heartbeats, and answers them. With the default interval an idle member sends 16 messages per second.
  */
 const PARTNERS = 2;
 
@@ -58,11 +58,14 @@ export class Gossip {
     this.#draw = options.draw;
   }
 
-  /** The gossip for a heartbeat. Why `wallMs`: after a restart the count must be greater than before. */
+  /**
+   * The gossip for a heartbeat. The local count is at least `wallMs`, rounded down. Why: after a restart the
+   * count must be greater than before.
+   */
   tell(nowMs: number, wallMs: number): Lives {
     this.#counts[this.#self] = Math.max(this.#counts[this.#self]! + 1, Math.floor(wallMs));
     this.#madeMs[this.#self] = nowMs;
-    // A member of which no count is known has the count 0, which receivers ignore.
+    // A member whose count is unknown has the count 0, which receivers ignore.
     const ages = this.#madeMs.map((madeMs) => madeMs === -Infinity ? 0 : Math.round(nowMs - madeMs));
     return { ids: this.#ids, counts: [...this.#counts], ages };
   }
@@ -70,7 +73,7 @@ export class Gossip {
   /** Merges the gossip in a heartbeat. */
   hear({ ids, counts, ages }: Lives, nowMs: number): void {
     for (let i = 0; i < ids.length; i++) {
-      // Why the first check: the sender nearly always has the same members, in the same order.
+      // Tries the same index first. Why: the sender nearly always has the same members, in the same order.
       const index = ids[i] === this.#ids[i] ? i : this.#indexes.get(ids[i]!);
       // A greater count of the local member is from before its restart. Its next count will exceed that one.
       if (index === undefined || counts[i]! <= this.#counts[index]!) continue;
@@ -85,11 +88,15 @@ export class Gossip {
     return index === undefined ? Infinity : nowMs - this.#madeMs[index]!;
   }
 
-  /** The peers to gossip with now. Each one has its turn before any has a second one (SWIM, section 4.3). */
+  /**
+   * The peers to gossip with now. Each peer has its turn before any peer has a second turn (SWIM, section
+   * 4.3).
+   */
   partners(nowMs: number, mayTalk: (id: ReplicaId) => boolean): ReplicaId[] {
     const partners: ReplicaId[] = [];
     const pauseMs = this.#settings.intervalMs / PARTNERS;
-    // Why at most one interval: turns that were missed during a pause of this process are not made up for.
+    // Catches up on at most one interval. Why: after a pause of this process, the missed turns would cause a
+    // burst of heartbeats.
     this.#turnMs = Math.max(this.#turnMs, nowMs - PARTNERS * pauseMs);
     while (this.#turnMs + pauseMs <= nowMs) {
       this.#turnMs += pauseMs;

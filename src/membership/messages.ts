@@ -1,9 +1,9 @@
 /** The heartbeats of members. Wire format: only append. @module */
 
 /**
- * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer
- * answers with `heartbeat_ack`, unless it is still starting. Only a heartbeat can have `unreached`, and only
- * an answer `reached`.
+ * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer answers
+ * with `heartbeat_ack`, unless it is still starting. Only a heartbeat can have `unreached`, and only an
+ * answer can have `reached`.
  */
 export interface Heartbeat {
   readonly type: "heartbeat" | "heartbeat_ack";
@@ -55,8 +55,8 @@ export interface Lives {
 /** One member's report for the collection of tombstones (`replica/tombstones/proof.ts`). */
 export interface CollectionAccount {
   /**
-   * Identifies the sender's members and keyspaces. A receiver with other ones does not use the report as
-   * proof.
+   * Identifies the sender's members and keyspaces. A receiver with different members or keyspaces does not
+   * use the report as proof.
    */
   readonly layout: string;
   /**
@@ -77,5 +77,5 @@ export interface CollectionAccount {
   readonly agreed?: Readonly<Record<string, readonly [epoch: string, stamp: number]>>;
 }
 
-/** The fields of a heartbeat about complete writes. */
+/** The fields of a heartbeat that report which of the sender's writes the receiver has. */
 export type CompleteFields = Pick<Heartbeat, "complete" | "run">;

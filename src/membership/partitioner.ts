@@ -30,7 +30,10 @@ export const BYTE_CELLS = 256;
 /** Number of cells for keys that are placed by their hash. */
 export const HASH_CELLS = 65_536;
 
-/** Tokens per member. Why 128: shares then differ by about 10 %. Never change it: keys would move. */
+/**
+ * Tokens per member. Never change the number: keys would move. Why: with 128 tokens, the members' shares
+ * differ by only about 10 %.
+ */
 const VIRTUAL_NODES = 128;
 
 /** The cell of a key on the ring: the upper 16 bits of its hash. Disk format: never change. */
@@ -90,7 +93,7 @@ export class Placement {
     this.#replicas = this.#lists.map((list) => members.filter((id) => list.includes(id)));
   }
 
-  /** The union of two placements: each cell belongs to its members in either of them. */
+  /** The union of two placements: each cell belongs to the members that have it in either placement. */
   with(other: Placement, members: readonly string[]): Placement {
     const { cellCount } = this;
     assert(cellCount === other.cellCount, "placements with different cells");
@@ -117,18 +120,18 @@ export class Placement {
     return this.#listOf[cell]!;
   }
 
-  /** The cells of which both members have copies, ascending. */
+  /** The cells that both members store, ascending. */
   cellsSharedBy(a: string, b: string): Uint32Array {
     const pair = a < b ? `${a} ${b}` : `${b} ${a}`;
     return cached(this.#shared, pair, () => this.#cellsWith((list) => list.includes(a) && list.includes(b)));
   }
 
-  /** The cells of which the member has no copy, ascending. */
+  /** The cells that the member does not store, ascending. */
   foreignCellsOf(id: string): Uint32Array {
     return cached(this.#foreign, id, () => this.#cellsWith((list) => !list.includes(id)));
   }
 
-  /** A hash of the set of cells of which the member has copies. */
+  /** A hash of the set of cells that the member stores. */
   holdingOf(id: string): string {
     return cached(this.#holdings, id, () => {
       const hash = new TraceHash();

@@ -1,4 +1,7 @@
-/** The steps from one agreed configuration to the next; see `config/agreed.ts`. Pure. @module */
+/**
+ * Computes the steps from one agreed configuration to the next, without side effects; see `config/agreed.ts`.
+ * @module
+ */
 import { fail, ok, type Result } from "../base/failure.ts";
 import { type Agreed, type ClusterTable, isWithout } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig } from "../config/cluster.ts";
@@ -10,7 +13,7 @@ import { type Keyspace, keyspacesOf } from "./keyspace.ts";
 /** A change of the configuration. */
 export interface Change {
   readonly content: ClusterTable;
-  /** Replicas that never return. Nothing waits for them. */
+  /** Replicas that never return. No step waits for them. */
   readonly gone?: readonly ReplicaId[];
 }
 
@@ -35,8 +38,8 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
   const move = moveBetween(old, next);
   const dropped = droppedAfter(agreed, next);
   if (step === undefined && move === "none") {
-    // Why dropped keyspaces are removed from `moved`: if one is created again, some of its keys may only be
-    // on former replicas, which must not delete them.
+    // Removes dropped keyspaces from `moved`. Why: if such a keyspace is created again, some of its keys may
+    // only be on former replicas, which must not delete them.
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
     return ok({ content, ...still, ...stillDropped(dropped, content) });
   }
@@ -48,7 +51,7 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
     ...(allGone.length > 0 && { gone: allGone }),
     ...(Object.keys(dropped).length > 0 && { dropped }),
   };
-  // Why `withDropped`: a keyspace that this move creates again is not in `first`.
+  // Adds the dropped keyspaces. Why: a keyspace that this move creates again is not in `first`.
   const earlier = withDropped(first, counting, agreed);
   if (step === "hand over" && moveBetween(earlier, old) !== "none") {
     return move === "none" && !dropsMoving(earlier, old, next) ? ok({ ...agreed, ...rest, content }) : fail(
@@ -56,11 +59,15 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
         "quartet client config shows what it waits for",
     );
   }
-  // Why a step even if no keys move: the change may cancel a move, whose copies are deleted after this step.
+  // A step follows even if no keys move. Why: the change may cancel a move, whose copies are deleted after
+  // this step.
   return ok({ content, former: before, step: move === "none" ? "hand over" : move, ...rest });
 }
 
-/** The configuration after a restart with an edited cluster file. `agreed`: the one before, if known. */
+/**
+ * The configuration after a restart with an edited cluster file. `agreed`: the previous configuration, if
+ * known.
+ */
 export function afterEdit(agreed: Agreed | undefined, file: ClusterConfig): Agreed {
   const { content } = file;
   return { content, ...(agreed && stillDropped(droppedAfter(agreed, file), content)) };
@@ -82,16 +89,16 @@ function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand ov
   const former = keyspacesOf(old);
   const isIn = (config: ClusterConfig) => ({ id }: { readonly id: ReplicaId }) =>
     config.members.some((member) => member.id === id);
-  // Why even if no keys move: until a new replica runs, it has no vote, and without its vote there may be no
-  // majority to remove it or a lost one.
+  // A new member needs the step `copy` even if no keys move. Why: a new replica has no vote until it runs,
+  // and without its vote there may be no majority to remove that replica or a lost replica.
   if (!next.members.every(isIn(old))) return "copy";
   let move: "hand over" | "none" = old.members.every(isIn(next)) ? "none" : "hand over";
   for (const keyspace of keyspacesOf(next).values()) {
     const before = former.get(keyspace.name);
     if (before === undefined) continue;
-    // Only a keyspace that is created again has `on`. Why a step even if no keys move: the step tells
-    // replicas with a new directory that the keyspace is not new, though members that joined since the drop
-    // do not know it.
+    // Only a keyspace that is created again has `on`. Such a keyspace may need a step even if no keys move.
+    // Why: the step tells replicas with a new directory that the keyspace is not new, although members that
+    // joined since the drop do not know the keyspace.
     const { on = [] } = before.config;
     const isLittleKnown = on.length > 0 && next.members.some(({ id }) => !on.includes(id));
     if (keyspace.config.mode === "eventual" && (isLittleKnown || holdsMore(keyspace, before))) return "copy";
@@ -137,8 +144,8 @@ export function stepProblem(
   }
   for (const id of ids) {
     const status = statuses.get(id)!;
-    // Why not wait for a recovering replica if others are gone: the replica may need their copies, and can do
-    // without them only in the next step.
+    // The step `copy` does not wait for a recovering replica if others are gone. Why: the replica may need
+    // their copies, and can do without them only in the next step.
     const needsGone = step === "copy" && gone.length > 0;
     if (status.recovering && !needsGone) return `${id} copies its keys`;
     const apart = status.peers.find((peer) =>
@@ -153,7 +160,7 @@ export function stepProblem(
       if (keyspace.isHeldBy(id) && group.role === "outside") {
         return `${id} is not a member of the group of ${group.keyspace} yet`;
       }
-      // Why every replica that stays is checked: any of them may become the next leader.
+      // Checks every replica that stays. Why: any of them may become the next leader.
       const former = keyspace.isHeldBy(id)
         ? group.members.find((member) => !keyspace.isHeldBy(member.id))
         : undefined;

@@ -1,6 +1,6 @@
 /**
- * The copies that replicas make while keys move: how many keys and bytes, and how long it takes. The plan of
- * a change and the progress of a move use the same numbers. Pure.
+ * Estimates how many keys and bytes replicas copy while keys move, and how long the copying takes. The plan
+ * of a change and the progress of a move use the same numbers.
  * @module
  */
 import type { Agreed } from "../config/agreed.ts";

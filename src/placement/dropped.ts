@@ -1,9 +1,11 @@
 /**
- * Dropped keyspaces. Their data stays on disk. If a keyspace is created again, the replicas with its data
- * count towards levels at first. Then its keys move like those of other keyspaces.
+ * Tracks dropped keyspaces, whose data stays on disk.
  *
- * Why the configuration remembers where the data is: members that joined since the drop know nothing of it,
- * and could take the keyspace for a new one.
+ * If a keyspace is created again, the replicas with its data count towards levels at first. Then its keys
+ * move like those of other keyspaces.
+ *
+ * The configuration records where the data is. Why: members that joined since the drop do not know the
+ * keyspace, and could mistake it for a new keyspace.
  * @module
  */
 import { type Agreed, type ClusterTable, configOf, droppedPlace } from "../config/agreed.ts";
@@ -20,8 +22,8 @@ type AllDropped = Readonly<Record<string, Dropped>>;
 export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
   const running = configOf(agreed);
   if (!running.ok) return agreed.dropped ?? {};
-  // Why such an entry stays: until the copies are complete, the data is where it was at the first drop, and
-  // some of these replicas may have left.
+  // A recreated keyspace keeps its old entry during the step `copy`. Why: until the copies are complete, the
+  // data is where it was at the first drop, and some of those replicas may have left.
   const isCopying = (name: string): boolean =>
     agreed.step === "copy" && droppedPlace(agreed, name) !== undefined;
   const dropped = [...keyspacesOf(running.value).values()]
@@ -40,7 +42,8 @@ export function stillDropped(dropped: AllDropped, content: ClusterTable): Pick<A
   if (!config.ok) return { dropped };
   const { keyspaces, members } = config.value;
   const entries = Object.entries(dropped).filter(([name]) => !keyspaces.has(name)).map(([name, place]) => {
-    // Why `place.left` too: a replica that was removed and added again has a new directory.
+    // A replica in `place.left` stays there. Why: a replica that was removed and added again has a new
+    // directory.
     const left = place.on.filter((id) =>
       place.left?.includes(id) || !members.some((member) => member.id === id)
     );

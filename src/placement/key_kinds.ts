@@ -13,9 +13,9 @@ import { KEYS_KEY } from "./store_keys.ts";
  * The kind of each keyspace, by name. Strong keyspaces have `strong byte` or `strong text`. Eventual
  * keyspaces have `byte` or `text`, with `single` or `siblings`.
  *
- * Why `siblings` must not change: with siblings a delete removes only the versions that its writer had read,
- * and without siblings it removes all older versions. After a change deleted values could reappear. Old
- * directories have only `byte` or `text`, which allows both.
+ * The setting `siblings` must not change. Why: with siblings a delete removes only the versions that its
+ * writer had read, and without siblings it removes all older versions. After a change deleted values could
+ * reappear. Old directories have only `byte` or `text`, which allows both.
  */
 type Kinds = Readonly<Record<string, string>>;
 
@@ -57,8 +57,8 @@ export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig)
 export type Merged = Pick<KeyspaceConfig, "name" | "mode" | "siblings">;
 
 /**
- * The keyspaces of a data directory, and new ones in `declared`. Why the directory decides: its log may have
- * writes from before a change of the configuration.
+ * The keyspaces of a data directory, and new ones in `declared`. The stored kind takes precedence. Why: the
+ * directory's log may have writes from before a change of the configuration.
  */
 export function keyspacesIn(
   stored: Uint8Array | undefined,

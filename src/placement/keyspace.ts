@@ -59,7 +59,7 @@ export class Keyspace {
   readonly formerReplicas: readonly ReplicaId[];
   /** Cache of `othersThan`, by list and replica. */
   readonly #others = new Map<readonly ReplicaId[], Map<ReplicaId, readonly ReplicaId[]>>();
-  /** Store keys of byte keys, by number. Why cached: `Map` must hash each new string again. */
+  /** Cache of the store keys of byte keys, by number. Why: `Map` must hash each new string again. */
   readonly #byteStoreKeys: readonly ByteString[];
 
   /** `placements` is a cache that keyspaces may share. */
@@ -110,8 +110,8 @@ export class Keyspace {
   }
 
   /**
-   * Whether scheduled anti-entropy passes compare the keyspace. Why always while keys move: the former
-   * replicas hand over their writes by passes.
+   * Whether scheduled anti-entropy passes compare the keyspace. An eventual keyspace is always compared while
+   * keys move. Why: the former replicas hand over their writes through these passes.
    */
   get isCompared(): boolean {
     return this.config.mode === "eventual" && (this.config.antiEntropy || this.config.also !== undefined);
@@ -186,8 +186,8 @@ export class Keyspace {
   }
 
   /**
-   * Why not for every level: the current replicas count only when they have each write of a former quorum
-   * (`layout.ts`). So only a read that overlaps with writes below `QUORUM` needs the former replicas.
+   * Only a read that must overlap with writes below `QUORUM` needs the former replicas. Why: the current
+   * replicas count only when they have each write of a former quorum (`layout.ts`).
    */
   #formerQuorum(list: readonly ReplicaId[], level: Level): Quorum | undefined {
     const copies = this.config.also!.replication;
@@ -229,22 +229,22 @@ export class Keyspace {
     return this.cellsCountedOn(id).length < this.cellsSharedBy(id, id).length;
   }
 
-  /** Whether the replica's copy of this key does not count, because the key is moving. */
+  /** Whether the replica's copy of this key does not count towards levels, because the key is moving. */
   isGainedBy(id: ReplicaId, key: ByteString): boolean {
     return this.isStoredBy(id, key) && !this.replicasOf(key).includes(id);
   }
 
-  /** Whether there are keys of which both replicas have copies. */
+  /** Whether the two replicas store any keys in common. */
   isSharedBy(a: ReplicaId, b: ReplicaId): boolean {
     return this.#stored.replicas.some((list) => list.includes(a) && list.includes(b));
   }
 
-  /** The cells of which the replica has no copy, ascending. */
+  /** The cells that the replica does not store, ascending. */
   foreignCellsOf(id: ReplicaId): Uint32Array {
     return this.#stored.foreignCellsOf(id);
   }
 
-  /** Identifies the cells of which the replica has copies. */
+  /** Identifies the cells that the replica stores. */
   holdingOf(id: ReplicaId): string {
     // Disk format: with the partitioner `all`, a replica that has all keys stores only the name.
     const hasAll = this.#stored.replicas.every((list) => list.includes(id));
@@ -252,7 +252,7 @@ export class Keyspace {
     return `${this.name} ${this.#stored.holdingOf(id)}`;
   }
 
-  /** The cells of which both replicas have copies, ascending. */
+  /** The cells that both replicas store, ascending. */
   cellsSharedBy(a: ReplicaId, b: ReplicaId): Uint32Array {
     return this.#stored.cellsSharedBy(a, b);
   }

@@ -3,8 +3,8 @@
  * must fetch for another layout.
  *
  * A new configuration may place keys on other replicas. A new replica of a key lacks the earlier writes. If
- * replicas of a key are removed without a replacement, they may have been the only ones with an acknowledged
- * write.
+ * replicas of a key are removed without a replacement, the removed replicas may have been the only ones with
+ * an acknowledged write.
  * @module
  */
 import { decodeText, encodeText } from "../base/bytes.ts";

@@ -17,8 +17,8 @@ import {
 } from "./store_keys.ts";
 
 /**
- * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces it fetches them
- * as after a change of placement, in strong keyspaces as a new member of the Raft group.
+ * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces the replica
+ * fetches them as after a change of placement, in strong keyspaces as a new member of the Raft group.
  *
  * Undefined if the directory is from an old version, or if the peers may not have the lost data: the
  * replica's votes and promises, its Raft logs, its hints and owed records, or keys without other copies.
@@ -61,9 +61,9 @@ export function writesForLost(
 }
 
 /**
- * Excludes the local member of a strong keyspace until the group has replaced it. Why not only fetch a
- * snapshot: the snapshot would replace this member's log, and a quorum may need the acknowledged entries in
- * that log.
+ * Excludes the local member of a strong keyspace until the group has replaced it. Fetching a snapshot is not
+ * enough. Why: the snapshot would replace this member's log, and a quorum may need the acknowledged entries
+ * in that log.
  */
 function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   const key = groupKey(keyspace, "m");
@@ -97,7 +97,7 @@ function isDerived(key: ByteString): boolean {
   return key[0] === LEAF_STATE_KEY || isIndexKey(key);
 }
 
-/** The keyspaces, also former ones, that may have keys in a range; none if the range has other entries. */
+/** The current or former keyspaces that may have keys in a range; none if the range has other entries. */
 function namesIn(range: KeyRange, store: StoreReader, configured: readonly string[]): string[] {
   if (range.begin < DATA_RANGE.begin || range.end > DATA_RANGE.end) return [];
   const stored = store.get(KEYS_KEY);

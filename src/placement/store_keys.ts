@@ -34,7 +34,7 @@ export const KEYS_KEY = "ckeys" as ByteString;
 /** The replica's promise and its progress in collecting tombstones (JSON; `promise_record.ts`). */
 export const PROMISE_KEY = "cpromise" as ByteString;
 
-/** By origin: the spans in which the local copies lack no write (JSON; `replica/sessions/spans.ts`). */
+/** By origin: the spans in which the local copies have every write (JSON; `replica/sessions/spans.ts`). */
 export const SPANS_KEY = "cspans" as ByteString;
 
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */

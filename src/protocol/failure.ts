@@ -17,7 +17,7 @@ export interface Failure {
   readonly coordinator?: string;
   /** With `no_leader`: the leader, if the replica that refused the request knows it. */
   readonly leader?: string;
-  /** Another replica may accept the request; this one would probably refuse it again. */
+  /** Another replica may accept the request; this replica would probably refuse it again. */
   readonly elsewhere?: true;
   /**
    * With `not_found`: the version of the delete or expired value, if known. With `conflict` after a

@@ -1,4 +1,4 @@
-/** Faults that can be injected into a running replica. Types only. Wire format: only append. @module */
+/** The types of the faults that can be injected into a running replica. Wire format: only append. @module */
 
 /** One fault of one replica: in its links to peers, in the whole process, or in its clock. */
 export type Fault =

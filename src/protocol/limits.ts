@@ -97,29 +97,35 @@ export const FORWARD_ROOM_MS = 250;
 export const FORWARDS_REMEMBERED = 4096;
 
 /**
- * Limit on the bytes queued for the local disk. Above it, writes to eventual keyspaces are refused. Refused
- * writes from peers usually arrive later as hints.
+ * Limit on the bytes queued for the local disk. Above the limit, writes to eventual keyspaces are refused.
+ * Refused writes from peers usually arrive later as hints.
  */
 export const STORE_BYTES_WAITING_MAX = 256 * 1024 * 1024;
 
 /**
- * Limit on the bytes queued on one connection with a peer. A message without room is dropped, like messages
- * that the network loses. An empty queue has room for any message.
+ * Limit on the bytes queued on one connection with a peer. A message that does not fit is dropped, as if the
+ * network had lost it. An empty queue has room for any message.
  */
 export const PEER_QUEUE_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The part of a peer's queue for small messages only, so that large values do not block heartbeats. */
 export const PEER_QUEUE_BYTES_SMALL = 4 * 1024 * 1024;
 
-/** Limit on the bytes of replies queued or expected for one client. Above it, its requests are delayed. */
+/**
+ * Limit on the bytes of replies queued or expected for one client. Above the limit, the client's requests are
+ * delayed.
+ */
 export const CLIENT_QUEUE_BYTES_MAX = 1024 * 1024;
 
-/** Limit on the bytes of replies queued for one client. Above it, most of its reads get `overloaded`. */
+/**
+ * Limit on the bytes of replies queued for one client. Above the limit, most of the client's reads get
+ * `overloaded`.
+ */
 export const CLIENT_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Maximum bytes that a replica buffers for all clients except those of HTTP: incomplete lines, queued
- * requests and unsent replies. Above the limit the connection with the largest buffers is closed.
+ * Maximum bytes that a replica buffers for all non-HTTP clients: incomplete lines, queued requests and unsent
+ * replies. Above the limit the connection with the largest buffers is closed.
  */
 export const CLIENTS_HELD_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -186,9 +192,9 @@ export const SCANS_MAX = 8;
 export const SCANS_WAITING_MAX = 1024;
 
 /**
- * Limit on the watches that wait for changes in a replica. At the limit, a new watch usually ends an old one
- * that has waited for `WATCH_MS_DEFAULT`; otherwise it gets `overloaded`. Watches from other replicas in
- * eventual keyspaces are exempt.
+ * Limit on the watches that wait for changes in a replica. At the limit, a new watch usually ends an old
+ * watch that has waited for `WATCH_MS_DEFAULT`; otherwise the new watch gets `overloaded`. Watches from other
+ * replicas in eventual keyspaces are exempt.
  */
 export const WATCHES_MAX = 4096;
 
@@ -281,8 +287,8 @@ export const KEYSPACES_MAX = 1000;
 export const SIBLINGS_CEILING = 255;
 
 /**
- * Maximum number of versions of a key in one message. Why so many: each replica checks `siblings_max`
- * independently, and a merge drops no version.
+ * Maximum number of versions of a key in one message. The limit is far above `siblings_max`. Why: each
+ * replica checks `siblings_max` independently, and a merge drops no version.
  */
 export const SIBLINGS_TOGETHER_MAX = 2 * MEMBERS_MAX * SIBLINGS_CEILING;
 
@@ -292,7 +298,7 @@ export const FAULTS_MAX = 64;
 /** Duration of a fault if the request does not set one. */
 export const FAULT_MS_DEFAULT = 60_000;
 
-/** Longest duration of a fault. Why a limit: a fault may be forgotten. */
+/** Longest duration of a fault. Why: an operator may forget to heal a fault. */
 export const FAULT_MS_MAX = 3_600_000;
 
 /** Longest message delay that a fault can add. */
@@ -312,7 +318,7 @@ export const CONNECTIONS_BEYOND_MAX = 64;
  */
 export const FILES_RESERVED = 48;
 
-// Why twice: an incomplete line is in a buffer that doubles as it grows.
+// A line counts twice. Why: an incomplete line is in a buffer that doubles as it grows.
 assert(
   2 * lineBytesMin(VALUE_BYTES_CEILING) < CLIENTS_HELD_BYTES_MAX,
   "one line exceeds the buffers of all clients",
@@ -351,7 +357,7 @@ assert(VALUE_BYTES_CEILING < STORE_BYTES_WAITING_MAX, "the largest value can nev
 
 /**
  * Maximum size of a batch of writes, hints or removals of expired values. A single larger write is handled
- * alone. Why a limit: each write waits for the whole batch.
+ * alone. Why: each write waits for the whole batch.
  */
 export const BATCH_BYTES_MAX = 64 * 1024;
 

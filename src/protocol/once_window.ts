@@ -5,12 +5,15 @@ import type { Once } from "./request.ts";
 export class OnceWindow {
   /** The name under which the client is registered. */
   readonly client: string;
-  /** Only replicas set these: whether the keyspace knows this client, and whether it is being registered. */
+  /**
+   * Only replicas set these two fields: whether the keyspace knows this client, and whether it is being
+   * registered.
+   */
   isRegistered = false;
   isRegistering = false;
   /**
-   * Whether a write is open, by its number modulo the length. Why no `Set`: V8 would keep its old tables in
-   * memory.
+   * Whether a write is open, indexed by its number modulo the array's length. A `Set` is not used. Why: V8
+   * would keep the set's old tables in memory.
    */
   readonly #open: boolean[];
   /** The number of the oldest open write; `#next` if there is none. */
@@ -22,7 +25,7 @@ export class OnceWindow {
     this.#open = Array.from({ length: countMax }, () => false);
   }
 
-  /** Whether no write may begin until the oldest open one has ended. */
+  /** Whether new writes must wait until the oldest open write has ended. */
   get isFull(): boolean {
     return this.#next - this.#first === this.#open.length;
   }

@@ -1,4 +1,4 @@
-/** The replies of replicas. Types only. Wire format: only append. @module */
+/** The types of the replies that replicas send. Wire format: only append. @module */
 import type { Result } from "../base/failure.ts";
 import type { Failure } from "./failure.ts";
 import type { ActiveFault } from "./fault.ts";
@@ -113,7 +113,7 @@ export interface PeerStatus {
   /** Milliseconds since `alive` last changed; if it never did, since this replica started. */
   readonly changed_ms_ago?: number;
   /**
-   * The replicas that can reach the peer although this one cannot. Then the peer probably runs, and the
+   * The replicas that can reach the peer although this replica cannot. Then the peer probably runs, and the
    * connection from this replica is broken. Absent if none are known.
    */
   readonly reached_by?: readonly string[];
@@ -135,13 +135,13 @@ export interface PeerStatus {
   /** The common keyspaces that anti-entropy compares: `some` or `none`; absent for all. */
   readonly compared?: "some" | "none";
   /**
-   * The end of a span of stamps: the peer has all writes in it that this replica coordinated for keys of the
-   * peer. The peer may lack earlier writes. Absent if there is no span.
+   * The end of a span of stamps. The peer has all writes to its keys that this replica coordinated in that
+   * span, but may lack earlier writes. Absent if there is no span.
    */
   readonly complete_told?: number;
   /**
-   * The end of such a span in the other direction: this replica has all writes in it that the peer
-   * coordinated for keys of this replica.
+   * The end of such a span in the other direction: this replica has all writes to its keys that the peer
+   * coordinated in that span.
    */
   readonly complete_heard?: number;
   /**
@@ -155,8 +155,8 @@ export interface PeerStatus {
 export interface RepairedPeer {
   readonly id: string;
   /**
-   * The outcome of the pass. `agreed`: all differences that it found were repaired; `compared`: a dry run
-   * ended; `unmended`: some differences could not be repaired; `failed`: the pass was aborted, or did not
+   * The outcome of the pass. `agreed`: all differences that the pass found were repaired; `compared`: a dry
+   * run ended; `unmended`: some differences could not be repaired; `failed`: the pass was aborted, or did not
    * begin; `busy`: one of the replicas was busy.
    */
   readonly end: "agreed" | "compared" | "unmended" | "failed" | "busy";
@@ -320,7 +320,7 @@ export interface Status {
 export interface Dropped {
   readonly partitioner: "all" | "byte-ordered" | "consistent-hash";
   readonly replication: number;
-  /** The replicas among which the partitioner chose. */
+  /** The replicas that the partitioner could choose from. */
   readonly on: readonly string[];
   /** The replicas in `on` that have left the cluster since the drop. */
   readonly left?: readonly string[];

@@ -118,7 +118,7 @@ export type Request =
     readonly level?: Level;
     /** Omit the values. */
     readonly keys_only?: true;
-    /** The cursor of a watch. The page then includes all changes before it, or the request fails. */
+    /** The cursor of a watch. The page then includes all changes before the cursor, or the request fails. */
     readonly watch?: string;
   }
   | WatchRequest
@@ -154,7 +154,7 @@ export interface WatchRequest {
   readonly keyspace?: string;
   readonly key?: WireKey;
   readonly prefix?: string;
-  /** Only changes after this cursor. Without it, the reply has the current cursor and no changes. */
+  /** Only changes after this cursor. Without a cursor, the reply has the current cursor and no changes. */
   readonly after?: string;
   /** The longest wait for changes. */
   readonly wait_ms?: number;

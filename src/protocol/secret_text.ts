@@ -8,8 +8,8 @@ const LENGTH_MAX = 1024;
 const AROUND = /^[\p{Cc}\p{Cf}\p{Z}]+|[\p{Cc}\p{Cf}\p{Z}]+$/gu;
 
 /**
- * The secret without surrounding invisible characters, or an error. The caller adds to the error where the
- * secret was set.
+ * The secret without surrounding invisible characters, or an error. The caller adds the secret's source to
+ * the error.
  */
 export function parseSecret(text: string): Result<string, string> {
   const secret = text.replace(AROUND, "");

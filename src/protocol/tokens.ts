@@ -50,7 +50,7 @@ export interface Session {
   readonly logs?: Readonly<Record<string, number>>;
   /**
    * The latest expiry time of a key that the session has found expired. In eventual keyspaces, keys that
-   * expire up to this time have expired for its gets, whatever the clock of the next replica says.
+   * expire up to this time have expired for the session's gets, whatever the clock of the next replica says.
    */
   readonly expiredMs?: number;
 }

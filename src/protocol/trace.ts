@@ -1,6 +1,6 @@
 /**
- * Request traces: the steps of one request, as its coordinator and the replica that forwarded it saw them.
- * Types only. Wire format: only append.
+ * The types of request traces. A trace lists the steps of one request, as its coordinator and the replica
+ * that forwarded it saw them. Wire format: only append.
  * @module
  */
 import type { ErrorCode } from "./error_codes.ts";

@@ -39,7 +39,10 @@ function dateText(): string {
   return date;
 }
 
-/** Why only printable ASCII: the low byte of another character could be a line break. */
+/**
+ * A header value may contain only printable ASCII. Why: the low byte of another character could be a line
+ * break.
+ */
 const HEADER_VALUE = /^[\x20-\x7e]*$/;
 
 /**
@@ -52,7 +55,7 @@ export function encodeHead(
   bodyBytes: number | undefined,
   { connection }: { readonly connection: "close" | "keep-alive" | undefined },
 ): string {
-  // With 304 these headers would describe the copy that the client has (RFC 9110, 15.4.5).
+  // A 304 response omits these headers. Why: they would describe the client's cached copy (RFC 9110, 15.4.5).
   const length = bodyBytes === undefined ? "" : `Content-Length: ${bodyBytes}\r\n`;
   const content = status === 304 ? "" : `Content-Type: ${type}\r\n${length}`;
   let head = `HTTP/1.1 ${status} ${REASONS[status] ?? "Status"}\r\n${content}Date: ${dateText()}\r\n` +

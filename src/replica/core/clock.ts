@@ -2,8 +2,8 @@
  * The replica's hybrid logical clock: its stamps never repeat and never go back, even after a crash.
  *
  * Every stamp is below a ceiling that is on disk (HAZARD H6); after a restart the clock starts at that
- * ceiling. The clock requests a higher ceiling in advance. If it reaches the old ceiling first, it issues no
- * stamps until the new one is on disk.
+ * ceiling. The clock requests a higher ceiling in advance. If the clock reaches the old ceiling first, it
+ * issues no stamps until the new ceiling is on disk.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -17,15 +17,16 @@ import { type Stamp, STAMP_MAX, stampOf } from "../../versions/stamp.ts";
 const LEAD = stampOf(1000);
 
 /**
- * The same distance while stamps are more than `LEAD` ahead of the wall clock. Why less: otherwise each of
- * many quick restarts would move the stamps of this replica and its peers another second into the future.
+ * The smaller distance that applies while stamps are more than `LEAD` ahead of the wall clock. Why: otherwise
+ * each of many quick restarts would move the stamps of this replica and its peers another second into the
+ * future.
  */
 const LEAD_AHEAD = stampOf(100);
 
 /**
- * The greatest advance of a replica's stamps since its last heartbeat that `furthest` allows for. Why so
- * little: tokens within this margin are accepted and advance the local clock, so forged tokens could move all
- * clocks forward by this margin with each heartbeat.
+ * The greatest advance of a replica's stamps since its last heartbeat that `furthest` allows for. The margin
+ * is small. Why: tokens within this margin are accepted and advance the local clock, so forged tokens could
+ * move all clocks forward by this margin with each heartbeat.
  */
 const HEARTBEAT_MARGIN = stampOf(50);
 
@@ -46,11 +47,12 @@ export class Clock {
 
   /**
    * Starts the clock at the ceiling on disk: earlier processes issued only stamps below it. If no valid
-   * stamps are left above it, this directory gets no new ones. Why not lower ones: peers may have been told
-   * that they have all its writes up to the ceiling.
+   * stamps are left above the ceiling, the clock issues none, not even lower stamps. Why: peers may have been
+   * told that they have all writes of this directory up to the ceiling.
    */
   recover(ceiling: Stamp | undefined): void {
-    // Why the limit: peers ignore heartbeats with invalid stamps, and this replica may have data they lack.
+    // Caps the ceiling at a valid stamp. Why: peers ignore heartbeats with invalid stamps, and this replica
+    // may have data that they lack.
     this.#ceiling = Math.min(ceiling ?? 0, STAMP_MAX - 1);
     if (this.#ceiling > 0) mark("clock: started at the ceiling on disk");
     this.#last = Math.max(this.#last, this.#ceiling);
@@ -68,14 +70,15 @@ export class Clock {
    */
   latest(wallMs: number): Stamp {
     const latest = Math.min(Math.max(this.#last, stampOf(wallMs) - 1), this.#ceiling);
-    // Why not above the ceiling: the wall clock may be wrong for a moment, and stamps never go back.
+    // The wall clock does not move this clock above the ceiling. Why: the wall clock may be wrong for a
+    // moment, and stamps never go back.
     this.#last = Math.max(this.#last, latest);
     return latest;
   }
 
   /**
-   * Remembers a stamp up to which another replica has reported its own writes. Why not `observe`: the local
-   * clock need not advance before data with such a stamp arrives.
+   * Remembers a stamp up to which another replica has reported its own writes. Unlike `observe`, this method
+   * does not advance the clock. Why: the local clock need not advance before data with such a stamp arrives.
    */
   hear(stamp: Stamp): void {
     if (stamp > this.#heard) this.#heard = stamp;
@@ -113,8 +116,8 @@ export class Clock {
 
   /**
    * The ceiling to write now; undefined while the ceiling on disk is high enough or a write is in progress.
-   * With `isSeen` the new ceiling only has to cover observed stamps. Why not the wall clock too: the wall
-   * clock may be wrong for a moment.
+   * With `isSeen` the new ceiling only has to cover observed stamps, not the wall clock. Why: the wall clock
+   * may be wrong for a moment.
    */
   dueCeiling(wallMs: number, { isSeen = false }: { readonly isSeen?: boolean } = {}): Stamp | undefined {
     const wall = stampOf(wallMs);

@@ -22,8 +22,8 @@ const NAME = "clock";
  * offsets, or the lower of the two middle clocks. With one offset the reference is that peer's clock, since
  * neither clock is known to be right. Requires: at least one offset.
  *
- * Why the median includes the local clock: if one of three clocks is wrong, the other two replicas would each
- * see one right and one wrong clock, and could warn about their own clocks.
+ * The median includes the local clock. Why: otherwise, if one of three clocks is wrong, the other two
+ * replicas would each see one right and one wrong clock, and could warn about their own clocks.
  */
 export function referenceClockMs(offsets: readonly number[]): number {
   if (offsets.length === 1) return offsets[0]!;
@@ -58,7 +58,7 @@ export class ClockWatch {
       return this.#warnings.clear(NAME);
     }
     if (++this.#differenceCount < CHECKS_MIN) return;
-    // Why no new warning for every change: a drifting clock would fill the log.
+    // A small change causes no new warning. Why: a drifting clock would fill the log.
     const isKnown = this.#warnedLeadMs !== undefined &&
       Math.abs(leadMs - this.#warnedLeadMs) < Math.max(DIFFERENCE_MS_MIN, Math.abs(this.#warnedLeadMs) / 10);
     if (isKnown) return;

@@ -3,7 +3,7 @@ import type { WriteMessage } from "../messages/copies.ts";
 import type { GroupMessage } from "../messages/group.ts";
 import type { Message } from "./envelope.ts";
 
-/** Counters and gauges by name. Those that were never used are absent. */
+/** Counters and gauges by name. Names that were never used are absent. */
 export class Counters {
   readonly #counts = new Map<string, number>();
 

@@ -37,8 +37,9 @@ export class EffectQueue {
   onApplied: ((writes: readonly StoreWrite[], changes: readonly StoreChange[]) => void) | undefined;
   #effects: Effect[] = [];
   /**
-   * Size of the largest write that the disk refused; undefined while the disk is not full. Why a size: a full
-   * disk may still accept small writes, so a small write does not prove that the disk has room.
+   * Size of the largest write that the disk refused; undefined while the disk is not full. A flag is not
+   * enough. Why: a full disk may still accept small writes, so a small write does not prove that the disk has
+   * room.
    */
   #refusedBytes: number | undefined;
   /** Bytes of keys and values in unfinished writes. */
@@ -130,7 +131,7 @@ export class EffectQueue {
 
   /** Tests with a write of the refused size whether a full disk has room again. */
   probe(): void {
-    // Why the key is subtracted: a refused probe must not make the next probe larger.
+    // Subtracts the length of the key. Why: a refused probe must not make the next probe larger.
     const bytes = Math.max(0, (this.#refusedBytes ?? 0) - PROBE_KEY.length);
     this.apply([{ key: PROBE_KEY, value: new Uint8Array(bytes) }], () => {});
   }
@@ -145,7 +146,7 @@ export class EffectQueue {
   /** Returns the collected effects and starts a new list. */
   take(): readonly Effect[] {
     const effects = this.#effects;
-    // Why the check: many steps have no effects.
+    // Reuses an empty list. Why: many steps have no effects.
     if (effects.length > 0) this.#effects = [];
     return effects;
   }

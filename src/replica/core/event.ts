@@ -34,8 +34,8 @@ export type Event =
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
   /**
    * The connection that this replica opened to `peer` is up or down, or a sign of life arrived on any
-   * connection with `peer`. With `up`, `version` is the newest protocol version of the peer. If it is absent,
-   * the peer has the same version as this replica.
+   * connection with `peer`. With `up`, `version` is the newest protocol version of the peer. If `version` is
+   * absent, the peer has the same version as this replica.
    */
   | {
     readonly kind: "link";

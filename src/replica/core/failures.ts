@@ -155,7 +155,9 @@ export function noRoom(
   return isDiskFull ? diskFull(selfId) : memoryFull(selfId, memory);
 }
 
-/** The request is not valid here, for example because a peer's configuration has other keyspaces. */
+/**
+ * The request is not valid on this replica, for example because a peer's configuration has other keyspaces.
+ */
 export function malformed(message: string): Failure {
   return { code: "malformed_request", message };
 }

@@ -15,11 +15,13 @@ export interface MemoryUse {
 }
 
 /**
- * The share of the limit up to which each kind of write is accepted.
+ * The share of the limit up to which each kind of write is accepted. The rest of the memory is for requests
+ * in flight and for garbage.
  *
- * Why copies have a higher limit than puts: replicas of equal size fill up together, and a put that one of
- * them accepts must fit on the others. Why deletes have the highest limit: deletes are small. The rest of the
- * memory is for requests in flight and for garbage.
+ * Copies have a higher limit than puts. Why: replicas of equal size fill up together, and a put that one of
+ * them accepts must fit on the others.
+ *
+ * Deletes have the highest limit. Why: deletes are small.
  */
 const SHARES = { put: 0.7, copy: 0.76, delete: 0.85 } as const;
 
@@ -37,13 +39,13 @@ const COPIES_IN_FLIGHT = 3;
 
 /**
  * A leader transfers its leadership for lack of memory only after it has led for this time. Why: otherwise
- * replicas without memory would constantly transfer the leadership to each other.
+ * replicas that are short of memory would constantly transfer the leadership to each other.
  */
 const LEAD_MS_MIN = 30_000;
 
 /**
- * Below this share of the limit the host is asked only once per `RELAXED_MS`, because it reads the memory use
- * from files of the operating system.
+ * Below this share of the limit the host is asked only once per `RELAXED_MS`, because the host reads the
+ * memory use from files of the operating system.
  */
 const RELAXED_SHARE = 0.5;
 const RELAXED_MS = 1000;
@@ -72,7 +74,7 @@ export class MemoryGuard {
     this.#takenBytes = 0;
     const wasRefused = this.#isWarned;
     this.#isWarned = this.refuses("put");
-    // Why the warning is set only once: the figures in the text change all the time, and each change would be
+    // Sets the warning only once. Why: the figures in the text change all the time, and each change would be
     // logged.
     if (this.#isWarned && !wasRefused) warnings.set("memory", this.text(selfId));
     if (!this.#isWarned && wasRefused) warnings.clear("memory");

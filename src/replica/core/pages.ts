@@ -124,7 +124,7 @@ function withoutSession({ deps: _, ...version }: Version): Version {
 
 /**
  * Parses a page from another replica; undefined if its keys are invalid, outside the range or out of order,
- * or if it has no keys although more follow. Why checked: such a page could make the scan loop.
+ * or if it has no keys although more follow. Why: such a page could make the scan loop.
  */
 export function parsePage(
   keyspace: Keyspace,
@@ -147,7 +147,7 @@ export function parsePage(
   return sent.more && entries.length === 0 ? undefined : { entries, more: sent.more, floor: sent.floor ?? 0 };
 }
 
-/** The page as it is now: versions that have expired are deletes. */
+/** The page at the current time: expired versions become deletes. */
 export function pageAt(page: HeldPage, clock: WallClock): HeldPage {
   if (!page.entries.some(({ held }) => held.some(({ expires }) => expires !== undefined))) return page;
   return {

@@ -18,7 +18,10 @@ import { Reach } from "./reach.ts";
 /** The maximum number of epochs that are remembered for each member. */
 const EPOCHS_MAX = 8;
 
-/** After this time since the start of the process, a replica that has heard no other clock trusts its own. */
+/**
+ * After this time since the start of the process, a replica that has received no peer's time trusts its own
+ * clock.
+ */
 const CLOCK_SET_MS = 10 * 60_000;
 
 const NONE: readonly ReplicaId[] = [];
@@ -33,9 +36,9 @@ interface Peer {
   epoch: string | undefined;
   isRecovering: boolean;
   /**
-   * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. Why not the
-   * offset from the local wall clock: that offset would be wrong from a jump of that clock until the next
-   * heartbeat.
+   * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. The offset from
+   * the local wall clock is not stored. Why: after a jump of that clock, the offset would be wrong until the
+   * next heartbeat.
    */
   wallBeginMs: number | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
@@ -91,7 +94,9 @@ export class Peers {
     readonly account: () => CollectionAccount | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
-    /** Whether no heartbeat has told the peer yet that it has all writes of this replica. */
+    /**
+     * Whether the peer has all writes of this replica, but no heartbeat has reported that to the peer yet.
+     */
     readonly isUninformed: (id: ReplicaId) => boolean;
     readonly entropy: Entropy;
     readonly warnings: Warnings;
@@ -113,7 +118,7 @@ export class Peers {
     this.#detector = new FailureDetector({
       selfId: options.selfId,
       peerIds: others.map(({ id }) => id),
-      // Why getters: these settings may change while the replica runs.
+      // Uses getters. Why: these settings may change while the replica runs.
       get intervalMs() {
         return settings.heartbeatIntervalMs;
       },
@@ -163,7 +168,8 @@ export class Peers {
   /** The last known origin of a peer's writes; undefined if there is none. */
   originOf(id: ReplicaId): string | undefined {
     const peer = this.#peers.get(id);
-    // Why not always the newest epoch: a replica may have run with a wrong directory for a while.
+    // Prefers the current epoch to the newest epoch. Why: a replica may have run with a wrong directory for a
+    // while.
     const isKnown = peer?.epoch !== undefined && peer.epochs.includes(peer.epoch);
     const epoch = isKnown ? peer.epoch : peer?.epochs.at(-1);
     return epoch === undefined ? undefined : originOf(id, epoch);
@@ -213,7 +219,7 @@ export class Peers {
 
   /**
    * The peers among `ids` that do not know this version of the protocol. A peer that has not been connected
-   * since the start is assumed to know it: otherwise a dead replica would block new features.
+   * since the start is assumed to know the version. Why: otherwise a dead replica would block new features.
    */
   olderThan(version: number, ids: readonly ReplicaId[]): readonly ReplicaId[] {
     if (this.#oldestVersion >= version) return NONE;
@@ -236,7 +242,8 @@ export class Peers {
       this.#sendHeartbeat(peer);
     }
     if (state === "up" || !peer?.wasAlive || this.isAlive(id)) return;
-    // Why now: if the link is up again before the next tick, that tick would miss the outage.
+    // Marks the peer as dead at once. Why: if the link is up again before the next tick, that tick would miss
+    // the outage.
     mark("peers: link to a live peer broke");
     peer.wasAlive = false;
     peer.changedMs = nowMs;
@@ -272,7 +279,8 @@ export class Peers {
     const returned: ReplicaId[] = [];
     const died: ReplicaId[] = [];
     for (const [id, peer] of this.#peers) {
-      // Why a heartbeat at once: requests may wait until this replica's answers count towards levels again.
+      // Reports the end of recovery at once. Why: requests may wait until this replica's answers count
+      // towards levels again.
       const hasRecovered = peer.wasToldRecovering && !this.#isRecovering();
       if ((hasRecovered || due.has(id)) && this.#detector.isLinked(id)) {
         if (hasRecovered) mark("peers: end of recovery reported at once");
@@ -297,10 +305,11 @@ export class Peers {
   }
 
   /**
-   * The wall-clock time that decides whether keys have expired: the local clock, unless the clocks of
-   * most live peers are behind it, or ahead of it, by more than `clock_skew_max_ms`; then the median of their
-   * clocks is used. If no peer is live, the dead ones decide. A single peer is followed only if it is behind.
-   * Why a field, not a method: other functions get it as an argument.
+   * The wall-clock time that decides whether keys have expired. This time is the local clock, or the median
+   * of the live peers' clocks if most of them are behind, or ahead, by more than `clock_skew_max_ms`. If no
+   * peer is live, the clocks of dead peers are used. A single peer's clock is used only if it is behind.
+   *
+   * `agreedWallMs` is a field, not a method. Why: other functions get it as an argument.
    */
   readonly agreedWallMs = (): number => {
     const { wallMs, monotonicMs } = this.#queue.now;
@@ -309,7 +318,8 @@ export class Peers {
     for (const [id, { wallBeginMs }] of this.#peers) {
       if (wallBeginMs === undefined) continue;
       const isAlive = this.isAlive(id);
-      // Why dead peers too, if none is alive: the local clock may be wrong, and theirs can still be computed.
+      // Uses the clocks of dead peers if no peer is alive. Why: the local clock may be wrong, and their
+      // clocks can still be computed.
       if (isAlive && !isAnyAlive) clocks.length = 0;
       isAnyAlive ||= isAlive;
       if (isAlive || !isAnyAlive) clocks.push(Math.floor(wallBeginMs + monotonicMs));
@@ -319,7 +329,8 @@ export class Peers {
     const skewMaxMs = this.#config.settings.clockSkewMaxMs;
     const upperMs = clocks[clocks.length >> 1]!;
     if (wallMs - upperMs > skewMaxMs) return upperMs;
-    // Why not with one peer: either of the two clocks may be wrong, and an early expiry loses data.
+    // A single peer's clock is not used if it is ahead. Why: either of the two clocks may be wrong, and an
+    // early expiry loses data.
     const lowerMs = clocks[clocks.length - 1 >> 1]!;
     return clocks.length > 1 && lowerMs - wallMs > skewMaxMs ? lowerMs : wallMs;
   };
@@ -398,8 +409,8 @@ export class Peers {
     this.#queue.apply([write], (result) => {
       if (result.kind !== "applied") return mark("peers: epoch of a peer could not be stored");
       peer.epochs = epochs;
-      // Why a heartbeat at once: a replica with a new directory waits until the replicas that share its keys
-      // know this directory (H14).
+      // Sends a heartbeat at once. Why: a replica with a new directory waits until the replicas that share
+      // its keys know this directory (HAZARD H14).
       if (epochs.length > 1 && this.#detector.isLinked(peer.member.id)) this.#sendHeartbeat(peer);
     });
   }

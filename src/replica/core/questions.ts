@@ -105,8 +105,8 @@ export class Questions {
   }
 
   /**
-   * Sends a request to these replicas and returns its number. Why `round` is a parameter: forwarded requests
-   * have their own numbers.
+   * Sends a request to these replicas and returns its number. The caller may supply the number as `round`.
+   * Why: forwarded requests have their own numbers.
    */
   ask<Kind extends keyof Answers>(
     replicas: readonly ReplicaId[],
@@ -181,7 +181,8 @@ export class Questions {
   /** Ends requests past their deadline. */
   tick(): void {
     const nowMs = this.#queue.now.monotonicMs;
-    // Why this check: with thousands of open requests, most ticks need not look at them.
+    // Skips the scan before the earliest deadline. Why: thousands of requests may be open, and most ticks
+    // need not look at them.
     if (nowMs < this.#nextDeadlineMs) return;
     this.#nextDeadlineMs = Infinity;
     for (const [round, { asker, waiting }] of this.#open) {

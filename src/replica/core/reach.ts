@@ -1,6 +1,6 @@
 /**
  * For `status`, asks the live peers which peers they reach that this replica does not: a peer that others
- * reach is probably not down. If this replica reaches all peers, it asks nothing.
+ * reach is probably not down. No peer is asked if this replica reaches all of them.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";

@@ -108,8 +108,8 @@ export class RequestMeter {
   }
 
   /**
-   * Starts to measure a request. `level` is the requested level, or the one that applies without it.
-   * Requires: `keyspace` exists, so that clients cannot create counters for arbitrary names.
+   * Starts to measure a request. `level` is the requested level, or the default level. Requires: `keyspace`
+   * exists, so that clients cannot create counters for arbitrary names.
    */
   begin(id: RequestId, op: Request["op"], level: Level | undefined, atMs: number, keyspace?: string): void {
     let counts = this.#byOp.get(op);

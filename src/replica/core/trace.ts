@@ -1,5 +1,5 @@
 /**
- * The steps of one traced request. Its answer waits for the last step, but not beyond a deadline.
+ * The steps of one traced request. The request's answer waits for the last step, but not beyond a deadline.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -128,7 +128,10 @@ export class Trace {
     if (this.#openCount === 0) this.end();
   }
 
-  /** Takes the answer of a coordinator that was asked at `askedMs`. Its steps follow the earlier ones. */
+  /**
+   * Takes the answer of a coordinator that was asked at `askedMs`. The coordinator's steps follow the earlier
+   * ones.
+   */
   onForwarded(result: Result<Reply, Failure>, askedMs: number): void {
     if (traceOf(result) === undefined) return this.onResult(result);
     this.#join(result, askedMs, { hasEnded: true });
@@ -144,7 +147,8 @@ export class Trace {
   #join(result: Result<Reply, Failure>, fromMs: number, { hasEnded }: { readonly hasEnded: boolean }): void {
     const nowMs = this.#atMs();
     for (const step of traceOf(result) ?? []) {
-      // Why capped at now: the other replica's clock may run faster, and further local steps may follow.
+      // Caps the step's time at the current time. Why: the other replica's clock may run faster, and further
+      // local steps may follow.
       const moved = { ...step, at_ms: Math.min(this.#toMs(fromMs + step.at_ms), nowMs) };
       if (step.what !== "level_met" && step.what !== "failed") this.#push(moved);
       else if (hasEnded) this.#steps.push(moved);

@@ -60,8 +60,8 @@ export interface PendingWrite {
 type State = "waiting" | "acked" | "acked_uncounted" | "failed";
 
 /**
- * The state of one write: `done` if its level is met and the coordinator has stored it, `failed` if this is
- * no longer expected.
+ * The state of one write: `done` if its level is met and the coordinator has stored it, `failed` if the write
+ * is no longer expected to succeed.
  */
 export type WriteVerdict = "waiting" | "done" | "failed";
 
@@ -151,7 +151,8 @@ export class Frame {
   onAck(id: ReplicaId, { counts }: { readonly counts: boolean }): void {
     const state = this.#stateOf(id);
     if (state === undefined) return;
-    // Why accepted after a failure: a replica that acknowledges late needs no hints.
+    // An acknowledgement is accepted even after a failure. Why: a replica that acknowledges late needs no
+    // hints.
     if (state === "failed") mark("frame: acknowledgement after a failure");
     else if (state !== "waiting") mark("frame: acknowledged twice");
     this.#set(id, counts ? "acked" : "acked_uncounted");

@@ -1,4 +1,7 @@
-/** The local copies: answers reads, writes and fill requests of peers, and `inspect` requests. @module */
+/**
+ * Serves the local copies: answers reads, writes and fill requests of peers, and `inspect` requests.
+ * @module
+ */
 import { type ByteString, equalBytes } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
@@ -44,8 +47,8 @@ interface Incoming {
 /**
  * The bytes that the answers to one line from a peer may still contain. Small values are always sent.
  *
- * Why a limit: a coordinator without a copy does not know the size of the values that it reads. A few lines
- * could block this replica for so long that its peers consider it dead.
+ * Why: a coordinator without a copy does not know the size of the values that it reads. A few lines could
+ * block this replica for so long that its peers consider it dead.
  */
 export interface LineAllowance {
   bytes: number;
@@ -104,7 +107,8 @@ export class Copies {
       if ("code" in found) refused.push({ index, code: found.code, message: found.message });
       else incoming.push({ index, ...found });
     }
-    // Why the limit: a batch of this size fits into a log segment with any settings.
+    // A batch is no larger than the largest record. Why: a batch of this size fits into a log segment with
+    // any settings.
     const batches = batchesOf(incoming, Math.min(BATCH_BYTES_MAX, limit));
     if (batches.length > 1) mark("copies: writes of one message stored in several batches");
     if (batches.length === 0) return this.#acknowledge(from, message, [], refused);
@@ -162,7 +166,8 @@ export class Copies {
       const { old, new: held } = changes[i]!;
       if (old && !equalBytes(old, record) && hasOtherTwin(old, record)) this.#alarm(entries[index]!);
       if (held === record) continue;
-      // Why not with siblings: there, only a writer that has seen a version can replace it.
+      // In keyspaces with siblings, no write is reported as superseded. Why: only a writer that has seen a
+      // version can replace it.
       if (keepsAll || held === undefined || isSameFirst(held, record)) continue;
       mark("copies: write was superseded on arrival");
       superseded.push({ index, ...firstDot(held) });

@@ -1,17 +1,16 @@
 /**
  * Detects forwarded requests that arrive twice. Why: the network may repeat a message, and a write that is
- * coordinated twice becomes two writes. The second one may overwrite a write that another client made in
- * between.
+ * coordinated twice may overwrite another client's write made in between.
  * @module
  */
 
 /**
- * The maximum number of `life` values that are remembered per peer. Why several: each start of a peer uses
- * two, and messages may arrive after their sender has restarted.
+ * The maximum number of `life` values that are remembered per peer. One is not enough. Why: each start of a
+ * peer uses two values, and messages may arrive after their sender has restarted.
  */
 const LIVES_MAX = 4;
 
-/** The request numbers (`round`) with one `life` of a peer. */
+/** The request numbers (`round`) that a peer has sent under one value of `life`. */
 interface Life {
   /** The rounds that have arrived, in order of arrival. */
   readonly seen: Set<number>;
@@ -27,7 +26,7 @@ export class ForwardWindow {
 
   /**
    * `roundsMax`: the number of rounds that are remembered per `life`. A request is ignored if more than
-   * `roundsMax` later ones have arrived before it.
+   * `roundsMax` later requests have arrived before it.
    */
   constructor({ roundsMax }: { readonly roundsMax: number }) {
     this.#roundsMax = roundsMax;

@@ -2,14 +2,15 @@
  * Forwards requests to another coordinator and returns its answers to the clients.
  *
  * If a coordinator refuses a write before it has happened, another replica coordinates the write if possible,
- * preferably this one. If a coordinator refuses a get, this replica coordinates it, provided that it reaches
- * enough replicas. If the coordinator of a get is silent or dies, the get is also sent to another one, if
- * possible.
+ * preferably this replica. If a coordinator refuses a get, this replica coordinates it, provided that it
+ * reaches enough replicas. If the coordinator of a get is silent or dies, the get is also sent to another
+ * coordinator, if possible.
  *
- * Why a write is not sent again after a timeout: a silent coordinator may have performed it (HAZARD H15). A
- * repetition would create a second version, which may replace a write that another client made after reading
- * the first. So a coordinator that has sent no message very recently must first answer a heartbeat, and if it
- * does not, another replica coordinates the write. If there is no other one, the write is sent anyway.
+ * A write is not sent again after a timeout. Why: a silent coordinator may have performed the write (HAZARD
+ * H15). A repetition would create a second version, which may replace a write that another client made after
+ * reading the first. So a coordinator that has sent no message very recently must first answer a heartbeat,
+ * and if it does not, another replica coordinates the write. If there is no other replica, the write is sent
+ * anyway.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -34,13 +35,13 @@ import { ForwardWindow } from "./forward_window.ts";
 const HEARD_MS_MAX = 40;
 
 /**
- * If a coordinator sends no heartbeat for this time and more than this number of ticks, the write stops
- * waiting for it. Why the ticks: while this process was paused, no answer could arrive.
+ * A write stops waiting for a coordinator's heartbeat after this time and more than this number of ticks. The
+ * time alone is not enough. Why: while this process was paused, no answer could arrive.
  */
 const HEARTBEAT_WAIT_MS = 250;
 const HEARTBEAT_WAIT_TICKS = 6;
 
-/** `Forwards` numbers its requests from here on, far from the numbers of other requests to peers. */
+/** `Forwards` numbers its requests from this value on, far from the numbers of other requests to peers. */
 const ROUNDS_BEGIN = 2 ** 51;
 
 /** A client's request to forward, with its keyspace and level filled in. */
@@ -71,17 +72,19 @@ interface Pending {
 }
 
 /**
- * Whether only a replica of the key may coordinate. Why all writes: a coordinator acknowledges a write only
- * after storing it locally, so that the other replicas can get the write from there (HAZARDS H8, H10).
+ * Whether only a replica of the key may coordinate, which is true for all writes. Why: a coordinator
+ * acknowledges a write only after storing it locally, so that the other replicas can get the write from there
+ * (HAZARDS H8, H10).
  */
 export function mustForward(op: KeyRequest["op"]): boolean {
   return op !== "get";
 }
 
 /**
- * Whether this replica may coordinate writes of a key with these replicas. Why not with siblings while it may
- * lack keys: another replica could get its new version without an earlier one of the same origin. Then a
- * reader would replace siblings that it has not seen (HAZARD H10).
+ * Whether this replica may coordinate writes of a key with these replicas. In keyspaces with siblings, a
+ * replica that may lack keys must not coordinate writes. Why: another replica could get the new version
+ * without an earlier version of the same origin. Then a reader would replace siblings that it has not seen
+ * (HAZARD H10).
  */
 export function mayWrite(
   { selfId, isRecovering }: Core,
@@ -130,7 +133,7 @@ export class Forwards {
     const { selfId, counted, queue } = this.#core;
     const isBound = mustForward(op);
     const isSpread = keyspace.config.coordination === "spread";
-    // Another replica may have memory for the value. If not, it refuses the put.
+    // Another replica may have memory for the value. If not, that replica refuses the put.
     const isShort = op === "put" && queue.memory.refuses("put");
     if (!isSpread && !isBound && !isShort) return selfId;
     const replicas = keyspace.replicasOf(key);
@@ -165,7 +168,7 @@ export class Forwards {
 
   /** Coordinates a request that a peer forwarded. */
   onForward(from: ReplicaId, { round, life, request }: ForwardMessage): void {
-    // Why no check for duplicates: a repeated watch changes nothing.
+    // Watches are not checked for duplicates. Why: a repeated watch changes nothing.
     if (request.op === "watch") return this.#coordinateFor(from, round, request);
     if (!this.#window.isFirst(from, { life, round })) {
       return mark("forwards: duplicate request ignored");
@@ -244,7 +247,7 @@ export class Forwards {
     const { queue, config, peers, counted } = this.#core;
     const passedMs = queue.now.monotonicMs - this.#tickedMs;
     this.#tickedMs = queue.now.monotonicMs;
-    // Why the first check: after a pause of this process all peers seem silent.
+    // Skips a tick that comes late. Why: after a pause of this process all peers seem silent.
     if (passedMs >= config.settings.heartbeatIntervalMs || this.#pending.size === 0) return;
     const silent = peers.ids().filter((id) => peers.isSilent(id));
     if (silent.length === 0) return;
@@ -283,7 +286,7 @@ export class Forwards {
   }
 
   /**
-   * Picks a live replica in round-robin order. Why each replica list has its own order: requests that
+   * Picks a live replica in round-robin order. Each replica list has its own order. Why: requests that
    * alternate between two keys must still reach all replicas.
    */
   #nextOf(keyspace: Keyspace, replicas: readonly ReplicaId[], live: readonly ReplicaId[]): ReplicaId {
@@ -353,7 +356,7 @@ export class Forwards {
 
   /**
    * Finds another coordinator for a write whose coordinator did not answer the heartbeat. If there is none,
-   * the write is sent to a silent one, or refused if none of them is alive.
+   * the write is sent to a silent coordinator, or refused if no silent coordinator is alive.
    */
   #takeOver(pending: Pending): void {
     const { asked, silent } = pending;

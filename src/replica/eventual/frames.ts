@@ -70,7 +70,8 @@ export class Frames {
     this.#versions = options.versions;
     this.#hints = options.hints;
     this.#complete = options.complete;
-    // Why the largest record is a limit too: a batch of this size fits into a log segment with any settings.
+    // A frame is also limited to the size of the largest record. Why: a batch of this size fits into a log
+    // segment with any settings.
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
@@ -112,13 +113,15 @@ export class Frames {
     if (isStoredFirst) bytes += store.get(keyspace.storeKey(key))?.length ?? 0;
     const nowMs = queue.now.monotonicMs;
     const deadlineMs = nowMs + settings.requestTimeoutMs;
-    // Why only the newest frame: an older one may have room, but the versions of a key must stay in order.
+    // A write may join only the newest frame. Why: an older frame may have room, but the versions of a key
+    // must stay in order.
     let frame = this.#open.findLast((open) =>
       open.replicas === replicas && open.isStoredFirst === isStoredFirst && open.hasHints === hasHints
     );
     if (
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
-      // Why: each write is sent with all siblings of its key, so the frame would grow quadratically.
+      // With siblings, a frame takes only one write for each key. Why: each write is sent with all siblings
+      // of its key, so the frame would grow quadratically.
       isStoredFirst &&
         frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX
@@ -140,7 +143,7 @@ export class Frames {
     if (this.#open.length === 0) return;
     const frames = this.#open;
     this.#open = [];
-    // Why only for a single frame: the stamps of several frames may alternate.
+    // Sets `after` only if there is a single frame. Why: the stamps of several frames may interleave.
     if (frames.length === 1) frames[0]!.after = Math.max(this.#closedUntil, this.#complete.run);
     for (const frame of frames) {
       this.#closedUntil = Math.max(this.#closedUntil, frame.lastStamp);
@@ -152,8 +155,8 @@ export class Frames {
     for (const { request: { keyspace }, version } of frame.writes) {
       const sifted = this.#core.promises.sift(keyspace, [version], "put");
       if (sifted.kind !== "refused") continue;
-      // Why refused: anti-entropy passes may have proved that no further version up to the promise exists
-      // (HAZARD H14).
+      // Refuses the frame. Why: anti-entropy passes may have proved that no further version up to the promise
+      // exists (HAZARD H14).
       mark("frames: waited for the disk until the promise was later");
       return this.#abandon(frame, sifted.failure);
     }
@@ -202,7 +205,7 @@ export class Frames {
       const { old, new: held } = changes[begin + i]!;
       write.isNew = !hasLiveValue(old, this.#core.peers.agreedWallMs);
       if (frame.isStoredFirst) {
-        // Why all siblings are sent: a context names the last stamp that its reader has seen of each origin.
+        // All siblings are sent. Why: a context names the last stamp that its reader has seen of each origin.
         // So a replica with a version must also have every earlier version of the same origin, unless it was
         // replaced. Otherwise a reader could replace siblings that it has not seen (HAZARD H10).
         this.#versions.release(request, record.length);
@@ -298,7 +301,7 @@ export class Frames {
   /** Handles frames past their deadline, and finishes those that a full disk delayed. */
   tick(): void {
     const { queue } = this.#core;
-    // Why all frames: after `request_timeout_ms` is lowered, newer frames may have earlier deadlines.
+    // Checks all frames. Why: after `request_timeout_ms` is lowered, newer frames may have earlier deadlines.
     for (const frame of this.#frames.values()) {
       if (frame.deadlineMs <= queue.now.monotonicMs) this.#onLate(frame);
     }
@@ -323,7 +326,7 @@ export class Frames {
         this.#window.onTimeout(write.request.value?.length ?? 0, time);
       }
     }
-    // Why an unsent frame stays: only the local disk can still store it.
+    // An unsent frame stays unfinished. Why: only the local disk can still store it.
     if (!frame.isSent || frame.isLate) return;
     frame.isLate = true;
     if (frame.isSettled) return;
@@ -439,7 +442,7 @@ export class Frames {
   #onFinished(frame: Frame): void {
     this.#frames.delete(frame.number);
     if (frame.hasHints && frame.isOnDisk(frame.self)) {
-      // Why not at once: together with the next frame, the removal needs no sync of its own.
+      // The removal waits for the next frame. Why: the removal then needs no sync of its own.
       this.#removals.push({ key: owedKey(frame.firstStamp), value: NOTHING });
     }
     this.#endTraces(frame, [], { isStored: true, dropped: new Map() });
