@@ -167,8 +167,8 @@ function judgeMonotonicReads(history: History): readonly Violation[] {
   // All reads are checked as one session.
   const originals = new Map<Operation, Operation>();
   for (const get of gets) originals.set({ ...get, session: "all clients" }, get);
-  // Why also the writes: their contexts show which versions they replaced. Each write gets its own session,
-  // which has no guarantees to check.
+  // The writes are included. Why: their contexts show which versions they replaced. Each write gets its own
+  // session, which has no guarantees to check.
   const writes = history.operations.filter(({ op, context }) => op !== "get" && context !== undefined);
   for (const [index, write] of writes.entries()) {
     originals.set({ ...write, session: `write ${index}` }, write);

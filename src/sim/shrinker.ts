@@ -23,7 +23,10 @@ export interface Shrunk {
 
 const RUNS_MAX = 600;
 
-/** The network and disks without random faults. The search tries them instead of those of the scenario. */
+/**
+ * The network and disks without random faults. The search tries these profiles instead of the scenario's
+ * profiles.
+ */
 const GOOD = {
   network: { sites: [], lossPerMille: 0, duplicatePerMille: 0, stragglerPerMille: 0 },
   disk: { shortWritesPerMille: 0 },
@@ -92,7 +95,7 @@ class Shrinker {
     for (let size = Math.ceil(listOf(this.#scenario).length / 2); size >= 1; size = Math.floor(size / 2)) {
       for (let hasShrunk = true; hasShrunk;) {
         hasShrunk = false;
-        // Why start at the end: later items may depend on earlier ones.
+        // The search starts at the end. Why: later items may depend on earlier ones.
         for (let end = listOf(this.#scenario).length; end > 0; end -= size) {
           const list = listOf(this.#scenario);
           const rest = [...list.slice(0, Math.max(0, end - size)), ...list.slice(end)];

@@ -176,7 +176,7 @@ export class SimCluster implements AsyncDisposable {
 
   /**
    * Watches keys as a new client; see `client/watch.ts`. The client begins with `through`, and turns to other
-   * replicas when that one fails.
+   * replicas when that replica fails.
    */
   async *watch({ through, ...options }: WatchOptions & Pick<AskOptions, "through"> = {}): AsyncGenerator<
     WatchBatch
@@ -268,7 +268,7 @@ export class SimCluster implements AsyncDisposable {
    * `onAck` and `onSync`. Throws `TypeError` if the fault is invalid or names a role.
    */
   fault(fault: Partial<Fault> & Pick<Fault, "kind">): void {
-    // Why this check: tests run without type checks.
+    // The kind is checked at run time. Why: tests run without type checks.
     if (!FAULT_KINDS.includes(fault.kind)) {
       throw new TypeError(`no fault "${fault.kind}"; known: ${FAULT_KINDS.join(", ")}`);
     }
@@ -319,7 +319,7 @@ export class SimCluster implements AsyncDisposable {
     const lookedMs = this.nowMs;
     let nextLookMs = lookedMs;
     await this.#until(() => {
-      // Why not compare at every event: comparing all copies costs far more than an event.
+      // The copies are not compared at every event. Why: comparing all copies costs far more than an event.
       if (this.nowMs < nextLookMs) return false;
       nextLookMs = this.nowMs + LOOK_MS;
       return difference() === undefined;
@@ -381,7 +381,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Runs events for all waiting calls. Why only one pump: with two, promises could not settle between events.
+   * Runs events for all waiting calls. Only one pump runs at a time. Why: with two pumps, promises could not
+   * settle between events.
    */
   async #pump(): Promise<void> {
     this.#isPumping = true;

@@ -184,8 +184,8 @@ export class SimRun {
       histories.set(keyspace, {
         keyspace,
         operations: operations.map((operation) => this.#withLive(operation, placed)),
-        // Why the greatest number: with a smaller one, checkers would expect overlaps of reads and writes
-        // where there were none.
+        // The history has the greatest replication factor so far. Why: with a smaller factor, checkers would
+        // expect overlaps of reads and writes where there were none.
         copies: this.#copies.get(keyspace)!,
         replicas: this.replicas.map(({ id }) => id),
         diskLosses: this.nemesis.diskLosses,
@@ -266,7 +266,8 @@ export class SimRun {
     try {
       return await this.#run();
     } finally {
-      // Why settle: marks that follow from the last event must be counted in this run, not in the next one.
+      // Promises settle before the counting stops. Why: marks that follow from the last event must be counted
+      // in this run, not in the next one.
       await settle();
       stopCounting();
     }

@@ -13,7 +13,10 @@ export interface Cursor {
   next(): void;
 }
 
-/** Merges sources. If several have the same key, the first one wins, so newer sources must come first. */
+/**
+ * Merges sources. If several sources have the same key, the first source wins, so newer sources must come
+ * first.
+ */
 export class MergeCursor implements Cursor {
   readonly #sources: readonly Cursor[];
   #current: Cursor | undefined;
@@ -72,7 +75,7 @@ export function readPage(
     if (entries.length >= countMax || (entries.length > 0 && bytes > bytesMax)) {
       return { entries, more: true };
     }
-    // Why copied: a value may be a view of a larger buffer, which would stay in memory.
+    // The value is copied. Why: a value may be a view of a larger buffer, which would stay in memory.
     entries.push({ key, value: value.byteLength < value.buffer.byteLength ? value.slice() : value });
   }
   return { entries, more: false };

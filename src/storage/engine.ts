@@ -255,8 +255,8 @@ export class Engine implements Store {
     } catch (cause) {
       this.#halt(cause);
     }
-    // Why in the same turn as the last check: a `flush` in between would assume that the loop is still
-    // running.
+    // The flag is cleared in the same turn as the last check. Why: a `flush` in between would assume that the
+    // loop is still running.
     this.#isRunning = false;
   }
 
@@ -300,7 +300,8 @@ export class Engine implements Store {
     }
     if (appended === "torn") {
       mark("engine: commit left incomplete by a full disk");
-      // Why sync: a crash must not bring back a frame whose writes were refused.
+      // The log is synced before the writes are refused. Why: a crash must not bring back a frame whose
+      // writes were refused.
       await this.#sync();
       return this.#refuse(batch);
     }
@@ -332,7 +333,7 @@ export class Engine implements Store {
     const { position } = this.#wal;
     assert(position !== undefined, "a frame without a segment");
     const sequence = this.#sequence;
-    // Why `sequence - 1`: each frame is synced before the next one is written.
+    // The log is synced up to the previous frame. Why: each frame is synced before the next one is written.
     const frame = this.#encoder.finish({ segment: position.segment, sequence, syncedUntil: sequence - 1 });
     const appended = this.#wal.append(frame);
     if (appended !== "written") {
@@ -385,7 +386,7 @@ export class Engine implements Store {
   #answer(batch: readonly Pending[], results: readonly StoreResult[]): void {
     // Failed background work may have halted the engine during this commit.
     if (this.#state === "halted") return;
-    // Why before the callbacks: `Store.isCommitting` is false while they run.
+    // The flag is cleared before the callbacks. Why: `Store.isCommitting` must be false while they run.
     this.#isCommitting = false;
     for (let i = 0; i < batch.length; i++) batch[i]!.done(results[i]!);
   }
@@ -415,7 +416,8 @@ export class Engine implements Store {
       return false;
     }
     try {
-      // Why wait: a new segment could take the last room for the table that frees old segments.
+      // On a full disk, waits until the memtable is written. Why: a new segment could take the last free
+      // space from the table that frees old segments.
       while (this.#shortage !== undefined && this.#maintenance.flushed) await this.#maintenance.flushed;
       await this.#wal.prepare();
       await this.#maintenance.admit(this.#wal.prepared!, this.#sequence);
@@ -462,7 +464,7 @@ export class Engine implements Store {
    */
   async #sealIdleLog(): Promise<void> {
     if (this.#wal.position === undefined || (this.#isSealed && this.#shortage !== "write")) return;
-    // Each frame with writes leaves room for an empty one. Only a retry after a full disk may find no room.
+    // Each frame with writes leaves room for an empty frame. Only a retry after a full disk may find no room.
     if (this.#wal.roomBytes < 0) return;
     this.#encoder.begin();
     const appended = this.#append();

@@ -71,7 +71,7 @@ export function proposalOf(
         const { ttl_ms, ...put } = operation;
         return { ...put, expires: agreedWallMs() + ttl_ms };
       };
-      // Why one limit for the transaction and its results: together they must fit where a value fits.
+      // The transaction and its results share one size limit. Why: together they must fit where a value fits.
       const room = Math.max(0, valueBytesMax - bytesOf(request));
       const { if: conditions, then, else: otherwise } = request;
       return {

@@ -3,7 +3,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 
-/** The identity of one write. Why it names the window: the next window uses the same numbers. */
+/** The identity of one write, which includes its window. Why: the next window uses the same numbers. */
 export interface WriteName {
   readonly window: OnceWindow;
   readonly sequence: number;
@@ -43,7 +43,7 @@ export class WriteNames {
     return undefined;
   }
 
-  /** A registration has ended. */
+  /** Handles the end of a registration. */
   onRegistered(keyspace: Keyspace, isRegistered: boolean): void {
     const window = this.#windows.get(keyspace.name);
     if (window === undefined) return;

@@ -5,8 +5,8 @@
  * collect   u8 2 | f64 stamp
  * ```
  * Only the write-ahead log contains this record. Merging it into a key's record (which starts with 1) removes
- * the tombstones that are removable at the stamp, and the whole key if no version is left. Why a merge:
- * merging keeps newer versions that arrive meanwhile.
+ * the tombstones that are removable at the stamp, and the whole key if no version is left. Why: unlike a
+ * delete, a merge keeps newer versions that arrive meanwhile.
  * @module
  */
 import type { Stamp } from "../../versions/stamp.ts";

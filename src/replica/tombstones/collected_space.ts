@@ -68,7 +68,10 @@ export class CollectedSpace implements ComparedSpace {
     return (this.#leaves.oldestTombstone() ?? Infinity) <= stamp;
   }
 
-  /** Whether there are keys here that now belong to other replicas. No pass compares them. */
+  /**
+   * Whether this replica has keys that now belong to other replicas. No anti-entropy pass compares these
+   * keys.
+   */
   hasForeignKeys(): boolean {
     return this.#leaves.hasKeysIn(this.#foreignCells);
   }

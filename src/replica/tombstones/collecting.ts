@@ -3,12 +3,12 @@
  * the others, computes the floor of each keyspace (`replica/tombstones/proof.ts`) and removes the tombstones
  * up to it.
  *
- * A new data directory may replace one that took part in a proof. Unless the cluster is new, it accepts no
- * writes to keyspaces with tombstone collection until it knows the promises of all other replicas of these
- * keyspaces, since an old hint could bring back a deleted value. Then it adopts the greatest promise that it
- * knows. Its answers count towards levels only after that. A replica that was not a member while others
- * collected tombstones is *left out*: its promise is below a floor, so its answers do not count towards any
- * level, and no other replica compares copies with it.
+ * A new data directory may replace one that took part in a proof. Unless the cluster is new, the directory
+ * accepts no writes to keyspaces with tombstone collection until it knows the promises of all other replicas
+ * of these keyspaces, since an old hint could bring back a deleted value. Then the directory adopts the
+ * greatest promise that it knows. Its answers count towards levels only after that. A replica that was not a
+ * member while others collected tombstones is *left out*: its promise is below a floor, so its answers do not
+ * count towards any level, and no other replica compares copies with it.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -140,7 +140,7 @@ export class Collecting {
     const isSame = before?.epoch === epoch;
     this.#heard.set(peer, {
       epoch,
-      // Why the greatest promise: heartbeats may arrive out of order.
+      // The greatest promise is kept. Why: heartbeats may arrive out of order.
       promise: isSame ? Math.max(promise, before.promise) : promise,
       wants: collection?.wants === true,
       isKnowing: collection !== undefined || !recovering,
@@ -173,8 +173,9 @@ export class Collecting {
   }
 
   /**
-   * Adopts a promise if this directory has none yet. Its answers count towards levels only after that. If the
-   * directory was filled, it must first know the promises of all other replicas of its keyspaces.
+   * Adopts a promise if this directory has none yet. The directory's answers count towards levels only after
+   * that. If the directory was filled, it must first know the promises of all other replicas of its
+   * keyspaces.
    */
   settle({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
     if (this.#spaces.length === 0 || this.#options.promises.isKnown) return done("kept");
@@ -295,8 +296,8 @@ export class Collecting {
   }
 
   /**
-   * Whether any replica wants a promise. Why not always: a promise costs a sync, and an idle cluster needs
-   * none.
+   * Whether any replica wants a promise. Promises are made only on demand. Why: a promise costs a sync, and
+   * an idle cluster needs none.
    */
   #isWanted(): boolean {
     if (this.#wants()) return true;
@@ -308,7 +309,8 @@ export class Collecting {
     const { config, queue, peerIds, isAlive, isRecovering } = this.#options;
     if (this.#nowMs - this.#promisedMs < config.settings.antiEntropyIntervalMs / 2) return false;
     if (queue.isDiskFull || isRecovering() || !this.#isWanted()) return false;
-    // Why all members: a proof needs all of them, and the promise must be older than the slowest clock.
+    // All members must be live and not recovering. Why: a proof needs all of them, and the promise must be
+    // older than the slowest clock.
     return peerIds.every((id) => {
       const account = isAlive(id) ? this.#proof.accountOf(id) : undefined;
       return account !== undefined && !account.isRecovering;

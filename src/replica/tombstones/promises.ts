@@ -1,9 +1,10 @@
 /**
- * The promise of this replica, and the floors up to which it may remove tombstones. The promise is a stamp:
- * the replica assigns only greater ones. In keyspaces that collect tombstones, it accepts versions up to the
- * promise only through anti-entropy, or while it fetches missing keys (`replica/repair/filling.ts`). The
- * promise is on disk before it is reported, and a floor is on disk before tombstones up to it are removed
- * (HAZARD H14).
+ * The promise of this replica, and the floors up to which it may remove tombstones.
+ *
+ * The promise is a stamp: the replica assigns only greater stamps. In keyspaces that collect tombstones, the
+ * replica accepts versions up to the promise only through anti-entropy, or while it fetches missing keys
+ * (`replica/repair/filling.ts`). The promise is on disk before it is reported, and a floor is on disk before
+ * tombstones up to that floor are removed (HAZARD H14).
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -140,8 +141,8 @@ export class Promises {
   }
 
   /**
-   * Remembers that all replicas have all versions up to this stamp. Why not raise the floor: a higher floor
-   * would exclude replicas that were not members meanwhile.
+   * Remembers that all replicas have all versions up to this stamp. The floor is not raised. Why: a higher
+   * floor would exclude replicas that were not members meanwhile.
    */
   keepProven(keyspace: Keyspace, proven: Stamp): void {
     const { name } = keyspace;
@@ -149,8 +150,8 @@ export class Promises {
   }
 
   /**
-   * Whether all received versions may be stored. Why separate from `sift`: this check runs for every copy,
-   * and is nearly always true.
+   * Whether all received versions may be stored. The check is separate from `sift`. Why: the check runs for
+   * every copy, and is nearly always true.
    */
   mayStore(keyspace: Keyspace, versions: readonly Version[]): boolean {
     const limit = this.#limitOf(keyspace);
@@ -175,8 +176,8 @@ export class Promises {
       mark("promises: late version already known");
       return { kind: "known" };
     }
-    // Why no new stamp: some replicas may have stored the write with the old stamp, and the write would
-    // happen twice.
+    // The write is refused, and gets no new stamp. Why: some replicas may have stored the write with the old
+    // stamp, and the write would happen twice.
     mark("promises: old write refused");
     const oldest = Math.min(...versions.map(({ stamp }) => stamp));
     return { kind: "refused", failure: failures.promised(this.#selfId, oldest, limit) };
@@ -227,13 +228,14 @@ export class Promises {
       const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
       const isSame = holding === kept.holding;
       isMoved ||= !isSame;
-      // Why 0: for keys that are new here, the floor would refuse versions that only other replicas have.
+      // The floor is reset to 0 if the placement has changed. Why: for keys that are new here, the old floor
+      // would refuse versions that only other replicas have.
       const floor = isSame ? kept.floor : 0;
       floors[name] = { ...kept, holding, floor, proven: this.#layout === kept.layout ? kept.proven : 0 };
     }
     this.#floors = this.#keptFloors = floors;
-    // Why at once: keys that this replica no longer holds are deleted. If they return later, the old floor
-    // must not apply to them.
+    // The reset floors are stored at once. Why: keys that this replica no longer holds are deleted. If these
+    // keys return later, the old floor must not apply to them.
     if (isMoved) this.#store(() => {});
   }
 }

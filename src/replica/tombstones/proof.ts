@@ -15,7 +15,7 @@
  * r3 promised 95 ──pass of r1 and r3, begun when r3 had promised 70──> pair r1 r3: 70
  * ```
  *
- * **Why this is sufficient.** Let V be all versions up to the floor that any replica had when it promised.
+ * **Proof.** Let V be all versions up to the floor that any replica had when it promised.
  * Each replica with a version in V has since had a pass with every other replica of the key, so all of them
  * have V, or later versions. No other version up to the floor can appear: such puts are refused and never
  * acknowledged, and passes bring only V. Hence (1) no replica lacks an acknowledged write up to the floor,
@@ -129,8 +129,8 @@ export class CollectionProof {
   }
 
   /**
-   * The stamp up to which two members agree. Why both directions: either side may have started the later
-   * pass.
+   * The stamp up to which two members agree. Both directions count. Why: either member may have started the
+   * later pass.
    */
   #agreed(a: string, b: string): Stamp {
     return Math.max(this.#agreedBy(a, b), this.#agreedBy(b, a));

@@ -2,7 +2,7 @@
  * Gets the changes of the keys of which this replica has no copy. Picks a few other replicas that together
  * have all these keys, and watches each of them.
  *
- * Invariant: only one replica reports the changes of a key. Why: a second one may still have an older
+ * Invariant: only one replica reports the changes of a key. Why: a second replica may still have an older
  * version, and if that replica reported last, the watchers would keep that version.
  * @module
  */
@@ -36,7 +36,9 @@ export class Following {
   readonly #onChange: (storeKey: ByteString, state: ChangedState) => void;
   readonly #onReady: () => void;
   readonly #onLost: () => void;
-  /** For each list of replicas, the one that reports the changes of the keys with this list. */
+  /**
+   * For each list of replicas, the replica that reports the changes of the keys that are placed on this list.
+   */
   readonly #reporters = new Map<readonly ReplicaId[], ReplicaId>();
   readonly #followed: Followed[] = [];
   #problem: Failure | undefined;

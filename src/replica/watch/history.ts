@@ -93,7 +93,8 @@ export class History {
     this.#changes[this.#begin++] = undefined;
     this.#bytes -= bytesOf(oldest);
     this.#since = oldest.revision;
-    // Why not at each drop: removing the first element of an array moves all others.
+    // The array is compacted only after many drops. Why: removing the first element of an array moves all
+    // others.
     if (this.#begin <= WATCH_CHANGES_MAX) return;
     this.#changes = this.#changes.slice(this.#begin);
     this.#begin = 0;

@@ -16,8 +16,8 @@ export interface WatchedGroup {
 }
 
 /**
- * Watchers hear of a lost leader or a full disk after this time. With the default settings, an election
- * usually takes less.
+ * Watchers are told about a lost leader or a full disk after this time. With the default settings, an
+ * election usually takes less.
  */
 const LEADERLESS_MS = 1000;
 

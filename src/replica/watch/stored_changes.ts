@@ -41,7 +41,8 @@ export class StoredChanges implements ChangeSource {
     this.#begin = dataRange(keyspace.name).begin;
     this.history = new History({ bytesMax });
     this.history.name = this.#newName();
-    // Why not 0: changes from before the first watch are not in the history.
+    // The history starts at revision 1, not 0. Why: changes from before the first watch are not in the
+    // history.
     this.history.reset(1);
   }
 
@@ -87,13 +88,13 @@ export class StoredChanges implements ChangeSource {
     this.#following = undefined;
   }
 
-  /** Notes the stored writes of this keyspace. */
+  /** Records the stored writes of this keyspace. */
   onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
     for (let i = 0; i < writes.length; i++) {
       const { key } = writes[i]!;
       if (!key.startsWith(this.#begin) || !isChange(changes[i]!)) continue;
-      // Why this check: when keys move, a replica also stores copies that do not count yet, and deletes
-      // copies that no longer count.
+      // Only keys that belong to this replica are reported. Why: when keys move, a replica also stores copies
+      // that do not count yet, and deletes copies that no longer count.
       const replicas = this.#keyspace.replicasOf(keyOfDataKey(key));
       if (replicas.includes(this.#core.selfId)) this.#add(key, undefined);
     }
@@ -134,7 +135,7 @@ export class StoredChanges implements ChangeSource {
   }
 }
 
-/** Whether clients may see a difference. A tombstone that is removed makes none. */
+/** Whether clients may see a difference. The removal of a tombstone is not visible. */
 function isChange({ old, new: held }: StoreChange): boolean {
   if (held === undefined) return old !== undefined && hasValue(old);
   return old === undefined || old !== held && !equalBytes(old, held);

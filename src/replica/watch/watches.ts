@@ -1,11 +1,13 @@
 /**
- * The watches of one replica. A watch is one request with one reply: the changes after a cursor, at once if
- * there are any, otherwise when the first one comes, or at the latest when the waiting time is over. The
- * client then sends the next request with the cursor of the reply. So a slow client costs no memory beyond
- * the history, which all watches of a keyspace share.
+ * The watches of one replica.
+ *
+ * A watch is one request with one reply, which has the changes after a cursor. The reply is sent at once if
+ * there are changes, otherwise at the first change or when the waiting time is over. The client then sends
+ * the next request with the cursor of the reply. So a slow client costs no memory beyond the history, which
+ * all watches of a keyspace share.
  *
  * If this replica has no copy of a strong keyspace, or no longer has its changes after the cursor, it tries
- * to forward a client's watch: another member may still have them.
+ * to forward a client's watch: another member may still have these changes.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -37,8 +39,9 @@ import { StoredChanges } from "./stored_changes.ts";
 import { Waiting, type Wanted, wants } from "./waiting.ts";
 
 /**
- * The changes of an eventual keyspace are forgotten this long after its last watch began. Why twice the
- * longest wait: the last watch may still wait, and its client then needs time to send the next one.
+ * The changes of an eventual keyspace are forgotten this long after its last watch began. The time is twice
+ * the longest wait. Why: the last watch may still wait, and its client then needs time to send the next
+ * watch.
  */
 const IDLE_MS = 2 * WATCH_MS_MAX;
 
@@ -102,12 +105,13 @@ export class Watches {
       return queue.refuse(id, wrongCursor(request.after));
     }
     if (this.#isLeaving) return queue.refuse(id, stopping(selfId));
-    // Why no limit for other replicas in eventual keyspaces: their watchers would miss changes.
+    // In eventual keyspaces, the limit does not apply to other replicas. Why: their watchers would miss
+    // changes.
     const isLimited = from === undefined || keyspace.config.mode === "strong";
     if (isLimited && this.#open.size >= WATCHES_MAX && !this.#endOldest()) {
       return queue.refuse(id, failures.overloaded(selfId, `${WATCHES_MAX} watches`, WATCHES_MAX));
     }
-    // A watch without a cursor only waits until other replicas report their changes to this one.
+    // A watch without a cursor only waits until other replicas report their changes to this replica.
     const waitMs = after === undefined
       ? Math.min(config.settings.requestTimeoutMs, WATCH_MS_MAX)
       : Math.min(request.wait_ms ?? WATCH_MS_DEFAULT, WATCH_MS_MAX);
@@ -186,8 +190,8 @@ export class Watches {
   }
 
   /**
-   * Answers the oldest watch that can end, at the end of the turn. Returns false if none can end yet. Why the
-   * oldest: its client may have disconnected. If not, the client sends the next watch.
+   * Answers the oldest watch that can end, at the end of the turn. Returns false if none can end yet. Why:
+   * the client of the oldest watch may have disconnected. If not, the client sends the next watch.
    */
   #endOldest(): boolean {
     const { monotonicMs: nowMs } = this.#core.queue.now;
@@ -240,7 +244,7 @@ export class Watches {
     return watched;
   }
 
-  /** Looks for changes of a waiting watch at the end of the turn. There are none up to `checked`. */
+  /** Looks for changes of a waiting watch at the end of the turn. There are no changes up to `checked`. */
   #makeDue(watch: Watch, checked: number): void {
     if (watch.isDue) return;
     watch.isDue = true;

@@ -1,7 +1,8 @@
 /**
- * Checks the sessions of clients: the guarantees of each session, and causality across all sessions. Answers
- * that were marked as possibly stale may lack writes. A session may span several keyspaces, so their
- * histories are joined.
+ * Checks the sessions of clients: the guarantees of each session, and causality across all sessions.
+ *
+ * Answers that were marked as possibly stale may lack writes. A session may span several keyspaces, so the
+ * histories of the keyspaces are joined.
  * @module
  */
 import { judgeCausality } from "../../checker/causal/causality.ts";
@@ -12,8 +13,8 @@ import type { Violation } from "../../checker/verdict.ts";
 /** The joined history, and its violations. */
 export interface CarriedJudgement {
   /**
-   * The checked history. If it joins several keyspaces, it names none of them, and each key is prefixed with
-   * its keyspace.
+   * The checked history. A history that joins several keyspaces names no keyspace, and each key is prefixed
+   * with its keyspace.
    */
   readonly history: History;
   readonly violations: readonly Violation[];

@@ -16,8 +16,8 @@ export interface StepKeyspace {
 }
 
 /**
- * Limit on the value length in keyspaces with siblings. Why short: all siblings of a key share one size
- * limit.
+ * Limit on the value length in keyspaces with siblings. The limit is low. Why: all siblings of a key share
+ * one size limit.
  */
 const SIBLING_CHARS_MAX = 200;
 

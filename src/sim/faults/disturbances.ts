@@ -89,7 +89,8 @@ export class Disturbances {
     const isQuiet = (name: string): boolean => !this.#isBetween(name, invokedMs - GRACE_MS, lastMs);
     if (!isQuiet(coordinator)) return 0;
     if (isSpread || needsAll) {
-      // Why all or nothing: the holder that coordinated or delayed the operation is not known here.
+      // Either all holders count, or none. Why: the holder that coordinated or delayed the operation is not
+      // known here.
       const isUndisturbed = holders.every((holder) =>
         isQuiet(holder) &&
         [coordinator, ...holders].every((from) => from === holder || isQuiet(`${from}>${holder}`))

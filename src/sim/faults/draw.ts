@@ -110,7 +110,7 @@ function drawFault(
         forMs: 100 + random.below(1500),
       };
     case "blackout":
-      // Why skip most blackouts: if blackouts were frequent, few requests would succeed.
+      // Most blackouts are skipped. Why: if blackouts were frequent, few requests would succeed.
       if (random.chance(600)) return undefined;
       return {
         kind: "power",
@@ -125,7 +125,7 @@ function drawFault(
         kind: "power",
         onSync: true,
         replicas: [victim, ...others],
-        // Power fails soon after this many further syncs have started. The first one usually writes the log.
+        // Power fails soon after this many further syncs have started. The first sync usually writes the log.
         // If the replica is down, the power may fail during its recovery.
         count: random.pick([1, 1, 2, 5]),
         delayMs: random.below(1000) / 1000,
@@ -186,7 +186,7 @@ function drawFault(
         replicas: [victim],
         bytes: random.pick([random.below(64), random.below(3000), FULL_BY_SIZE_BYTES, FULL_BY_SIZE_BYTES]),
         growthBytes: random.pick([0, random.below(3000), random.below(60_000)]),
-        // Why some long faults: a log must fill its segments before it needs a new one.
+        // Some faults last long. Why: a log must fill its segments before it needs a new segment.
         forMs: random.chance(700) ? 500 + random.below(3000) : 4000 + random.below(4000),
       };
     case "failed_sync":

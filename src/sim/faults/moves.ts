@@ -67,8 +67,8 @@ export class Moves {
   }
 
   /**
-   * Restarts the cluster with a configuration. Why no replica runs with the old one meanwhile: replicas with
-   * different placements reject each other in the handshake, which the simulator does not run.
+   * Restarts the cluster with a configuration. No replica runs with the old configuration meanwhile. Why:
+   * replicas with different placements reject each other in the handshake, which the simulator does not run.
    */
   #take(agreed: Agreed): void {
     const config = configOf(agreed);

@@ -231,8 +231,8 @@ export class Nemesis {
   }
 
   /**
-   * Wipes or damages a directory. Why only while all members are up and the others undamaged: the others must
-   * have copies of the lost data. New members that still copy keys make no difference.
+   * Wipes or damages a directory, but only while all members are up and the other members are undamaged. Why:
+   * the other members must have copies of the lost data. New members that still copy keys make no difference.
    */
   #damageDirectory(replica: SimReplica, fault: Fault): void {
     const replicas = this.#options.replicas.filter(({ id, isMember }) =>

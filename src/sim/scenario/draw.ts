@@ -56,7 +56,10 @@ const CLOCK_SKEW_STRICT_MS = 5000;
 
 const VALUE_BYTES_MAX = 4096;
 
-/** Share of seeds with sessions. Why not all: sessions need more answers, and hide other behaviour. */
+/**
+ * Share of seeds with sessions. The other seeds have none. Why: sessions need more answers, and hide other
+ * behaviour.
+ */
 const SESSIONS_PER_MILLE = 400;
 
 /** Share of seeds with an additional strong keyspace. */
@@ -65,7 +68,10 @@ const STRONG_PER_MILLE = 400;
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
 
-/** Pairs of levels. With many of them, reads and writes share a replica, so reads must see earlier writes. */
+/**
+ * Pairs of levels. With many of these pairs, reads and writes share a replica, so reads must see earlier
+ * writes.
+ */
 const LEVEL_PAIRS: readonly LevelPair[] = [
   [["TWO"], ["THREE"]],
   [["QUORUM"], ["QUORUM"]],
@@ -182,14 +188,15 @@ function drawCluster(
     const isText = random.chance(300);
     const drawnCopies = random.pick([replicas, replicas, replicas - 1]);
     const partitioner = options.partitioner ?? placement.pick(isText ? TEXT_PARTITIONERS : PARTITIONERS);
-    // Why fewer copies: if every replica holds every key, the placement of keys makes no difference.
+    // A partitioned keyspace has fewer copies than there are replicas. Why: if every replica holds every key,
+    // the placement of keys makes no difference.
     const copies = partitioner === "all" ? drawnCopies : replicas - 1;
     const drawnCoordination = spreading.chance(400) ? "spread" : "asked";
     const coordination = options.coordination ?? drawnCoordination;
     const isDrawnSiblings = standing.chance(SIBLINGS_PER_MILLE);
     const siblings = options.siblings ?? isDrawnSiblings;
     const drawnCount = random.pick([1, 2, 4, 8, 60, 250]);
-    // Why few keys: clients must often write keys that they have already read.
+    // A keyspace with siblings has few keys. Why: clients must often write keys that they have already read.
     const count = siblings ? Math.min(drawnCount, 8) : drawnCount;
     const keys = isText
       ? Array.from({ length: count }, (_, index) => TEXT_KEYS[index] ?? `key ${index}`)
@@ -212,8 +219,8 @@ function drawCluster(
   if (random.chance(300)) tables["items"] = declare("items", 0);
   const isStrongDrawn = logged.chance(STRONG_PER_MILLE);
   if (options.mode === undefined && isStrongDrawn) {
-    // Why few keys: a log orders the writes to all of its keys, and the checker finds most violations on keys
-    // that are often requested.
+    // The strong keyspace has few keys. Why: a log orders the writes to all of its keys, and the checker
+    // finds most violations on keys that are often requested.
     const count = logged.pick([1, 2, 4, 8]);
     tables["ledger"] = declareStrong("ledger", TEXT_KEYS.slice(0, count), 0);
   }
@@ -269,7 +276,8 @@ function drawAntiEntropy(random: Random): Record<string, unknown> & { isOn: bool
     anti_entropy_interval_ms: random.pick([200, 500, 2000]),
     anti_entropy_keys_per_second: random.pick([20_000, 20_000, 100]),
     merkle_buckets: random.pick([16, 64, 4096, 65_536]),
-    // Why not the default: the slow settings above cannot meet it. The run checks convergence itself.
+    // The bound is longer than the default. Why: the slow settings above cannot meet the default. The run
+    // checks convergence itself.
     staleness_bound_ms: 3_600_000,
     tombstone_grace_ms: random.pick([200, 1000, 5000]),
   };
@@ -281,8 +289,8 @@ function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
     sites: random.chance(600) ? [] : names.map(() => random.pick(["here", "there"])),
     nearMs,
     farMs: random.pick([20, 60, 120]),
-    // Why no greater loss: together with the faults, it would make more than half of the requests of some
-    // runs fail.
+    // The loss is at most 2%. Why: with a greater loss and the faults, more than half of the requests of some
+    // runs would fail.
     lossPerMille: random.pick([0, 0, 5, 20]),
     duplicatePerMille: random.pick([0, 10, 50]),
     stragglerPerMille: random.pick([0, 0, 5, 20]),

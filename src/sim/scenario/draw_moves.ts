@@ -1,6 +1,6 @@
 /**
- * Draws changes of the members of a cluster and of the copies of its keyspaces: replicas join, leave or are
- * replaced, and some changes are cancelled or replaced by others soon after they begin.
+ * Draws changes of the members of a cluster and of the replication factors of its keyspaces: replicas join,
+ * leave or are replaced, and some changes are cancelled or replaced by others soon after they begin.
  * @module
  */
 import type { Random } from "../../base/random.ts";
@@ -26,13 +26,13 @@ const INTERRUPTED_MS_MAX = 1200;
 /** Chance that at most one replica joins and at most one leaves. */
 const SINGLE_PER_MILLE = 500;
 
-/** A change of the members and copies, in the form of `Scenario.changes`. */
+/** A change of the members and replication factors, in the form of `Scenario.changes`. */
 interface Content extends Readonly<Record<string, unknown>> {
   readonly members: readonly string[];
   readonly keyspace: Readonly<Record<string, { readonly replication: number }>>;
 }
 
-/** Draws the changes of a cluster that begins with `count` replicas and these copies of each keyspace. */
+/** Draws the changes of a cluster that begins with `count` replicas and these replication factors. */
 export function drawMoves(
   random: Random,
   { count, keyspaces }: {
@@ -45,7 +45,8 @@ export function drawMoves(
   const membersMin = Math.max(...keyspaces.map(({ copies }) => copies));
   const contentWith = (members: readonly string[], morePerMille: number): Content => ({
     members,
-    // Why not fewer copies than at first: clients use levels that need them.
+    // A replication factor never falls below its initial value. Why: clients use levels that need this many
+    // copies.
     keyspace: Object.fromEntries(keyspaces.map(({ name, copies }) => {
       const isMore = copies < members.length && random.chance(morePerMille);
       return [name, { replication: isMore ? copies + 1 : copies }];
@@ -67,7 +68,7 @@ export function drawMoves(
     atMs += PAUSE_MS + random.below(PAUSE_MS / 2);
     const next = change(atMs, draw());
     const isInterrupted = random.chance(INTERRUPTED_PER_MILLE);
-    // The second change cancels the first one, or replaces it.
+    // The second change cancels or replaces the first change.
     content = isInterrupted
       ? change(atMs + random.below(INTERRUPTED_MS_MAX), random.chance(500) ? content : draw())
       : next;

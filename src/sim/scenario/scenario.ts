@@ -157,7 +157,7 @@ export const FAULT_KINDS = [
   "full_disk",
   "failed_sync",
   /**
-   * All replicas restart with the configuration after `changes.slice(0, change)`. Why all: replicas with
+   * All replicas restart with the configuration after `changes.slice(0, change)`. Why: replicas with
    * different keyspaces reject each other in the handshake, which the simulator does not run.
    */
   "reconfigure",
@@ -224,7 +224,7 @@ export const NO_FAULT: Omit<Fault, "kind"> = {
 
 /**
  * One request of a client, sent at its time, or later if the client is busy, but not after the phase of
- * faults. Why each step has a time: removing a step usually does not move others.
+ * faults. Each step has its own time. Why: removing a step then usually does not move other steps.
  */
 export interface Step {
   readonly atMs: number;

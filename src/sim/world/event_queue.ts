@@ -16,8 +16,8 @@ export class EventQueue {
   #sequence = 0;
   readonly #heap: Entry[] = [];
   /**
-   * Events without a delay, from `#immediateBegin` on. Why not in the heap: many events have no delay, and a
-   * list keeps them in order at no cost. Invariant: ordered by time, then sequence.
+   * Events without a delay, from `#immediateBegin` on. These events are not in the heap. Why: many events
+   * have no delay, and a list keeps them in order at no cost. Invariant: ordered by time, then sequence.
    */
   readonly #immediate: Entry[] = [];
   #immediateBegin = 0;
@@ -70,8 +70,8 @@ export class EventQueue {
 
   #removeImmediate(): void {
     this.#immediateBegin++;
-    // Why not clear the list whenever all its events have run: the list would release its memory and allocate
-    // it again with the next event.
+    // A short list is not cleared, even if all its events have run. Why: the list would release its memory
+    // and allocate it again with the next event.
     if (this.#immediateBegin < this.#immediate.length || this.#immediateBegin < IMMEDIATE_MAX) return;
     this.#immediate.length = 0;
     this.#immediateBegin = 0;
@@ -82,7 +82,10 @@ export class EventQueue {
     if (this.#heap.length > 0) this.#sink(last);
   }
 
-  /** Replaces the first entry. Why sink to the bottom first: `entry` usually belongs near the bottom. */
+  /**
+   * Replaces the first entry. The free position sinks to the bottom first. Why: `entry` usually belongs near
+   * the bottom.
+   */
   #sink(entry: Entry): void {
     const heap = this.#heap;
     let index = 0;

@@ -15,7 +15,7 @@ let dueCount = 0;
 /**
  * Resolves when all promises that can settle have settled.
  *
- * Why `setImmediate`: its turn is the cheapest one that runs after all microtasks. The turn of a
+ * Uses `setImmediate`. Why: its turn is the cheapest turn that runs after all microtasks. The turn of a
  * `MessageChannel` can overtake a chain of more than three awaits, which would make runs random.
  */
 export function settle(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * A disk in memory that guarantees no more than a real disk. When power is cut, unsynced sectors and the
+ * A disk in memory that guarantees no more than a real disk: when power is cut, unsynced sectors and the
  * names of files in an unsynced directory may be lost. The disk has no clock: `after` schedules the end of
  * each sync.
  * @module
@@ -48,7 +48,7 @@ export class SimDisk implements Disk {
   readonly #onSync: () => void;
   /** The directory as the running process sees it. */
   #names = new Map<string, SimInode>();
-  /** The synced directory. Invariant: with all `#changes` applied, it equals `#names`. */
+  /** The synced directory. Invariant: with all `#changes` applied, this directory equals `#names`. */
   #durableNames = new Map<string, SimInode>();
   #changes: DirectoryChange[] = [];
   #isLocked = false;

@@ -75,9 +75,9 @@ export class SimInode {
   }
 
   /**
-   * Sectors that were synced several syncs ago and not written since. Why several syncs: a log recognizes a
-   * completed sync only by later data, so damage to the last frames looks like an incomplete write. In a file
-   * that was synced only once, all synced sectors count.
+   * Sectors that were synced several syncs ago and not written since. Why: a log recognizes a completed sync
+   * only by later data, so damage to the last frames looks like an incomplete write. In a file that was
+   * synced only once, all synced sectors count.
    */
   oldSectors(): number[] {
     const settled = [...this.#settledAt].filter(([sector]) => !this.#dirty.has(sector));
@@ -146,8 +146,8 @@ export class SimInode {
       const whole = Math.floor((this.#size - size) / SECTOR_BYTES);
       size = random.pick([size, this.#size, size + random.between(0, whole) * SECTOR_BYTES]);
     }
-    // Why a drawn chance: with even chances for many sectors, a power cut would hardly ever keep or lose only
-    // one of them.
+    // The chance is drawn for each file. Why: with even chances for many sectors, a power cut would hardly
+    // ever keep or lose only one of them.
     const keptPerMille = random.pick(KEPT_PER_MILLE);
     for (const [sector, older] of this.#dirty) {
       if (!random.chance(keptPerMille)) continue;

@@ -1,7 +1,9 @@
 /**
  * Connects one simulated client to the replicas. The client connects when it needs a connection, and again
- * after a connection broke. Requests and answers pass through the real codec. Both may be reordered, but are
- * lost only if the replica dies.
+ * after a connection broke.
+ *
+ * Requests and answers pass through the real codec. Both may be reordered, but are lost only if the replica
+ * dies.
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";

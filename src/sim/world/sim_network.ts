@@ -214,7 +214,8 @@ export class SimNetwork {
     const own = this.#links.get(from);
     if (own) own.set(to, link);
     else this.#links.set(from, new Map([[to, link]]));
-    // Why a separate stream: the time of the next attempt must not depend on the messages sent.
+    // Connection attempts have their own random stream. Why: the time of the next attempt must not depend on
+    // the messages sent.
     const random = this.#world.draw(`dial ${from}>${to}`);
     const attempt = (): void => {
       this.#attempt(link);

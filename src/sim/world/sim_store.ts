@@ -35,7 +35,7 @@ export class SimStore implements Store {
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
   /**
-   * Whether the result of a write is being reported. Why reads are not checked at this time: a read already
+   * Whether the result of a write is being reported. Reads are not checked at this time. Why: a read already
    * sees the whole commit, so results of the commit that are reported later would look like older versions.
    */
   #isReporting = false;
@@ -125,7 +125,8 @@ export class SimStore implements Store {
     }
     if (!dot) this.#shown.delete(key);
     else if (!before || compareVersions(dot, before) !== 0) {
-      // Why this flag: a removal may also affect a version that was first reported after the removal started.
+      // The version is flagged while its key is being removed. Why: a removal may also affect a version that
+      // was first reported after the removal started.
       this.#shown.set(key, this.#collecting.has(key) ? { ...dot, mayBeCollected: true } : dot);
     }
   }

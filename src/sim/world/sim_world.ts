@@ -13,8 +13,8 @@ export interface Complaint {
 }
 
 /**
- * After this time without settling promises, they settle at the next event. Why: some code waits only for its
- * own promises, not for the disk.
+ * If promises have not settled for this long, they settle at the next event. Why: some code waits only for
+ * its own promises, not for the disk.
  */
 const SETTLE_MS_MAX = 100;
 
@@ -44,13 +44,15 @@ export class SimWorld {
     return Random.of(this.seed, name);
   }
 
-  /** Adds a line to the trace. Why two parts: joining them would copy the text, and is seldom needed. */
+  /**
+   * Adds a line to the trace, in two parts. Why: joining the parts would copy the text, and is seldom needed.
+   */
   trace(line: string, rest = ""): void {
     const { nowMs } = this.queue;
     this.#hash.addWord(Math.round(nowMs * 1000));
     this.#hash.add(line);
-    // Why: a checksum is much faster than the hash of the trace, and the trace of a run may be megabytes
-    // long.
+    // Only the checksum of `rest` is hashed. Why: a checksum is much faster than the hash of the trace, and
+    // the trace of a run may be megabytes long.
     this.#hash.addWord(rest === "" ? 0 : crc32(rest));
     this.#onTrace?.(nowMs, rest === "" ? line : line + rest.trimEnd());
   }

@@ -2,8 +2,8 @@
  * The state of a strong keyspace at the applied index, in memory and on disk. Entries are applied in order,
  * changes are stored periodically, and a snapshot can replace the state.
  *
- * Why the state is not stored with each entry: a majority already has the entry on disk. After a restart, the
- * entries after the stored state are applied again.
+ * The state is not stored with each entry. Why: a majority already has the entry on disk. After a restart,
+ * the entries after the stored state are applied again.
  * @module
  */
 import { mark } from "../../../base/mark.ts";
@@ -22,14 +22,17 @@ import { heldIn } from "./stored_values.ts";
 /** Changes are usually stored at this interval, or earlier if needed. */
 const STORE_MS = 1000;
 
-/** State hashes are kept at indexes that are multiples of this, so that members compare the same states. */
+/** State hashes are kept at indexes divisible by this number, so that members compare the same states. */
 const HASH_EVERY = 64;
 const HASHES_MAX = 64;
 
 /** A write that a full disk refused is tried again after this time. */
 const AGAIN_MS = 200;
 
-/** A leader without room for its state leads at least this long: the disks of the others may be full too. */
+/**
+ * A leader whose disk is too full for its state leads at least this long. Why: the disks of the other members
+ * may be full too.
+ */
 const LEAD_MS_MIN = 5000;
 
 /** The applied state of one keyspace. */
@@ -47,8 +50,8 @@ export class AppliedState {
 
   #state: StateMachine;
   /**
-   * The last applied entry. Invariant: a complete state is the result of all entries up to this entry. Why
-   * changed in place: a new object for each entry would create a lot of garbage.
+   * The last applied entry. Invariant: a complete state is the result of all entries up to this entry. The
+   * object is changed in place. Why: a new object for each entry would create a lot of garbage.
    */
   #record: { -readonly [Name in keyof AppliedRecord]: AppliedRecord[Name] } = { ...NOTHING_APPLIED };
   /** Recent hashes of the state, by entry. */
@@ -58,8 +61,8 @@ export class AppliedState {
   #storedIndex = 0;
   #storedMs = 0;
   /**
-   * Whether changes are being written. Why one write at a time: the next write would not include changes that
-   * the disk refused.
+   * Whether changes are being written. Only one write runs at a time. Why: the next write would not include
+   * changes that the disk refused.
    */
   #isStoring = false;
   #isIncomplete = false;
@@ -86,7 +89,7 @@ export class AppliedState {
      * catches up.
      */
     readonly keptBytesMax: number;
-    /** Whether a member may need the entries after a snapshot that it is getting or has got. */
+    /** Whether a member may need the entries after a snapshot that it is receiving or has received. */
     readonly isCatchingUp: () => boolean;
     /** Called when changes are on disk. The log may drop the entries up to `keptFrom`. */
     readonly onStored: (keptFrom: number) => void;
@@ -129,7 +132,7 @@ export class AppliedState {
     return this.#record.stamp;
   }
 
-  /** The last entry at which a hash was kept. Other members keep theirs at the same entries. */
+  /** The last entry at which a hash was kept. Other members keep their hashes at the same entries. */
   get hashedIndex(): number {
     return this.#hashedIndex;
   }
@@ -145,8 +148,8 @@ export class AppliedState {
   }
 
   /**
-   * Whether a leader should hand over, because its disk has no room for the state, and so the entry at `commit`
-   * cannot be applied. The disk may still have room for log entries, which are smaller.
+   * Whether a leader should transfer leadership, because its disk has no room for the state, and so the entry
+   * at `commit` cannot be applied. The disk may still have room for log entries, which are smaller.
    */
   isStuckBefore(commit: number, ledMs: number): boolean {
     return ledMs >= LEAD_MS_MIN && this.#again !== undefined && this.#record.index < commit;
@@ -170,7 +173,8 @@ export class AppliedState {
     commit: number,
     onApplied: (index: number, term: number, outcome: Outcome | undefined) => void,
   ): void {
-    // Why no counter: `onApplied` may start or repeat a request, which may apply further entries.
+    // The index is read again in each iteration. Why: `onApplied` may start or repeat a request, which may
+    // apply further entries.
     while (!this.#isIncomplete && this.#record.index < commit) {
       const index = this.#record.index + 1;
       const entry = log.entryAt(index);
@@ -261,9 +265,9 @@ export class AppliedState {
 
   /**
    * Stores a part of a snapshot; `done` runs when it is on disk. The first part removes the old state, and
-   * the last part completes the new one. Until then the state is incomplete, in memory and on disk.
-   * Why `member` is a function: a write that a full disk refused is repeated later, and must not replace the
-   * record of a vote that was stored meanwhile.
+   * the last part completes the new one. Until then the state is incomplete, in memory and on disk. `member`
+   * is a function. Why: a write that a full disk refused is repeated later, and must not replace the record
+   * of a vote that was stored meanwhile.
    */
   install(part: SnapshotPart, member: () => MemberRecord, done: () => void): void {
     if (part.part > 0) return this.#add(part, done);

@@ -82,7 +82,7 @@ export class FrozenValues {
   /** The next keys that were in the store. */
   #readStored(bytesMax: number): Entry[] {
     const { end } = this.#range;
-    // Why twice the bytes of a page: the store also counts stamps and origins.
+    // The scan reads twice the bytes of a page. Why: the store also counts stamps and origins.
     const page = this.#stored.scan({ begin: this.#next, end, ...STORE_PAGE, bytesMax: 2 * bytesMax });
     this.#next = endOf(page, end);
     return page.entries.map(({ key, value }) =>

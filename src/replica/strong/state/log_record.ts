@@ -5,8 +5,9 @@
  * record   f64 term of the entry before the first | entry*
  * entry    u32 length | JSON without the value | u32 length of the value + 1, or 0 without one | UTF-8 value
  * ```
- * Numbers are big-endian. Why the value of a write is separate: JSON may take six bytes per character, so a
- * large value could exceed the size limit of a write. The JSON of a transaction includes its values.
+ * Numbers are big-endian. The value of a write is stored outside the JSON. Why: JSON may take six bytes per
+ * character, so a large value could exceed the size limit of a write. The JSON of a transaction includes its
+ * values.
  * @module
  */
 import { BYTES_PER_UNIT_MAX, decodeText, putText } from "../../../base/bytes.ts";
@@ -32,7 +33,10 @@ export interface LogRecord {
   readonly entries: readonly Entry<Command>[];
 }
 
-/** An upper bound for the stored size of an entry, and of its changes. Why not exact: speed matters. */
+/**
+ * An upper bound for the stored size of an entry, and of its changes. The size is not exact. Why: speed
+ * matters.
+ */
 export function entryBytes({ command }: Entry<Command>): number {
   if (command?.op === "expire") {
     const { keys } = command;
@@ -115,7 +119,10 @@ function valueOf({ command }: Entry<Command>): string | undefined {
 
 type RareField = Exclude<keyof WriteCommand, "op" | "key" | "value" | "stamp">;
 
-/** The fields that only some writes have. Why from an object: its type ensures that no field is missing. */
+/**
+ * The fields that only some writes have. The list is built from an object. Why: the object's type ensures
+ * that no field is missing.
+ */
 const RARE_FIELDS = Object.keys(
   { expires: true, expect: true, once: true } satisfies Record<RareField, true>,
 ) as RareField[];
@@ -125,7 +132,7 @@ function headOf(entry: Entry<Command>): string {
   const { term, command } = entry;
   if (command?.op !== "write" || command.value === undefined) return JSON.stringify(entry);
   const { key, stamp } = command;
-  // Why join texts: this takes a third of the time of copying the command without its value.
+  // The JSON is built by concatenation. Why: copying the command without its value takes three times as long.
   let text = `{"term":${term},"command":{"op":"write","key":${JSON.stringify(key)},"stamp":${stamp}`;
   for (const name of RARE_FIELDS) {
     const value = command[name];
@@ -142,7 +149,8 @@ export function isTooLarge(
   { valueBytesMax }: Pick<Settings, "valueBytesMax">,
   entries: readonly Entry<Command>[],
 ): boolean {
-  // Why also the longest key: an increment has no value, so the length of its key is compared instead.
+  // The limit is at least the maximum key size. Why: an increment has no value, so the length of its key is
+  // compared instead.
   return hasValueBeyond(Math.max(valueBytesMax, TEXT_KEY_BYTES_MAX), entries);
 }
 

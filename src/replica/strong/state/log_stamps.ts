@@ -49,7 +49,8 @@ function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "index" |
 }
 
 /**
- * A proposal with its stamp. Why no object spread for single writes: spreading takes several times as long.
+ * A proposal with its stamp. Single writes are copied without an object spread. Why: spreading takes several
+ * times as long.
  */
 export function stamped(
   write: Exclude<Proposal, RegisterCommand | ExpireCommand>,

@@ -32,7 +32,7 @@ interface KnownClient {
 interface KeptOutcome {
   readonly outcome: Outcome;
   readonly hash: number;
-  /** Whether `takeChanges` has returned it, or it was loaded. */
+  /** Whether the outcome was loaded, or returned by `takeChanges`. */
   isStored: boolean;
 }
 
@@ -108,8 +108,8 @@ export class OnceClients {
     if ("outcome" in record) {
       const { client, sequence, since, outcome } = record;
       const known = this.#clients.get(client);
-      // Why `since`: a client that was forgotten and registered again may reuse its numbers, and the old
-      // outcomes do not belong to the new writes.
+      // `since` must match too. Why: a client that was forgotten and registered again may reuse its numbers,
+      // and the old outcomes do not belong to the new writes.
       if (known !== undefined && known.since === since && sequence >= known.ackedBelow) {
         this.#add(known, sequence, outcome, { isStored: true });
       } else this.#needless.push(record);
@@ -122,8 +122,8 @@ export class OnceClients {
   }
 
   /**
-   * All records: first the clients, beginning with the least recently active one, then their outcomes. Why
-   * this order: earlier versions need it to find the least recently active client.
+   * All records: first the clients, beginning with the least recently active one, then their outcomes. Why:
+   * earlier versions of quartet need this order to find the least recently active client.
    */
   records(): (ClientRecord | OutcomeRecord)[] {
     const clients = this.#byActivity();
@@ -172,7 +172,8 @@ export class OnceClients {
   #acknowledge(known: KnownClient, below: number): void {
     const { ackedBelow, outcomes } = known;
     known.ackedBelow = below;
-    // Why two ways: usually few numbers are acknowledged, but a client may send any number.
+    // Iterates over the range or over the outcomes, whichever is shorter. Why: usually few numbers are
+    // acknowledged, but a client may send any number.
     const isShort = below - ackedBelow <= outcomes.size;
     const sequences = isShort ? numbersFrom(ackedBelow, below) : outcomes.keys();
     for (const sequence of sequences) if (sequence < below) this.#drop(known, sequence);

@@ -127,8 +127,8 @@ export class GroupStore {
 
   /**
    * Reads the log: the last run of records without gaps that starts no later than the entry after the state.
-   * A full disk may leave other records: old ones that it did not delete when the log was truncated, and
-   * records after a write that it refused. No member depends on them.
+   * A full disk may leave other records: old records that were not deleted when the log was truncated, and
+   * records after a refused write. No member depends on these records.
    */
   #recoverLog(applied: AppliedRecord): Pick<FoundGroup, "first" | "previousTerm" | "entries"> {
     const strays: StoreWrite[] = [];
@@ -153,8 +153,8 @@ export class GroupStore {
       next = first + record.entries.length;
     }
     const { index, term } = applied;
-    // Why this check: after a full disk refused committed entries, the log may be shorter than the state, or
-    // may conflict with it.
+    // A log without the last applied entry is dropped. Why: after a full disk refused committed entries, the
+    // log may be shorter than the state, or may conflict with it.
     if (run.length > 0 && termIn(run, index) !== term) forgetRun();
     this.#records = run.map(({ first, entries }) => ({ first, last: first + entries.length - 1 }));
     this.#applyAll(strays, () => {});
@@ -175,13 +175,14 @@ export class GroupStore {
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
       const writes = member === undefined ? [] : [this.#memberWrite(member)];
-      // Why: the new record replaces this one in the write that has `member`. So after a refused save the next
-      // one does not store `member` without the entries.
+      // A last record that starts at `first` needs no truncation: the new record replaces it in the write
+      // that has `member`. Why: after a refused save, the next save must not store `member` without the
+      // entries.
       if (entries.length > 0 && this.#records.at(-1)?.first === first) this.#records.pop();
       const isCut = entries.length > 0 && (this.#records.at(-1)?.last ?? 0) >= first;
       if (!isCut) return this.#append(writes, { first, previousTerm, entries }, then);
-      // Why truncated first, in a separate write: if only the new entries were stored, old entries could
-      // follow them.
+      // The log is truncated first, in a separate write. Why: if only the new entries were stored, old
+      // entries could follow them.
       mark("group store: the end of the log replaced");
       this.#waiting = [];
       const records = [...this.#records];
@@ -241,8 +242,8 @@ export class GroupStore {
       // A record may start with entries that were compacted in memory. Those entries are dropped too.
       const begin = Math.max(record.first, log.begin.index + 1);
       const isKept = begin < end;
-      // Why this write comes first: otherwise a power failure between the two writes could lose the kept
-      // entries.
+      // The kept entries are written before the old record is deleted. Why: otherwise a power failure between
+      // the two writes could lose the kept entries.
       if (isKept) {
         writes.push({ key: this.#logKey(begin), value: encodeLogRecord(recordOf(log, begin, end)) });
       }
@@ -277,8 +278,8 @@ export class GroupStore {
   /** Stores the state atomically. */
   saveState({ writes, needless }: StateWrites, then: (isStored: boolean) => void): void {
     this.#queue.apply(writes, ({ kind }) => {
-      // Why not earlier: until the state is stored, a restart applies entries again and needs the old
-      // outcomes.
+      // Old outcomes are deleted only now. Why: until the state is stored, a restart applies entries again
+      // and needs the old outcomes.
       if (kind === "applied") this.#applyAll(needless, () => {});
       then(kind === "applied");
     });
@@ -302,14 +303,15 @@ export class GroupStore {
     const count = this.#incompleteCount;
     const ranges = [dataRange(this.#name), ...["c", "l", "o"].map((kind) => groupRange(this.#name, kind))];
     const clearFrom = (at: number, begin = ranges[at]?.begin): void => {
-      // Why the check: the values may belong to the next snapshot.
+      // Stops if the state was marked as incomplete again. Why: the values may belong to the next snapshot.
       if (count !== this.#incompleteCount) return;
       if (begin === undefined) return then(STORED);
       const { end } = ranges[at]!;
       const page = this.#stored.scan({ begin, end, ...CLEAR_PAGE });
       this.#applyAll(page.entries.map(({ key }) => ({ key, value: NOTHING })), (isStored) => {
         if (!isStored) then(REFUSED);
-        // Why not from the beginning: the store would read past all deleted keys again.
+        // The scan continues after this page. Why: from the beginning, the store would read past all deleted
+        // keys again.
         else if (page.more) clearFrom(at, endOf(page, end));
         else clearFrom(at + 1);
       });

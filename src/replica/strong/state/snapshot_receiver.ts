@@ -31,8 +31,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Requests a snapshot that includes the entry `known`, which is committed. Why not while parts arrive: the
-   * snapshot would start again.
+   * Requests a snapshot that includes the entry `known`, which is committed. No request is sent while parts
+   * arrive. Why: the snapshot would start again.
    */
   want(from: MemberName, known?: Pick<AppliedRecord, "index" | "term">): void {
     if (this.#current?.isStoring || this.#nowMs() - this.#partMs < PARTS_MS) return;

@@ -65,7 +65,7 @@ export class SnapshotSender {
     return [...this.#outgoing.keys()];
   }
 
-  /** Whether a member is getting a snapshot, or may be catching up after one. */
+  /** Whether a member is receiving a snapshot, or may be catching up after one. */
   isCatchingUp(nowMs: number): boolean {
     return nowMs - this.#endedMs < CATCH_UP_MS ||
       this.#outgoing.values().some(({ tryCount }) => tryCount < 3);
@@ -137,7 +137,10 @@ export class SnapshotSender {
     this.#outgoing.delete(to);
   }
 
-  /** The next records. Why a limit on their size: the results of transactions may be as large as values. */
+  /**
+   * The next records. Their total size is limited. Why: the results of transactions may be as large as
+   * values.
+   */
   #clientsFrom(records: FrozenState["clients"], begin: number): FrozenState["clients"] {
     let end = begin;
     let chars = 0;
@@ -154,7 +157,8 @@ export class SnapshotSender {
     const { values: view, clients: records } = outgoing.state;
     const values = view.isRead ? [] : view.read({ countMax: SNAPSHOT_COUNT_MAX, bytesMax: this.#bytesMax });
     const { clientCount } = outgoing;
-    // Why no client records beside large values: together they may not fit into one line of the protocol.
+    // A part with large values has no client records. Why: both together may not fit into one line of the
+    // protocol.
     const isFull = values.reduce((sum, [, value]) => sum + value.length, 0) > this.#bytesMax / 2;
     const clients = view.isRead && !isFull ? this.#clientsFrom(records, clientCount) : [];
     outgoing.clientCount += clients.length;

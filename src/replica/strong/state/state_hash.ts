@@ -1,9 +1,10 @@
 /**
- * A hash of the whole state of a strong keyspace: the sum of the hashes of its records, in any order. The
- * hash is updated with every change, so that members can compare their states at any entry. Wire format:
- * never change it.
+ * A hash of the whole state of a strong keyspace: the sum of the hashes of its records, in any order. Wire
+ * format: never change it.
  *
- * Why a sum and not XOR: two records that change in the same way could cancel each other out.
+ * The hash is updated with every change, so that members can compare their states at any entry. The hashes
+ * are added, not combined with XOR. Why: with XOR, two records that change in the same way could cancel each
+ * other out.
  * @module
  */
 
@@ -31,7 +32,7 @@ export class StateHash {
     return (this.#high >>> 11) * 2 ** 32 + (this.#low >>> 0);
   }
 
-  /** The stored form. Why not `value`: without the missing bits, no record could be added or removed. */
+  /** The stored form, with all bits. Why: `value` lacks bits that are needed to add or remove a record. */
   get halves(): HashHalves {
     return { high: this.#high >>> 0, low: this.#low >>> 0 };
   }
@@ -61,7 +62,7 @@ export class StateHash {
   }
 }
 
-/** Continues a hash with a text. Why four characters per step: the function runs for every value. */
+/** Continues a hash with a text, four characters per step. Why: the function runs for every value. */
 export function hashText(text: string, hash = SEED): number {
   const { length } = text;
   let i = 0;

@@ -1,5 +1,5 @@
 /**
- * The values of a strong keyspace at the applied index. Changes are in memory until they are on disk. Other
+ * The values of a strong keyspace at the applied index. Changes stay in memory until they are on disk; other
  * values are read from the store, and then cached unless they are large.
  *
  * ```
@@ -7,7 +7,8 @@
  * ```
  *
  * The number of values and the sum of their hashes are stored with them, so that a start need not wait until
- * all values are read. Why a check after each start: the disk may have lost or changed a value (HAZARD H29).
+ * all values are read. These totals are checked after each start. Why: the disk may have lost or changed a
+ * value (HAZARD H29).
  * @module
  */
 import type { ByteString } from "../../../base/bytes.ts";
@@ -56,7 +57,7 @@ const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 
-/** The limits of one page of the check. Why so small: the replica does nothing else while it reads a page. */
+/** The limits of one small page of the check. Why: the replica does nothing else while it reads a page. */
 const CHECK_PAGE = { countMax: 512, bytesMax: 128 * 1024, passedMax: 2048 };
 
 /** All values of one keyspace. */
@@ -169,21 +170,23 @@ export class StateValues {
   /** A page of the values as they are now, in the form in which they are stored. */
   scan(range: EntryRange): EntryPage {
     const { end } = range;
-    // Why larger each time: many keys may have been deleted since, and each step looks at all changes.
+    // The page size doubles with each step. Why: many stored keys may have been deleted, and each step looks
+    // at all changes.
     for (let { begin, countMax } = range;; countMax *= 2) {
       const page = this.#store.scan({ ...range, begin, countMax });
       const changes = this.#firstChanges({ begin, end: endOf(page, end) }, countMax);
       const entries = withChanges(page.entries, changes);
       const more = changes.end < end;
-      // An empty page is no end: all stored keys in it may have been deleted since.
+      // An empty page does not end the scan: all of its stored keys may have been deleted in memory.
       if (entries.length > 0 || !more) return firstOf(entries, range, more);
       begin = changes.end;
     }
   }
 
   /**
-   * The changes in a range that are not on disk yet, the latest of a key last. If there are many more than
-   * `countMax`, only the first ones, up to an earlier `end`. Why: sorting all of them for each page is slow.
+   * The changes in a range that are not on disk yet; the latest change of a key comes last. If there are many
+   * more than `countMax`, returns only the first changes, up to an earlier `end`. Why: sorting all changes
+   * for each page is slow.
    */
   #firstChanges({ begin, end }: KeyRange, countMax: number): FirstChanges {
     let found: Change[] = [];
@@ -193,7 +196,8 @@ export class StateValues {
         found.push(change);
         if (found.length <= 4 * countMax) continue;
         found.sort(([a], [b]) => a < b ? -1 : a > b ? 1 : 0);
-        // Why twice: a key may have two changes, and the range must not become empty.
+        // The range ends after twice `countMax` changes. Why: a key may have two changes, and the range must
+        // not become empty.
         end = found[2 * countMax]![0];
         found = found.filter(([key]) => key < end);
       }
@@ -209,7 +213,7 @@ export class StateValues {
 
   /** The changes to store, which stay in memory until `onStored`. */
   takeChanges(): ChangedValues {
-    // Why both maps: earlier changes stay in memory until `onStored`.
+    // Both maps are merged. Why: earlier changes stay in memory until `onStored`.
     this.#storing = this.#storing.size === 0 ? this.#changed : new Map([...this.#storing, ...this.#changed]);
     this.#changed = new Map();
     return this.#storing;
@@ -241,7 +245,7 @@ export class StateValues {
   }
 }
 
-/** The stored entries up to the end of these changes, with the changes. */
+/** The stored entries up to the end of these changes, with the changes applied. */
 function withChanges(stored: readonly StoreWrite[], { found, end }: FirstChanges): readonly StoreWrite[] {
   if (found.length === 0) return stored;
   const entries = new Map(stored.filter(({ key }) => key < end).map((entry) => [entry.key, entry]));
