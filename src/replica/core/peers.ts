@@ -94,9 +94,7 @@ export class Peers {
     readonly account: () => CollectionAccount | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
-    /**
-     * Whether the peer has all writes of this replica, but no heartbeat has reported that to the peer yet.
-     */
+    /** Whether the peer has yet to be told in a heartbeat that it has all writes of this replica. */
     readonly isUninformed: (id: ReplicaId) => boolean;
     readonly entropy: Entropy;
     readonly warnings: Warnings;
