@@ -51,7 +51,7 @@ export class Entries implements StoreView {
   readonly #merge: Merge;
   #derive: Derivation | undefined;
   /**
-   * Derived entries as they were last saved. Why kept: reading all of them for each table would take too
+   * Derived entries as they were last saved. Why: reading all of them again for each table would take too
    * long.
    */
   #savedDerived: ReadonlyMap<ByteString, Uint8Array> | undefined;
@@ -133,7 +133,7 @@ export class Entries implements StoreView {
     const { begin, end, passedMax = Infinity } = range;
     const cursor = this.from(this.#gaps.skip(begin));
     let passed = 0;
-    // Why one less: `readPage` ends the page at the last key that it may pass.
+    // Stops one key before the limit. Why: `readPage` ends the page at the last key that it may pass.
     while (
       passed < passedMax - 1 && cursor.key !== undefined && cursor.key < end && cursor.value === DELETED
     ) {
@@ -219,10 +219,12 @@ export class Entries implements StoreView {
    * write. Requires: no memtable is frozen.
    */
   freeze(): boolean {
-    // Why not save derived data of an empty store: no table may be written before the first manifest.
+    // The derived data of an empty store is not saved. Why: no table may be written before the first
+    // manifest.
     if (this.#memtable.count === 0 && this.levels.all.length === 0) return false;
     if (this.#derive !== undefined) this.#saveDerived(this.#derive.saved());
-    // Why check this only now: derived data can change without other entries, for example after damage.
+    // Checked after the derived data is saved. Why: derived data can change without other entries, for
+    // example after damage.
     if (this.#memtable.count === 0) return false;
     this.#frozen = this.#memtable;
     this.#memtable = new Memtable();
@@ -244,12 +246,12 @@ export class Entries implements StoreView {
       ...options,
       tableBytes: Infinity,
       isOldest: this.levels.all.length === 0,
-      // Why cached: a rewritten key is likely to be written again, and each merge reads the old value. If the
-      // cache has an older value of the key, it must be replaced.
+      // Caches the values of rewritten keys. Why: such a key is likely to be written again, and each merge
+      // reads the old value. An older value in the cache must always be replaced.
       onEntry: (key, value) => {
         const isOften = cursor.slot.isRewritten || !cursor.slot.isNew;
         if (!(isOften && value.length > 0 || this.#values.has(key))) return;
-        // Why copied: the value may share a buffer with others, which would stay in memory.
+        // Caches a copy. Why: the value may share a buffer with other values, which would stay in memory.
         this.#values.set(key, value === DELETED ? value : value.slice());
       },
     }, nextStep);

@@ -8,8 +8,8 @@ import { CorruptionError } from "./corruption.ts";
 export const FILE_HEADER_BYTES = 8;
 
 /**
- * The only format version that this build reads and writes. A new one also needs a new format of the manifest,
- * so that earlier versions refuse the directory before they look at its tables.
+ * The only format version that this build reads and writes. A new version also needs a new manifest format,
+ * so that earlier builds refuse the directory before they read its tables.
  */
 const FORMAT = 1;
 

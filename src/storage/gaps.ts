@@ -1,6 +1,8 @@
 /**
- * Ranges in which all keys are removed. Why: until a compaction, a scan reads past each removed key. The
- * consumer of a queue would read past all earlier items each time, and other requests would wait.
+ * Remembers ranges in which all keys are removed, so that scans can skip them.
+ *
+ * Why: until a compaction, a scan reads past each removed key. The consumer of a queue would read past all
+ * earlier items each time, and other requests would wait.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";

@@ -16,7 +16,7 @@ import { logNumbers } from "./log/wal.ts";
 
 /** The process that locks this file owns the directory. */
 export const LOCK_FILE = "LOCK";
-/** The two copies of the identity. Why two: a store without an identity cannot be used (HAZARD H17). */
+/** The two copies of the identity. Why: a store that loses its only copy cannot be used (HAZARD H17). */
 export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
 const EPOCH = /^[0-9a-f]{8}$/;
 
@@ -73,8 +73,8 @@ export async function openIdentity(
   const found = ownerOf(copies, names, { cluster, id });
   if (found !== undefined && isNew) {
     await refuseOrphanFrames(disk, names, derive);
-    // Why remove one copy: after a power failure between the two writes below, the old and the new copy would
-    // contradict each other.
+    // Removes one copy first. Why: after a power failure between the two writes below, the old and the new
+    // copy would contradict each other.
     await removeIfThere(disk, IDENTITY_FILES[1]);
     await disk.syncDirectory();
     mark("identity: new epoch for a lost store");

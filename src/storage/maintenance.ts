@@ -1,6 +1,6 @@
 /**
- * Writes memtables to tables, merges tables, and owns the manifest. At most one memtable is written and one
- * compaction runs at a time. If the disk is full, both are retried later.
+ * Writes memtables to tables, merges tables, and owns the manifest. At most one flush and one compaction run
+ * at a time; both are retried later if the disk is full.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -46,10 +46,13 @@ const TABLES_MAX = 128;
  * `urgent` applies when level 0 has many tables.
  */
 const COMPACTION_PACE = { usual: 20, urgent: 50 };
-/** The same for a flush, which writes a memtable to a table. */
+/** The same ratio for a flush, which writes a memtable to a table. */
 const FLUSH_PACE = 10;
 
-/** Smallest and largest size of a step of background work. Why small: requests wait for the end of a step. */
+/**
+ * Smallest and largest size of a step of background work. Steps are small. Why: requests wait for the end of
+ * a step.
+ */
 const STEP_BYTES = 128 * 1024;
 const STEP_BYTES_MAX = 2 * 1024 * 1024;
 
@@ -84,7 +87,7 @@ export interface MaintenanceCounters {
   stalls: number;
 }
 
-/** Values that are computed from the tables. Why cached: most commits need them. */
+/** Cached values that are computed from the tables. Why: most commits need these values. */
 interface Outlook {
   readonly levels: Levels;
   /** The memtable is written when it replaces or removes more bytes of older values than this. */
@@ -125,7 +128,7 @@ export class Maintenance {
   #outlook: Outlook | undefined;
   /** Tables that are not in the manifest, but whose files still exist. */
   readonly #obsolete: Table[] = [];
-  /** The names of unfinished tables that a full disk did not remove. */
+  /** The names of unfinished tables that could not be removed because the disk was full. */
   readonly #left: string[] = [];
   /** Callers of `room`, which check again when background work has ended. */
   #waiting: (() => void)[] = [];
@@ -156,7 +159,7 @@ export class Maintenance {
    * whole compaction.
    */
   get delayMs(): number {
-    // Why a limit: a start can write any number of tables to level 0.
+    // The count is capped. Why: a start can write any number of tables to level 0.
     const count = Math.min(this.#options.entries.levels.levels[0]!.length, NEWEST_TABLES_STOP);
     return SLOW_MS * Math.max(0, count - NEWEST_TABLES_SLOW);
   }
@@ -182,9 +185,11 @@ export class Maintenance {
   }
 
   /**
-   * Records a new segment in the manifest; for the first one after a start, also `sequence`, the number of
-   * its first frame. Requires: the segment's file exists. Throws `DiskFullError`. Why before the first frame
-   * is written: recovery must notice when a used segment is missing or truncated.
+   * Records a new segment in the manifest. For the first segment after a start, also records `sequence`, the
+   * number of its first frame. Throws `DiskFullError`.
+   *
+   * Requires: the segment's file exists, and no frame is written to it yet. Why: recovery must notice when a
+   * used segment is missing or truncated.
    */
   async admit(segment: number, sequence: number): Promise<void> {
     if (this.#manifest.last === segment) return;
@@ -291,7 +296,7 @@ export class Maintenance {
   #freeze(): void {
     const { entries, wal, applied } = this.#options;
     this.#isFlushDue = false;
-    // Why also without entries: the writes of old segments may have left no entries.
+    // Old segments need a flush even if the memtable is empty. Why: their writes may have left no entries.
     if (entries.freeze() || wal.oldCount > 0) this.#frozen = { applied: applied(), position: wal.position };
   }
 
@@ -320,7 +325,8 @@ export class Maintenance {
   async #flush(): Promise<void> {
     const { disk, entries, wal } = this.#options;
     const { applied, position } = this.#frozen!;
-    // Why: an unfinished segment takes room that the table may need, and gives it back when the disk is full.
+    // Why: an unfinished segment takes space that the table may need, and frees that space when the disk is
+    // full.
     if (this.#needsRoom) await wal.settle();
     const options = { ...this.#writing, sequence: applied };
     const change = await entries.flush(disk, options, this.#steps(FLUSH_PACE));
@@ -367,7 +373,8 @@ export class Maintenance {
   /**
    * Removes tables that the manifest does not name, unless a snapshot reads them. Later ticks try again.
    *
-   * Why only one removal at a time: `close` waits for it, and the next start may remove the same files.
+   * Only one removal runs at a time. Why: `close` waits for that removal, and the next start may remove the
+   * same files.
    */
   #discard(tables: readonly Table[]): Promise<void> {
     this.#obsolete.push(...tables);
@@ -482,7 +489,8 @@ function areDisjoint(tables: readonly Table[]): boolean {
 /** The entries of all tables of a job. */
 function cursorOf({ upper, lower }: Job<Table>): MergeCursor {
   const begin = "" as ByteString;
-  // Why not cached: these tables are replaced soon, and their blocks would displace useful ones in the cache.
+  // The blocks are not cached. Why: these tables are replaced soon, and their blocks would displace useful
+  // blocks.
   const isOnce = { isOnce: true };
   return new MergeCursor([
     ...upper.map((table) => table.from(begin, isOnce)),

@@ -1,6 +1,6 @@
 /**
- * The manifest: names the tables of the store and the part of the log to replay. Replaced atomically. Disk
- * format: only append.
+ * The manifest names the tables of the store and the part of the log to replay, and is replaced atomically.
+ * Disk format: only append.
  * @module
  */
 import { mark } from "../base/mark.ts";

@@ -13,7 +13,7 @@ export const ENTRY_MEMORY_BYTES = 300;
 /** Keys are sorted when this many new ones are waiting, or when they are read in order. */
 const UNSORTED_MAX = 1024;
 
-/** The entry of one key. Why an object: a write that replaces a value then looks up the key only once. */
+/** The entry of one key, as an object. Why: a write that replaces a value then looks up the key only once. */
 export interface Slot {
   readonly key: ByteString;
   /** `DELETED` for a removed key. */
@@ -71,7 +71,7 @@ export class Memtable {
   }
 
   /**
-   * Adds a key; see `Slot` for `isNew`. Requires: the memtable does not have it, and `value` is not changed
+   * Adds a key; see `Slot` for `isNew`. Requires: the key is not in the memtable, and `value` is not changed
    * later.
    */
   add(key: ByteString, value: Uint8Array, isNew: boolean): void {

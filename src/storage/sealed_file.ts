@@ -1,6 +1,8 @@
 /**
- * Small files that are replaced atomically: a line with kind, format and checksum, then one line of JSON.
- * A crash leaves either the old or the new content. Disk format: only append.
+ * Small files that are replaced atomically, so that a crash leaves either the old or the new content. Each
+ * file has a line with kind, format and checksum, then one line of JSON.
+ *
+ * Disk format: only append.
  * @module
  */
 import { byteString, decodeText, encodeText } from "../base/bytes.ts";
@@ -34,7 +36,7 @@ export function unseal(
 ): Result<Readonly<Record<string, unknown>>, Damage> {
   const text = byteString(bytes.subarray(0, BYTES_MAX));
   const [first = "", json = ""] = text.split("\n");
-  // Why the checksum of the raw bytes: corrupt text may not be valid UTF-8.
+  // The checksum is computed from the raw bytes. Why: corrupt text may not be valid UTF-8.
   const body = bytes.subarray(first.length + 1, first.length + 1 + json.length);
   const checksum = crc32(body).toString(16).padStart(8, "0");
   const format = Array.from({ length: formatMax }, (_, i) => i + 1)
@@ -89,7 +91,7 @@ export async function writeSealed(
   format?: number,
 ): Promise<void> {
   const temporary = `${file}.tmp`;
-  // Why remove the temporary file first: a crash may have left a longer one.
+  // Removes the temporary file first. Why: a crash may have left a longer file with that name.
   if (await removeIfThere(disk, temporary)) mark("sealed file: unfinished one removed");
   const handle = await disk.open(temporary);
   try {

@@ -13,7 +13,7 @@ export class SortedKeys {
   add(key: ByteString): void {
     const chunks = this.#chunks;
     const end = chunks.at(-1);
-    // Why the last chunk is checked first: keys are often added in ascending order.
+    // Checks the last chunk first. Why: keys are often added in ascending order.
     const index = end !== undefined && key > end[0]!
       ? chunks.length - 1
       : Math.max(0, this.#chunkAfter(key) - 1);
@@ -22,7 +22,8 @@ export class SortedKeys {
     if (key > chunk[chunk.length - 1]!) chunk.push(key);
     else chunk.splice(lowerBound(chunk, key), 0, key);
     if (chunk.length < CHUNK_KEYS_MAX) return;
-    // Why not always in the middle: ascending keys would leave all chunks half full.
+    // A new greatest key starts a new chunk. Why: with splits in the middle, ascending keys would leave all
+    // chunks half full.
     const isLast = index === chunks.length - 1 && chunk[chunk.length - 1] === key;
     chunks.splice(index + 1, 0, chunk.splice(isLast ? chunk.length - 1 : chunk.length / 2));
   }

@@ -40,7 +40,7 @@ export interface Self {
   /** Whether the configuration comes from the environment instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly memberIds: ReadonlySet<ReplicaId>;
-  /** Why a function: the claim changes when a peer rejects this replica. */
+  /** Returns the current claim. Why: the claim changes when a peer rejects this replica. */
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */
   readonly hmac?: Hmac;
@@ -79,7 +79,8 @@ function proofText(prover: "listener" | "dialler", encounter: Encounter): string
 }
 
 /**
- * Minimum age of a process that may displace an older one. Why: other replicas may soon reject the newer one.
+ * Minimum age of a process that may displace an older process. Why: other replicas may soon reject the newer
+ * process.
  */
 const NEWCOMER_MS = 5000;
 
@@ -283,8 +284,8 @@ function proofProblem(
 }
 
 /**
- * Limit on the characters shown of an entry. Why more than for other values: the difference may be near the
- * end.
+ * Limit on the characters shown of an entry, higher than for other values. Why: the difference may be near
+ * the end.
  */
 const DIGEST_SHOWN_MAX = 200;
 

@@ -1,6 +1,8 @@
 /**
- * The first lines of a connection. Each hello has the protocol version. The hello of a replica also
- * identifies the replica and its cluster. Wire format: only append.
+ * The first lines of a connection. Each hello has the protocol version, and the hello of a replica also
+ * identifies the replica and its cluster.
+ *
+ * Wire format: only append.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -93,7 +95,9 @@ export interface Welcome {
 const NONCE = /^[0-9a-f]{32}$/;
 const NONCE_ALLOWED = "32 hex digits";
 const PROOF = /^[0-9a-f]{64}$/;
-/** Why more than `KEYSPACES_MAX`: the members also have an entry, and later versions may add entries. */
+/**
+ * The limit exceeds `KEYSPACES_MAX`. Why: the members also have an entry, and later versions may add entries.
+ */
 const DIGEST_ENTRIES_MAX = KEYSPACES_MAX + 24;
 const DIGEST_CHARS_MAX = 4096;
 
@@ -104,8 +108,8 @@ export function digestOf(config: ClusterConfig): Digest {
     const { name, mode, keys, partitioner, replication, siblings, on, also } of config.keyspaces.values()
   ) {
     const placed = `keys=${keys} partitioner=${partitioner} replication=${replication}`;
-    // Why only for strong keyspaces: earlier versions knew only eventual keyspaces, and their entries have no
-    // mode.
+    // Only strong keyspaces name their mode. Why: earlier versions know only eventual keyspaces, and their
+    // entries have no mode.
     const strong = mode === "strong" ? `${placed} mode=strong` : placed;
     const moving = (on === undefined ? "" : ` on=${on.join()}`) +
       (also === undefined ? "" : ` also=${hashOf(also)}`);
@@ -160,7 +164,7 @@ export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHell
   const { role, cluster, id, epoch, nonce, digest, proof } = fields.value;
   if (role !== "peer" && role !== "client") return refuseField("role", role, "peer, client");
   if (!isNonce(nonce)) return refuseField("nonce", nonce, NONCE_ALLOWED);
-  // Why the message omits the value: the proof may be the secret itself, sent by mistake.
+  // The message omits the value. Why: the proof may be the secret itself, sent by mistake.
   if (!isOptional(proof, isProof)) {
     return fail({ code: "unauthorized", message: '"proof" is malformed; allowed: 64 hex digits' });
   }

@@ -118,14 +118,15 @@ export class PeerLink {
       this.#note(reason);
       this.#watchAddress();
       const { redialCapMs } = this.#context.settings;
-      // Why reset the pause only after a lasting link: links that break immediately would cause a tight loop.
+      // Only a lasting link resets the pause. Why: links that break immediately would cause a tight loop.
       if (this.#isUp) {
         this.#isUp = false;
         if (spentMs > redialCapMs) backoffMs = REDIAL_MIN_MS;
         this.#context.onState(this.#member, "down");
       }
       const jitteredMs = backoffMs / 2 + (this.#context.uint32() % 1024) / 1024 * (backoffMs / 2);
-      // Why subtract the time of the dial: addresses that time out are then dialled about as often as others.
+      // Subtracts the duration of the dial. Why: addresses that time out are then dialled about as often as
+      // others.
       await this.#pause(Math.max(REDIAL_MIN_MS / 2, jitteredMs - spentMs));
       backoffMs = Math.min(2 * backoffMs, Math.max(REDIAL_MIN_MS, redialCapMs));
     }
@@ -142,12 +143,13 @@ export class PeerLink {
   /**
    * The reason to reject a caller that claims to be this peer; undefined if the caller is accepted.
    *
-   * Why a new connection: the existing link may outlive its process for a while. A process that answers now
-   * is alive. If no process answers at the peer's address, the caller is accepted. But while the link still
-   * leads to another process, the caller must retry, because that process may only be slow.
+   * Opens a new connection to the peer's address. Why: the existing link may outlive its process for a while,
+   * but a process that answers now is alive. If no process answers, the caller is accepted. But while the
+   * link still leads to another process, the caller must retry, because that process may only be slow.
    */
   async rivalOf(caller: Caller): Promise<Failure | undefined> {
-    // Why not `runId`: the process that answered the dial listens at this address before the link is up.
+    // Compares with the last hello instead of `runId`. Why: the process that answered the dial listens at
+    // this address before the link is up.
     if (caller.hello.run_id === undefined || caller.hello.run_id === this.#server?.run_id) return undefined;
     const server = await this.#callBack();
     const address = placeText(this.#member);
@@ -308,7 +310,7 @@ export class PeerLink {
     if (problem !== undefined) return `${problem.code}: ${problem.message}`;
     this.#server = server.value;
     const nonce = this.#context.drawNonce();
-    // Why extend the deadline: the peer may dial this replica's address before it answers.
+    // Extends the deadline. Why: the peer may dial this replica's address before it answers.
     this.#deadlineMs = this.#context.nowMs() + this.#dialTimeoutMs + this.#callBackTimeoutMs;
     channel.outbox.pushLine(encodeHello(peerHello(self, server.value, nonce)));
     channel.flush();
@@ -371,7 +373,8 @@ export class PeerLink {
     // If the peer itself answered the dial, the peer can be reached, and the log shows the reason for
     // the failure.
     const isUnreached = this.#server === undefined || this.#server.run_id !== caller?.hello.run_id;
-    // Why wait: a peer that has just started, or is stopping, is connected for a moment without listening.
+    // Warns only after the failure timeout. Why: a peer that has just started, or is stopping, is connected
+    // for a moment without listening.
     if (caller !== undefined && isUnreached && heardMs - this.#failingSinceMs >= settings.failureTimeoutMs) {
       this.#context.onWarning(this.#warningName, unreachableText(self.id, this.#member, caller));
     } else if (this.#context.nowMs() - heardMs >= Math.max(settings.failureTimeoutMs, this.#quietMsMax)) {
@@ -389,7 +392,7 @@ export class PeerLink {
     return `unreachable:${this.#member.id}`;
   }
 
-  /** Logs the reason why there is no link, unless it is still the same. */
+  /** Logs why the link is down, unless the reason has not changed. */
   #note(reason: string): void {
     if (reason === this.#lastReason) return;
     this.#lastReason = reason;

@@ -65,7 +65,8 @@ export class TcpTransport {
   readonly counters: TransportCounters = { dropped: 0, skipped: 0, refused: 0, evicted: 0, displaced: 0 };
   /**
    * Decides which client's request is next. HTTP requests and requests of this protocol share the turns.
-   * Why `setTimeout`: `setImmediate` is cheaper, but Deno seldom polls for input between its calls.
+   * Turns are scheduled with `setTimeout`. Why: `setImmediate` is cheaper, but Deno seldom polls for input
+   * between its calls.
    */
   readonly turns: AnswerTurns;
   #options: TransportOptions;
@@ -310,7 +311,8 @@ export class TcpTransport {
         continue;
       }
       const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
-      // Why the oldest: a peer identifies itself immediately, while idle connections of a flood stay silent.
+      // Closes the oldest connection. Why: a peer identifies itself immediately, while idle connections of a
+      // flood stay silent.
       const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
       oldest?.close("closed to accept a connection that may be from a peer");
       const connection = new InboundConnection(socket, context);
@@ -320,7 +322,10 @@ export class TcpTransport {
     }
   }
 
-  /** Refuses a connection. Why no read: a socket without a pending read is released as soon as it closes. */
+  /**
+   * Refuses a connection without reading. Why: a socket without a pending read is released as soon as it
+   * closes.
+   */
   #turnAway(socket: Deno.TcpConn): void {
     this.counters.refused++;
     const line = encodeText(`${encodeReply(null, fail(this.#room.fullFailure))}\n`);
@@ -357,7 +362,7 @@ export class TcpTransport {
     const options = (): TransportOptions => this.#options;
     const claims = (): Claims => this.#claims;
     const isStopping = (): boolean => this.#isStopping;
-    // Why getters: the options change when the process replaces its replica.
+    // Uses getters. Why: the options change when the process replaces its replica.
     return {
       get self() {
         return claims().self;

@@ -4,8 +4,8 @@ import type { TransportLog } from "./transport_options.ts";
 /** Minimum time before the same warning is logged again. */
 const REPEAT_MS = 60_000;
 /**
- * Limit on the different warnings within `REPEAT_MS`. Why: warnings contain text from clients, which must
- * not fill the disk.
+ * Limit on the number of different warnings within `REPEAT_MS`. Why: warnings contain text from clients,
+ * which must not fill the disk.
  */
 const WARNINGS_MAX = 64;
 

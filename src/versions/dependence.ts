@@ -1,10 +1,11 @@
 /**
  * The names of the entries in a session's vector. In eventual keyspaces, the writes of the session store the
- * same vector (`deps`). An entry `origin` covers all writes of an origin up to the entry's stamp. An entry
- * `origin@after` covers only those with a stamp greater than `after`, which is written in base 36.
+ * same vector (`deps`).
  *
- * Why the second form: when a replica restarts, the others may lack some of its last writes before the
- * restart. A session that has seen only the replica's later writes does not depend on them.
+ * An entry `origin` covers all writes of an origin up to the entry's stamp. An entry `origin@after` covers
+ * only those with a stamp greater than `after`, which is written in base 36. Why: when a replica restarts,
+ * the others may lack some of its last writes before the restart. A session that has seen only the replica's
+ * later writes does not depend on the missing writes.
  * @module
  */
 import type { Stamp } from "./stamp.ts";

@@ -1,11 +1,11 @@
-/** Versions whose values have expired are deletes. @module */
+/** Treats versions whose values have expired as deletes. @module */
 import { decodeOutline, hasValue, mayExpire } from "./record.ts";
 import type { Held } from "./resolve.ts";
 import type { Version } from "./version.ts";
 
 /**
- * Returns the wall-clock time that decides whether values have expired. Why a function: most versions never
- * expire, so the time is rarely needed.
+ * Returns the wall-clock time that decides whether values have expired. The time is read on demand. Why: most
+ * versions never expire, so the time is rarely needed.
  */
 export type WallClock = () => number;
 
@@ -14,7 +14,7 @@ export function hasExpiredValue({ value, expires }: Version, nowMs: number): boo
   return value !== undefined && expires !== undefined && expires <= nowMs;
 }
 
-/** The version without its value. A replica that receives both forms keeps this one. */
+/** The version without its value. A replica that receives both forms keeps the form without the value. */
 export function asDelete({ value: _, ...version }: Version): Version {
   return version;
 }

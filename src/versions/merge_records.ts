@@ -11,7 +11,7 @@ export function mergeRecords(held: Uint8Array, incoming: Uint8Array): Uint8Array
 
 /** Merges two records and keeps siblings. Returns `held` or `incoming` itself if the result equals it. */
 export function mergeSiblings(held: Uint8Array, incoming: Uint8Array): Uint8Array {
-  // Why compare first: hints, repairs and repeated messages often contain the stored record.
+  // Compares the bytes first. Why: hints, repairs and repeated messages often contain the stored record.
   if (equalBytes(held, incoming)) return held;
   const merged = encodeRecord(resolve(decodeRecord(held), decodeRecord(incoming), { siblings: true }));
   return equalBytes(merged, held) ? held : equalBytes(merged, incoming) ? incoming : merged;

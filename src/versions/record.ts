@@ -51,8 +51,8 @@ export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuff
       (value === undefined ? 0 : BYTES_PER_UNIT_MAX * value.length) +
       (expires === undefined ? 0 : 2 + EXPIRES_BYTES) + (extra === undefined ? 0 : 2 + extra.length);
   }
-  // Why build in a large buffer and copy: encoding each value into its own array first takes twice as long,
-  // and creates more garbage.
+  // Encodes into a large buffer and copies the result. Why: encoding each value into its own array first
+  // takes twice as long, and creates more garbage.
   const isSmall = sizeMax <= SCRATCH.length;
   const bytes = isSmall ? SCRATCH : new Uint8Array(sizeMax);
   const view = isSmall ? SCRATCH_VIEW : new DataView(bytes.buffer);
@@ -144,9 +144,9 @@ function decodePlain(bytes: Uint8Array): Version | undefined {
 /** Size of the cache of origins. */
 const ORIGINS_MAX = 16;
 
-/** Cache of decoded origins. Why: there are usually few, and finding one is faster than decoding it. */
+/** Cache of decoded origins. Why: there are usually few origins, and a lookup is faster than decoding. */
 const origins: { readonly text: Origin; readonly bytes: Uint8Array }[] = [];
-/** Number of origins cached so far. If the cache is full, the next one replaces the oldest. */
+/** Number of origins cached so far. If the cache is full, the next origin replaces the oldest. */
 let originIndex = 0;
 
 /** Decodes the origin at `at`. */
@@ -156,8 +156,8 @@ function originAt(bytes: Uint8Array, at: number): Origin {
   }
   const own = bytes.slice(at, at + 1 + bytes[at]!);
   const text = String.fromCharCode(...own.subarray(1));
-  // Why check the length: a truncated record may end with an incomplete origin. In the cache, it would match
-  // every origin of the same length that begins with these bytes.
+  // An incomplete origin, as at the end of a truncated record, is not cached. Why: it would match every
+  // origin of the same length that begins with these bytes.
   if (own.length === 1 + own[0]!) origins[originIndex++ % ORIGINS_MAX] = { text, bytes: own };
   return text;
 }
@@ -178,7 +178,10 @@ export function hasValue(record: Uint8Array): boolean {
   return decodeOutline(record).some(({ value }) => value !== undefined);
 }
 
-/** Whether a record may have a version with an expiry time. Why not decode it: most records have none. */
+/**
+ * Whether a record may have a version with an expiry time. Does not decode the record. Why: most records have
+ * no expiry time.
+ */
 export function mayExpire(record: Uint8Array): boolean {
   return record[1] !== 1 || (record[HEADER_BYTES]! & EXTRA) !== 0;
 }
@@ -231,7 +234,7 @@ export function firstDot(record: Uint8Array): { readonly stamp: number; readonly
   return { stamp: firstStamp(record), origin: originAt(record, FIRST_ORIGIN) };
 }
 
-/** The stamp of the first version. Why copy the bytes: creating a `DataView` is slower. */
+/** The stamp of the first version, read from a copy of its bytes. Why: creating a `DataView` is slower. */
 function firstStamp(record: Uint8Array): number {
   for (let i = 0; i < 8; i++) SCRATCH[i] = record[FIRST_STAMP + i]!;
   return SCRATCH_VIEW.getFloat64(0);
@@ -274,7 +277,7 @@ function putAscii(bytes: Uint8Array, at: number, text: string): number {
 }
 
 function putVector(bytes: Uint8Array, view: DataView, at: number, vector: Vector | undefined): number {
-  // Why sorted: equal versions must have equal bytes.
+  // Sorts the entries. Why: equal versions must have equal bytes.
   const entries = vector ? Object.entries(vector).sort(([a], [b]) => a < b ? -1 : 1) : [];
   view.setUint16(at, entries.length);
   at += 2;

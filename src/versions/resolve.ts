@@ -1,6 +1,6 @@
 /**
- * Conflict resolution: merges the versions of a key. Commutative, associative and idempotent, so that
- * replicas that merge the same versions get the same bytes, in whatever order the versions arrive.
+ * Resolves conflicts by merging the versions of a key. The merge is commutative, associative and idempotent,
+ * so that replicas that merge the same versions get the same bytes, in whatever order the versions arrive.
  * @module
  */
 import { compareBytes } from "../base/bytes.ts";
@@ -44,8 +44,8 @@ export function winner(held: Held): Version | undefined {
  * again (HAZARD H6). Then a replica that receives both usually logs an error.
  */
 function settleEqualDots(a: Version, b: Version): Version {
-  // Why compare before encoding: the values are almost always equal, and encoding a large value is much
-  // slower.
+  // Compares the values before encoding. Why: the values are almost always equal, and encoding a large value
+  // is much slower.
   const isPlain = !a.seen && !b.seen && !a.deps && !b.deps && a.expires === b.expires && a.extra === b.extra;
   if (isPlain && a.value === b.value) return a;
   return compareBytes(encodeRecord([a]), encodeRecord([b])) >= 0 ? a : b;

@@ -4,9 +4,9 @@ import { type Stamp, stampOf } from "./stamp.ts";
 import type { Version } from "./version.ts";
 
 /**
- * The least `stamp` with which `withoutTombstones` removes a tombstone. For an expired value this is at least
- * the expiry time. Why: its stamp may be old, and replicas whose clocks are behind would still show the
- * value.
+ * The least `stamp` with which `withoutTombstones` removes a tombstone. For an expired value the result is at
+ * least the expiry time. Why: the version's stamp may be old, and replicas whose clocks are behind would
+ * still show the value.
  */
 function removableFrom({ stamp, expires }: Version): Stamp {
   return expires === undefined ? stamp : Math.max(stamp, stampOf(expires));

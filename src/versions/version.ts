@@ -25,8 +25,8 @@ export interface Version {
   readonly value?: string;
   /**
    * The dots of this key that the writer had seen. Only this field decides whether a version descends from
-   * another. Unless entries were dropped (`clockEntriesMax`), it also covers the `seen` of the versions that
-   * it covers.
+   * another. Unless entries were dropped (`clockEntriesMax`), the vector also covers the `seen` of each
+   * version that it covers.
    */
   readonly seen?: Vector;
   /**

@@ -1,7 +1,9 @@
 /**
- * The tables of a store, by level. Level 0 has the tables that were written from memtables, the newest first;
- * their keys may overlap. In every other level the tables are sorted and disjoint. If several levels have a
- * key, the lowest-numbered one has the newest entry.
+ * The tables of a store, by level.
+ *
+ * Level 0 has the tables that were written from memtables, the newest first; their keys may overlap. In every
+ * other level the tables are sorted and disjoint. If several levels have a key, the lowest-numbered level has
+ * the newest entry.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -35,7 +37,7 @@ export class Levels {
   get(key: ByteString, counters: ReadCounters): Uint8Array | undefined {
     let hash: KeyHash | undefined;
     for (const table of this.#around(key)) {
-      // Why not earlier: many new keys are outside the range of every table.
+      // The hash is computed only when needed. Why: many new keys are outside the range of every table.
       hash ??= hashOf(key);
       const value = table.get(key, hash, counters);
       if (value !== undefined) return value;

@@ -56,8 +56,8 @@ export function pickJob<T extends TableSpan>(
     urgency = bytes / room[level]!;
   }
   if (urgency < 1) return undefined;
-  // Why not always `base`: after many deletes, levels between 0 and `base` may still have tables. These
-  // tables are older than level 0, so level 0 must not be merged into a level after them.
+  // Level 0 is not always merged into `base`. Why: after many deletes, levels between 0 and `base` may still
+  // have tables. These tables are older than level 0, so level 0 must not be merged into a level after them.
   const used = levels.findIndex((tables, level) => level > 0 && tables.length > 0);
   if (urgent === 0) return jobOf(levels[0]!, levels, used < 0 ? base : Math.min(used, base));
   const jobs = levels[urgent]!.map((table) => jobOf([table], levels, urgent + 1));

@@ -26,13 +26,14 @@ export interface WriteOptions {
   readonly isOldest: boolean;
   nextNumber(): number;
   onEntry?(key: ByteString, value: Uint8Array): void;
-  /** Called with the name of an unfinished table that a full disk does not remove. */
+  /** Called with the name of an unfinished table that cannot be removed because the disk is full. */
   onLeft?(name: string): void;
 }
 
 /**
  * Writes the entries of a cursor durably, and returns the numbers of the new tables, or undefined if the work
- * was ended early. In that case, and before it throws `DiskFullError`, it removes all new files if possible.
+ * was ended early. After an early end, and before `DiskFullError` is thrown, all new files are removed if
+ * possible.
  */
 export async function writeTables(
   disk: Disk,
@@ -78,7 +79,7 @@ export async function writeTables(
   }
 }
 
-/** Removes unfinished tables, and reports those that a full disk does not remove. */
+/** Removes unfinished tables, and reports those that cannot be removed because the disk is full. */
 async function removeAll(
   disk: Disk,
   names: readonly string[],

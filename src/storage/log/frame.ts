@@ -1,6 +1,8 @@
 /**
- * Frames: groups of writes with one checksum, the unit of log segments and checkpoints. FORMAT.md shows the
- * bytes. Does no I/O. Disk format: only append.
+ * Encodes and decodes frames without I/O: groups of writes with one checksum, the unit of log segments and
+ * checkpoints. FORMAT.md shows the bytes.
+ *
+ * Disk format: only append.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -54,7 +56,7 @@ export function writeBytes(key: ByteString, value: Uint8Array): number {
 
 /**
  * The segment field of all frames of a file, and the initial value of their checksums. `tag` is the random
- * number in the manifest. Clients do not know it, so no value that they store can contain a valid frame.
+ * number in the manifest. Clients do not know the tag, so no value that they store can contain a valid frame.
  */
 function marksOf(segment: number, tag: number): { readonly segment: number; readonly seed: number } {
   return { segment: (segment + tag % WORD) % WORD, seed: Math.floor(tag / WORD) };
@@ -68,7 +70,7 @@ export class FrameEncoder {
   #end = FRAME_HEADER_BYTES;
   #writeCount = 0;
 
-  /** `tag` is the one in the manifest. */
+  /** `tag` is the random number in the manifest. */
   constructor(tag = 0) {
     this.#tag = tag;
   }
@@ -136,7 +138,7 @@ export class FrameReader {
   readonly #segment: number;
   readonly #marks: ReturnType<typeof marksOf>;
 
-  /** `segment` is the number of the file, and `tag` the one in the manifest: other frames are ignored. */
+  /** Reads only frames with this file number (`segment`) and the manifest's `tag`. */
   constructor(bytes: Uint8Array, segment: number, tag = 0) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -187,7 +189,7 @@ export class FrameReader {
       const valueEnd = keyEnd + this.#view.getUint32(at + 2);
       assert(valueEnd <= offset + length, "a frame with a valid checksum ends inside a write");
       const key = byteString(this.#bytes.subarray(at + WRITE_HEADER_BYTES, keyEnd));
-      // Why copy: a view would keep all of these bytes in memory.
+      // Passes a copy. Why: a view would keep the whole buffer in memory.
       onWrite(key, smallCopy(this.#bytes, keyEnd, valueEnd));
       at = valueEnd;
     }

@@ -23,12 +23,12 @@ export const SPARE = "spare";
 export const UNFINISHED_SEGMENT = "segment.tmp";
 
 const LOG_PREFIX = "log-";
-/** Maximum number of free segments. Why several: a table can release several old segments at once. */
+/** Maximum number of free segments. Why: one table can release several old segments at once. */
 const FREE_MAX = 5;
 const FILL_BYTES = 1024 * 1024;
 /**
- * After the disk was too full for a new segment, the next attempt waits for one tick for each of these bytes
- * that were written, up to `REST_TICKS_MAX`. Why: otherwise a nearly full disk would be written all the time.
+ * After the disk was too full for a new segment, the next attempt waits one tick per `REST_BYTES` written, up
+ * to `REST_TICKS_MAX`. Why: otherwise the log would write to a nearly full disk all the time.
  */
 const REST_BYTES = 64 * 1024;
 const REST_TICKS_MAX = 50;
@@ -96,7 +96,7 @@ export class Wal {
   #current: { readonly position: Position; readonly file: DiskFile; end: number } | undefined;
   #next: { readonly number: number; readonly file: DiskFile } | undefined;
   #preparing: Promise<void> | undefined;
-  /** The number of ticks until `prepare` may fill a new segment, if the last one found the disk full. */
+  /** The number of ticks until `prepare` may fill a new segment, if the last attempt found the disk full. */
   #restTicks = 0;
 
   constructor({ disk, segmentBytes, firstSegment, oldSegments, freeSegments }: WalOptions) {
@@ -143,7 +143,7 @@ export class Wal {
   }
 
   /**
-   * Called at each tick after the disk was too full for the next segment. Whether `prepare` should try again.
+   * Whether `prepare` should try again. Called at each tick after the disk was too full for the next segment.
    */
   mayRetry(): boolean {
     return this.#next !== undefined || this.#free.length > 0 || --this.#restTicks < 0;
@@ -183,8 +183,8 @@ export class Wal {
     }
     if (count === 0) return "refused";
     mark("wal: torn frame invalidated");
-    // Why invalidate the frame: the missing part may equal the old bytes in the file by chance, and then the
-    // frame would be valid.
+    // Invalidates the frame. Why: the missing part may equal the old bytes in the file by chance, and then
+    // the frame would be valid.
     if (writeWhatFits(current.file, ZEROS, current.end) < ZEROS.length) {
       throw new DiskFullError(
         `the disk is full: ${count} bytes of a frame were written and cannot be overwritten`,
@@ -287,7 +287,7 @@ export class Wal {
         this.#restTicks = Math.min(REST_TICKS_MAX, Math.floor((end + bytes.length) / REST_BYTES));
         writeAll(file, bytes, end);
         end += bytes.length;
-        // Why after each piece: a commit's sync must not wait for the whole segment.
+        // A running log syncs after each piece. Why: a commit's sync must not wait for the whole segment.
         if (this.#current || end === this.#segmentBytes) await file.sync();
         bytes.fill(0, 0, FILE_HEADER_BYTES);
       }

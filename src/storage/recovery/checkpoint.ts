@@ -37,8 +37,8 @@ export interface CheckpointHandlers {
  * Calls `onEntry` for each entry of a checkpoint. Throws `CorruptionError` unless the file is complete and
  * intact.
  *
- * Why in parts: reading the whole file at once could double the memory that a start needs, and a replica that
- * accepted a write might be unable to start again.
+ * Reads the file in parts. Why: reading the whole file at once could double the memory that a start needs,
+ * and a replica that accepted a write might be unable to start again.
  */
 export async function readCheckpoint(
   disk: Disk,

@@ -16,7 +16,7 @@ import { Table } from "../table/table.ts";
 import { tableName } from "../table/table_writer.ts";
 import { logName, logNumbers } from "../log/wal.ts";
 
-/** Limit on the memory of the caches. The entries of the log take as much as they need. */
+/** Limit on the memory of the caches. The memory for the entries of the log is not limited. */
 const MEMORY_BYTES = 64 * 1024 * 1024;
 
 /**
@@ -54,7 +54,7 @@ export interface TableSummary {
 /** Opens a table without a shared cache. Throws `CorruptionError`. */
 export async function openTable(disk: Disk, number: number, names: readonly string[]): Promise<Table> {
   if (!names.includes(tableName(number))) throw missingFile(tableName(number));
-  // Why no size limit: only the index and the filter are cached.
+  // The cache has no size limit. Why: only the index and the filter are cached.
   return await Table.open(disk, number, new Cache(Infinity, () => 1));
 }
 

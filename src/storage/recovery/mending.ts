@@ -1,7 +1,9 @@
 /**
- * Replaces damaged tables when a store is opened. The entries of intact blocks are written to a new table.
- * The keys of a damaged block are lost. Without a readable index, all later keys of the table are lost too.
- * The caller decides whether the store can be used without the lost keys.
+ * Replaces damaged tables when a store is opened.
+ *
+ * The entries of intact blocks are written to a new table. The keys of a damaged block are lost. Without a
+ * readable index, all later keys of the table are lost too. The caller decides whether the store can be used
+ * without the lost keys.
  *
  * Pitfall: an older table may have an older value of a lost key, which must not come back. So the new table
  * marks every key in a lost range as removed if an older table has the key.
@@ -20,7 +22,7 @@ import { Table } from "../table/table.ts";
 import { tableName } from "../table/table_writer.ts";
 import { readPart, writeAll } from "../transfer.ts";
 
-/** The file with which `tryDisk` tries the disk. */
+/** The file that `tryDisk` writes to test the disk. */
 const TRIAL = "trial.tmp";
 
 /** Greater than every key. */
@@ -59,14 +61,14 @@ export async function openMended(
   }
   const lost: KeyRange[] = [];
   const damages: CorruptionError[] = [];
-  // Why the oldest first: replacing a damaged table needs all older tables.
+  // Begins with the oldest tables. Why: replacing a damaged table needs all older tables.
   for (let level = levels.length - 1; level >= 0; level--) {
     const tables = levels[level]!;
     for (let end = tables.length; end > 0; end--) {
       if (tables[end - 1] instanceof Table) continue;
       let begin = end - 1;
-      // Why neighbours together: without their indexes, the end of one and the beginning of the next are
-      // unknown.
+      // Adjacent damaged tables are replaced together. Why: without their indexes, the boundary between their
+      // key ranges is unknown.
       while (level > 0 && typeof tables[begin - 1] === "number") begin--;
       const below = level === 0 ? tables.slice(end) : [];
       const older = [...below, ...levels.slice(level + 1).flat()] as Table[];

@@ -81,7 +81,8 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
       onFull: (applied) => spill.write(applied),
       openTables: (_, numbers) => openTables(entries, numbers, options, spill),
     });
-    // Why only after the log is replayed: the log may have older values of the entries that are written here.
+    // Runs after the log is replayed. Why: the log may have older values of the entries that are written
+    // here.
     if (recovered.damages.length > 0) replaceLost(entries, recovered, options);
     await spill.write(recovered.sequence - 1);
     // Why: the directory may be a copy that is still in the page cache (HAZARD H5).
@@ -106,7 +107,8 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
     return { entries, sequence, manifest, wal, nextTable: spill.nextTable };
   } catch (error) {
     for (const table of entries.levels.all) table.close();
-    // Why only before `writeManifest` is called: after that, the manifest on disk may name these tables.
+    // New tables are removed only before `writeManifest` is called. Why: after that call, the manifest on
+    // disk may name these tables.
     if (!isNamed) await removeUnnamedTables(disk);
     throw error instanceof DiskFullError ? spill.noRoom() : error;
   }
@@ -218,8 +220,8 @@ class Spill {
 }
 
 /**
- * Refuses segments that are too small for an existing entry. Why at the start: otherwise the replica would
- * stop when it writes the entry again, and would stop again after each restart.
+ * Refuses to start if the segments are too small for an existing entry. Why: otherwise the replica would stop
+ * when it writes the entry again, and would stop again after each restart.
  */
 function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
   const entryBytes = Math.max(0, ...entries.levels.all.map(({ footer }) => footer.entryBytesMax));
@@ -231,7 +233,10 @@ function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
   );
 }
 
-/** Writes the manifest of this start. If the disk is full, removes segments of `free`, also from the list. */
+/**
+ * Writes the manifest of this start. If the disk is full, removes free segments from the disk and from
+ * `free`.
+ */
 async function replaceManifest(disk: Disk, manifest: Manifest, free: number[]): Promise<void> {
   for (;;) {
     try {

@@ -1,6 +1,6 @@
 /**
- * Recovery: reads the store from its tables and the log. Decides whether an invalid frame is an incomplete
- * write, which ends the log, or corruption (HAZARD H3). Only reads: `opening.ts` makes the result durable
+ * Reads the store from its tables and the log, and decides whether an invalid frame is corruption or an
+ * incomplete write that ends the log (HAZARD H3). Recovery only reads; `opening.ts` makes the result durable
  * (HAZARD H5).
  * @module
  */
@@ -30,7 +30,7 @@ const INTACT = { lost: [], damages: [] };
 export interface Recovered extends Pick<Mended, "lost" | "damages"> {
   /** Sequence number of the next frame. */
   readonly sequence: number;
-  /** Undefined if the directory has none. */
+  /** Undefined if the directory has no manifest. */
   readonly manifest: Manifest | undefined;
   /** Segments that the manifest names or that contain frames. */
   readonly segments: readonly number[];
@@ -91,8 +91,8 @@ export async function recover(
     if (entries.isFull) await onFull(replay.sequence - 1);
   }
   const { sequence } = replay;
-  // Why also segments without frames: the next start needs them if this start ends before it replaces the
-  // manifest.
+  // Includes segments without frames. Why: the next start needs these segments if this start ends before it
+  // replaces the manifest.
   const named = logSegments.filter((number) =>
     replay.segments.includes(number) || number <= (manifest.last ?? 0)
   );
@@ -227,7 +227,10 @@ class Replay {
     return offset;
   }
 
-  /** Why check the header only here: damage in a segment without frames loses nothing. */
+  /**
+   * Checks the header only of segments that the replay uses. Why: damage in a segment without frames loses
+   * nothing.
+   */
   #addSegment(segment: Segment): void {
     segment.checkHeader();
     if (this.segments.at(-1) !== segment.number) this.segments.push(segment.number);

@@ -1,9 +1,12 @@
 /**
- * Blocks: the parts of a table, each with its own checksum. A data block holds sorted entries; the index of a
- * table has the same form. FORMAT.md shows the bytes. Does no I/O. Disk format: only append.
+ * Encodes and decodes blocks without I/O: the parts of a table, each with its own checksum. FORMAT.md shows
+ * the bytes.
  *
- * A key is stored without the part that it shares with the key before it. Every 16th key is stored whole, and
- * the end of the block lists the offsets of these keys for a binary search.
+ * A data block holds sorted entries; the index of a table has the same form. A key is stored without the
+ * prefix that it shares with the previous key. Every 16th key is stored whole, and the end of the block lists
+ * the offsets of these keys for a binary search.
+ *
+ * Disk format: only append.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -19,7 +22,7 @@ export const BLOCK_HEADER_BYTES = 16;
 const ENTRY_HEADER_BYTES = 8;
 /** The length of a value that marks a removed key. */
 const DELETED_LENGTH = 0xffff_ffff;
-/** Each key with an index that is a multiple of this is stored whole. */
+/** The interval between keys that are stored whole. */
 const WHOLE_KEY_EVERY = 16;
 
 /** The position of a block in its file. */

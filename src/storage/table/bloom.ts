@@ -89,7 +89,7 @@ export function mayContain({ bytes, count }: Block, { first, second }: KeyHash):
   return true;
 }
 
-/** Maps a hash to one of `bits` positions. Why a product: a remainder takes several times longer. */
+/** Maps a hash to one of `bits` positions by multiplication. Why: a remainder takes several times longer. */
 function placeIn(bits: number, hash: number): number {
   return Math.floor(hash / 0x1_0000_0000 * bits);
 }

@@ -1,6 +1,8 @@
 /**
  * The footer of a table: the number of entries, the range of keys, and the positions of index and filter. The
- * last eight bytes of the file contain the length of the footer. Disk format: only append.
+ * last eight bytes of the file contain the length of the footer.
+ *
+ * Disk format: only append.
  * @module
  */
 import { bytesOf, type ByteString, byteString } from "../../base/bytes.ts";

@@ -109,7 +109,7 @@ export class Table {
     const block = this.#cached(decodePlace(place.value));
     const value = block.find(key);
     if (value === undefined) counters.falsePositives++;
-    // Why copied: a small value would keep the whole block in memory.
+    // A small value is copied. Why: a view would keep the whole block in memory.
     return value === undefined || value === DELETED || value.length > SHARED_PART * block.bytes.length
       ? value
       : value.slice();

@@ -86,7 +86,7 @@ export class TableWriter {
   /** Adds an entry. Requires: the key is greater than the last one. */
   add(key: ByteString, value: Uint8Array): void {
     const isFull = this.#block.bytes + key.length + value.length > BLOCK_BYTES;
-    // Why all keys of a block have the same first byte: that byte is the kind of the key, and only one kind
+    // All keys of a block have the same first byte. Why: that byte is the kind of the key, and only one kind
     // should be lost with a damaged block.
     if (this.#block.bytes > 0 && (isFull || key.charCodeAt(0) !== this.#last.charCodeAt(0))) this.#endBlock();
     this.#block.add(key, value);
@@ -106,7 +106,7 @@ export class TableWriter {
     this.#entryBytesMax = Math.max(this.#entryBytesMax, writeBytes(key, value));
   }
 
-  /** Starts to sync the blocks written so far. Resolves when the sync before this one has ended. */
+  /** Starts to sync the blocks written so far. Resolves when the previous sync has ended. */
   async sync(): Promise<void> {
     const before = this.#syncing;
     this.#syncedEnd = this.#end;

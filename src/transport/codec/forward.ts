@@ -1,6 +1,8 @@
 /**
  * Requests that one replica forwards to another, and their replies. Both have the format that clients use,
- * but no id, and go through the same parsers. Wire format: only append.
+ * but no id, and go through the same parsers.
+ *
+ * Wire format: only append.
  * @module
  */
 import { fail, ok } from "../../base/failure.ts";

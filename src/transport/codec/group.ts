@@ -1,6 +1,8 @@
 /**
  * Parses messages between the members of a Raft group from untrusted JSON. Entries are checked but not
- * copied, because the parser runs for every copy of every write. Wire format: only append.
+ * copied, because the parser runs for every copy of every write.
+ *
+ * Wire format: only append.
  * @module
  */
 import type { Entry, Membership } from "../../consensus/messages.ts";

@@ -1,7 +1,8 @@
 /**
  * Messages between replicas on the wire: each line is an array of messages. The codec is hand-written,
- * because it runs for every copy of every write. Wire format: only append. Most unknown fields are ignored,
- * and messages that cannot be parsed are skipped.
+ * because it runs for every copy of every write.
+ *
+ * Wire format: only append. Most unknown fields are ignored, and messages that cannot be parsed are skipped.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -75,7 +76,7 @@ export function joinMessages(encoded: readonly string[], lineBytesMax: number): 
     }
     chars += size;
   }
-  // Why a separate case: most lines carry one message, and `join` would copy it.
+  // A single message is handled separately. Why: most lines carry one message, and `join` would copy it.
   if (encoded.length === 1) return `[${encoded[0]}]\n`;
   return begin < encoded.length ? `${lines}[${encoded.slice(begin).join(",")}]\n` : lines;
 }
@@ -114,7 +115,7 @@ const ASCII_LINE = /^[\x20-\x7e]*\n$/;
 
 /** Parses lines with `count` messages as their receiver would. For the simulator and tests. */
 export function carryLine(line: string, lineBytesMax: number, count: number): readonly Message[] {
-  // Why a separate case: ASCII needs no conversion to bytes and back, which is a third of the cost.
+  // An ASCII line is not converted to bytes and back. Why: the conversion is a third of the cost.
   const isItsBytes = line.length <= lineBytesMax && ASCII_LINE.test(line);
   const carried = isItsBytes
     ? parseMessageLine(line.slice(0, -1))?.messages ?? []

@@ -113,7 +113,7 @@ export class LineSplitter {
     const size = this.#partialBytes + bytes.length;
     if (size > this.#lineBytesMax) return false;
     if (size > this.#partial.length) {
-      // Why double the size: a long line in small pieces would otherwise be copied for each piece.
+      // At least doubles the size. Why: a long line in small pieces would otherwise be copied for each piece.
       const grown = new Uint8Array(Math.max(PARTIAL_BYTES_MIN, size, 2 * this.#partial.length));
       grown.set(this.#partial.subarray(0, this.#partialBytes));
       this.#partial = grown;

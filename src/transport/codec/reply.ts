@@ -61,7 +61,7 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
   const named = id === undefined ? "" : `"id":${typeof id === "number" ? id : JSON.stringify(id)},`;
   const head = `{${named}"ok":true,`;
   const reply = result.value;
-  // Why join texts: this is cheaper than copying all fields into one object first.
+  // Concatenates strings. Why: copying all fields into one object first would cost more.
   switch (reply.kind) {
     case "written":
       return head + encodeReceipt(reply.receipt);
@@ -106,7 +106,9 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
   }
 }
 
-/** Encodes the answers of `put_many`. An answer that repeats the one before it is only its stamp. */
+/**
+ * Encodes the answers of `put_many`. An answer that repeats the previous answer is encoded as its stamp only.
+ */
 function encodeAnswers(answers: readonly Result<Reply, Failure>[]): string {
   return answers.map((answer, at) => {
     const receipt = receiptOfWrite(answer);
@@ -134,7 +136,7 @@ function decodeAnswer(input: Fields): Result<Reply, Failure> | undefined {
   return receipt && ok({ kind: "written", receipt });
 }
 
-/** The answer to a write with another stamp. Why copies of the lists: callers may change them. */
+/** The answer to a write, with another stamp and copies of its lists. Why: callers may change the lists. */
 function repeated(
   answer: Result<Reply, Failure> | undefined,
   stamp: number,
@@ -166,8 +168,8 @@ function isRepetition(a: Receipt, b: Receipt): boolean {
 let lastHead = { receipt: {} as Partial<Receipt>, text: "" };
 
 /**
- * Encodes a receipt without its first brace. Why not `JSON.stringify` alone: that call would encode the same
- * lists of replicas again for each request, and takes three times as long.
+ * Encodes a receipt without its first brace, and reuses the text of a recent receipt. Why: `JSON.stringify`
+ * alone would encode the same lists of replicas again for each request, and takes three times as long.
  */
 function encodeReceipt(receipt: Receipt): string {
   const { version } = receipt;
@@ -190,7 +192,9 @@ function encodeReceipt(receipt: Receipt): string {
 
 type RareField = Exclude<keyof Receipt, HeadField | "version">;
 
-/** The fields after the version. Why a record: its type ensures that none is missing. */
+/**
+ * The fields after the version, taken from a record. Why: the record's type ensures that no field is missing.
+ */
 const RARE_FIELDS = Object.keys(
   {
     created: true,

@@ -1,7 +1,9 @@
 /**
- * Reads lines with replies. Most answers to puts, deletes and gets differ from the last one only in the id,
- * the value and the version. Then only these parts are parsed. Why: `JSON.parse` of every line would take a
- * third of the CPU time of a client.
+ * Reads lines with replies.
+ *
+ * Most answers to puts, deletes and gets differ from the previous answer only in the id, the value and the
+ * version. Then only these parts are parsed. Why: `JSON.parse` of every line would take a third of the CPU
+ * time of a client.
  * @module
  */
 import { ok } from "../../base/failure.ts";

@@ -1,6 +1,8 @@
 /**
- * Parses requests. A failure usually names the wrong field and the allowed values. The parser is
- * hand-written, because it runs for every request. Wire format: only append.
+ * Parses requests with a hand-written parser, because it runs for every request. A failure usually names the
+ * wrong field and the allowed values.
+ *
+ * Wire format: only append.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -73,7 +75,10 @@ const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
 const TOKEN_ALLOWED = `a token from an earlier answer, at most ${TOKEN_CHARS_MAX} characters`;
 const ENTRIES_ALLOWED = `an array of 1 to ${PUT_MANY_MAX} pairs such as ["key", "value"]`;
 const ENTRY_ALLOWED = `[KEY, VALUE], where KEY is ${KEY_ALLOWED}, and VALUE a well-formed string`;
-/** The fields of a put that `put_many` refuses. Why not ignored: the puts would not do what was asked. */
+/**
+ * The fields of a put that `put_many` refuses. Why: ignoring these fields would change the meaning of the
+ * puts.
+ */
 const NOT_FOR_PUT_MANY = ["ttl_ms", "session", "context", "trace", "expect", "once"];
 const KEYS_ALLOWED = `an array of at most ${PAGE_COUNT_MAX} keys`;
 
@@ -226,7 +231,8 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   }
   const isPlain = trace === undefined && context === undefined && session === undefined && !isLogged &&
     ttl_ms === undefined && keyspace !== undefined;
-  // Why separate: programs that send many requests send plain ones, and this is several times as fast.
+  // A fast path for plain requests. Why: busy clients send plain requests, and this path is several times as
+  // fast.
   if (isPlain && op !== "put") return ok(level ? { op, key, keyspace, level } : { op, key, keyspace });
   const optional = isPlain
     ? level ? { keyspace, level } : { keyspace }

@@ -57,7 +57,7 @@ export function parseTransaction(input: Fields): Result<Transaction, Failure> {
     });
   }
   for (const [at, item] of (conditions as unknown[]).entries()) {
-    // Why no further fields: a condition that is not checked would be worse than an error.
+    // Unknown fields are refused. Why: a condition that is not checked would be worse than an error.
     const isKnown = isCondition(item) && Object.keys(item).length === 2;
     if (!isKnown) return refuseField(`if[${at}]`, item, CONDITION_ALLOWED);
   }

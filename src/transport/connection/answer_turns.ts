@@ -1,9 +1,9 @@
 /**
  * Shares the replica's one thread between its clients: limits the answer bytes in one turn of the event loop,
- * and serves clients with small answers first. Knows neither connections nor requests.
+ * and serves clients with small answers first. This module knows neither connections nor requests.
  *
- * Why turns: Deno seldom polls for new input while it has other work, so a client with a small request would
- * wait for all large answers to other clients.
+ * Why: Deno seldom polls for new input while it has other work, so a client with a small request would wait
+ * for all large answers to other clients.
  * @module
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
@@ -58,8 +58,8 @@ export class AnswerTurns {
   /** Expected bytes of the large answers in flight. `sweep` resets them if there was no progress. */
   #largeBytes = 0;
   /**
-   * First requests in flight, and their limit. The limit grows with each small answer to one of them, and is
-   * reset after a large one.
+   * First requests in flight, and their limit. The limit grows with each small answer to a first request, and
+   * is reset after a large answer.
    */
   #freshCount = 0;
   #freshMax = FRESH_MAX;
@@ -75,8 +75,8 @@ export class AnswerTurns {
   }
 
   /**
-   * Whether a request may start now. If not, `begin` is called later. Requires: `end` is called for each
-   * request that started. Another `begin` counts as another client.
+   * Whether a request may start now. If not, `begin` is called later. Each distinct `begin` function counts
+   * as one client. Requires: `end` is called for each request that started.
    */
   enter(expected: Expected, begin: (expected: Expected) => boolean): boolean {
     this.#client ??= begin;
@@ -98,7 +98,10 @@ export class AnswerTurns {
     if (this.#isShared) this.#spend(requestCount * REQUEST_BYTES);
   }
 
-  /** Records the answer to a request. `expected` is that of `enter`, or 0 in a second call for a request. */
+  /**
+   * Records the answer to a request. `expected` is the value passed to `enter`, or 0 in a second call for a
+   * request.
+   */
   end(expected: Expected, answerBytes: number): void {
     this.#spend(Math.max(0, answerBytes - foreseenBytes(expected)));
     if (expected === undefined) {
@@ -118,7 +121,8 @@ export class AnswerTurns {
    */
   sweep(): void {
     if (!this.#hasLargeProgress) this.#largeBytes = 0;
-    // Why add those in flight: after this time they wait for other replicas, and cost little here.
+    // The limit is raised by the first requests in flight. Why: by now these requests wait for other
+    // replicas, and cost little here.
     if (this.#fresh.length === 0) this.#freshMax = FRESH_MAX + this.#freshCount;
     else if (!this.#hasFreshProgress) this.#freshMax = 2 * Math.max(this.#freshMax, this.#freshCount);
     this.#hasLargeProgress = this.#hasFreshProgress = false;
@@ -139,17 +143,19 @@ export class AnswerTurns {
   }
 
   #onBegin(expected: Expected): void {
-    // Why count the answer before it exists: many answers may become ready in the same turn.
+    // Counts the answer before it exists. Why: many answers may become ready in the same turn.
     this.#spend(REQUEST_BYTES + foreseenBytes(expected));
     if (expected === undefined) this.#freshCount++;
     else if (isLargeAnswer(expected)) this.#largeBytes += expected;
   }
 
   #spend(bytes: number): void {
-    // Why: a turn ends with a timer, which costs as much as ten small requests. A single client needs none.
+    // Small answers to a single client are not counted. Why: a turn ends with a timer, which costs as much as
+    // ten small requests.
     if (!this.#isShared && bytes <= SHORT_BYTES) return;
     this.#turnBytes += bytes;
-    // Why at half of the limit: the next turn has usually begun before a request must wait for it.
+    // Schedules the next turn at half of the limit. Why: that turn then usually begins before a request must
+    // wait.
     this.#arm(this.#turnBytes > TURN_BYTES_MAX / 2);
   }
 
@@ -164,10 +170,11 @@ export class AnswerTurns {
     this.#client = undefined;
     this.#isShared = this.#small.length > 0;
     while (this.#small.length > 0 && this.#turnBytes < TURN_BYTES_MAX) this.#begin(this.#small.shift()!);
-    // Why start at least one: many small requests must not starve a large one.
+    // Starts at least one large or first request, if there is room. Why: many small requests must not starve
+    // a large request.
     do {
-      // Why the latest client first: a burst of clients with large requests must not block the clients after
-      // them.
+      // The newest client goes first. Why: a burst of clients with large requests must not block later
+      // clients.
       const next = (this.#hasFreshRoom ? this.#fresh.pop() : undefined) ??
         (this.#hasRoom ? this.#large.shift() : undefined);
       if (next === undefined) break;

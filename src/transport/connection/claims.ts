@@ -1,7 +1,8 @@
 /**
- * Decides which process may act as which replica. Two processes may run with the same id, by mistake or
- * because a data directory was copied. If one of them answers at the configured address, each replica accepts
- * this process and rejects the other one.
+ * Decides which process may act as which replica.
+ *
+ * Two processes may run with the same id, by mistake or because a data directory was copied. If one of them
+ * answers at the configured address, each replica accepts that process and rejects the other.
  * @module
  */
 import { placeText } from "../../config/cluster.ts";
@@ -112,8 +113,8 @@ export class Claims {
   /**
    * Disconnects from all peers, because one of them has rejected this replica.
    *
-   * Why this lasts until a restart: this replica has its own data, and must not replace the other process
-   * each time that process restarts.
+   * The rejection lasts until a restart. Why: this replica has its own data, and must not replace the other
+   * process each time that process restarts.
    */
   #onRejected(reason: string): void {
     if (this.#rejection !== undefined) return;

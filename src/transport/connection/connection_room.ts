@@ -72,7 +72,7 @@ export class ConnectionRoom {
     this.#options().warnings?.clear("open_files");
   }
 
-  /** The failure of clients for which there is no room. */
+  /** The failure that clients receive when the replica is at its connection limit. */
   get fullFailure(): Failure {
     const message = `this replica has reached its limit of ${this.max} connections; ` +
       "close some or try another replica";

@@ -7,7 +7,7 @@ import { isSilent, type Obstacle } from "./obstruction.ts";
 export class Dials {
   readonly #attempts = new Set<AbortController>();
 
-  /** Connects to a replica. `obstacle` is the injected fault between both, if there is one. */
+  /** Connects to a replica. `obstacle` is the injected fault between the two replicas, if any. */
   async connect(
     { host, port }: Member,
     { timeoutMs, obstacle }: { readonly timeoutMs: number; readonly obstacle: Obstacle | undefined },

@@ -22,7 +22,7 @@ export class HeldRequests {
   /** The time at which requests stop waiting for `release`, if a replica runs then. */
   #endMs = Infinity;
 
-  /** Whether a request must wait. If so, `start` runs later, or `refuse` now if too much waits. */
+  /** Whether a request must wait. If so, `start` runs later, or `refuse` runs now if the queue is full. */
   mustWait(request: Request, start: () => void, refuse: () => void): boolean {
     if (this.#state === "serving" || isAboutConfig(request)) return false;
     if (this.#state === "held" && URGENT.includes(request.op)) return false;

@@ -96,7 +96,7 @@ export class InboundConnection {
   #begunMs = 0;
   #deadlineMs = Infinity;
   #hasAsked = false;
-  /** Set beyond the limit on connections: the failure of clients that request more than the status. */
+  /** The failure for clients that request more than the status. Set only beyond the connection limit. */
   #refusal: Failure | undefined;
   #waiters: (() => void)[] = [];
   /** Lines of a client that wait until the pause of the replica ends, and their length in characters. */
@@ -172,13 +172,14 @@ export class InboundConnection {
       const { lines, state } = await this.#channel.read();
       if (state === "lost") return;
       if (this.#role !== "peer") this.#account();
-      // Why not at the end of input: the operating system also closes the connections of a crashed peer.
+      // The end of input is no sign of life. Why: the operating system also closes the connections of a
+      // crashed peer.
       else if (state === "open" || lines.length > 0) this.#context.onHeard(this.#peerId);
       for (let i = 0; i < lines.length; i++) {
         const line = lines[i]!;
         if (this.#isBlocked) await this.#unblocked(line);
         if (this.#channel.isClosed) return;
-        // Why continue to read: closing a connection with unread input could lose answers in transit.
+        // Continues to read. Why: closing a connection with unread input could lose answers in transit.
         if (this.#context.isDraining && this.#role !== "peer") continue;
         const refusal = this.#role === "unknown" ? await this.#onFirstLine(line) : this.#onLine(line);
         if (refusal !== undefined) return await this.#refuse(refusal);
@@ -292,8 +293,8 @@ export class InboundConnection {
     if (begunBytes === 0 || begunBytes !== this.#begunBytes) {
       this.#begunBytes = begunBytes;
       this.#begunMs = nowMs;
-      // Why send an empty line: a long line may take longer than a peer waits for a response. The empty line
-      // shows the peer that its bytes arrive.
+      // Sends an empty line to show the peer that its bytes arrive. Why: a long line may take longer than the
+      // peer waits for a response.
       if (this.#role === "peer" && begunBytes > 0 && isDrained) {
         this.#channel.outbox.pushLine("");
         this.#channel.flush();
@@ -311,8 +312,8 @@ export class InboundConnection {
   }
 
   /**
-   * Waits until `next` may be handled. Only this line counts as memory held: the read buffer limits those
-   * after it.
+   * Waits until `next` may be handled. Only this line counts as memory held: the read buffer limits later
+   * lines.
    */
   async #unblocked(next: Line): Promise<void> {
     this.#unseenChars = next?.length ?? 0;
@@ -342,7 +343,7 @@ export class InboundConnection {
   }
 
   #wake(): void {
-    // Why not immediately: the answer may arrive while its request is still starting.
+    // Advances the queue in a microtask. Why: the answer may arrive while its request is still starting.
     if (this.#requests.isWaiting) queueMicrotask(() => this.#requests.advance());
     if (this.#waiters.length === 0) return;
     const waiters = this.#waiters;
@@ -377,8 +378,8 @@ export class InboundConnection {
       };
     }
     const requests = parseRequestLine(line);
-    // Why close after a malformed first line: a web page can make a browser send any second line here, but
-    // never a first line that is JSON.
+    // A malformed first line closes the connection. Why: a web page can make a browser send any second line
+    // here, but never a first line that is JSON.
     if (!requests.ok) return requests.failure;
     this.#role = "client";
     this.#onRequestLine(line);
@@ -392,7 +393,7 @@ export class InboundConnection {
     if (!welcome.ok) return this.#refused(welcome.failure);
     if (hello.value.role === "peer" && this.#context.peerRefusal) return this.#context.peerRefusal;
     if (hello.value.role === "peer" && isSilent(this.#context.faults?.obstacleTo(hello.value.id))) {
-      // Why no reply: a real fault would prevent the connection. The peer will dial again.
+      // Sends no reply. Why: a real fault would prevent the connection. The peer will dial again.
       this.#role = "unheard";
       this.#deadlineMs = this.#context.nowMs() + HELLO_TIMEOUT_MS;
       return undefined;
@@ -427,7 +428,7 @@ export class InboundConnection {
 
   #onRequestLine(line: Line): void {
     this.#hasAsked = true;
-    // Why accept `fault` requests: such a request can end the pause.
+    // A paused replica still accepts `fault` requests. Why: such a request can end the pause.
     if (this.#context.faults?.isPaused && !asksOnlyFor("fault", line)) {
       this.#parked.push(line);
       this.#parkedChars += line?.length ?? 0;

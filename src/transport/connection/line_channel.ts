@@ -83,7 +83,8 @@ export class LineChannel {
   #isAwaited = false;
   /** Resolves the waiting call of `read`. */
   #received: (input: Input) => void = () => {};
-  // Why fields: these functions run for every read and write, and new closures each time would be garbage.
+  // These callbacks are fields. Why: they run for every read and write, and a new closure each time would
+  // create garbage.
   readonly #onRead = (count: number | null): void => {
     this.#isReading = false;
     try {
@@ -195,8 +196,8 @@ export class LineChannel {
   }
 
   /**
-   * The time for which the other side has read no output, accurate to the interval between calls. Why not
-   * more accurate: reading the clock for every write would cost too much.
+   * The time for which the other side has read no output, accurate only to the interval between calls. Why:
+   * reading the clock for every write would cost too much.
    */
   stalledMs(nowMs: number): number {
     if (this.#hasProgress || this.#writing === undefined) this.#progressMs = nowMs;
@@ -209,8 +210,8 @@ export class LineChannel {
   /**
    * Ends the output. The other side sees the end after all output. Requires: all output is written.
    *
-   * Why before `close`: closing a socket with unread input resets the connection, and the last answers can
-   * be lost. So end the output first, and continue to read until the other side closes too.
+   * Call this method before `close`, and continue to read until the other side closes too. Why: closing a
+   * socket with unread input resets the connection, and the last answers can be lost.
    */
   async endOutput(): Promise<void> {
     try {
@@ -239,7 +240,7 @@ export class LineChannel {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#lossReason = reason;
-    // Why end the output first: up to Deno 2.8 `close` neither ends a pending read nor notifies the other
+    // Ends the output first. Why: up to Deno 2.8 `close` neither ends a pending read nor notifies the other
     // side.
     this.#socket.closeWrite().catch(() => {
       // The connection or its output has already ended.
@@ -309,7 +310,8 @@ export class LineChannel {
     const hasRoom = obstruction.takesInput && obstruction.inputChars < OBSTRUCTED_CHARS_MAX;
     if (!this.#isReading && this.#hiddenLoss === "" && hasRoom) this.#startRead();
     obstruction.arm();
-    // Why not during a read without a waiting call: the input of this read would be lost.
+    // The obstruction stays while a socket read is pending and no `read` call waits. Why: the input of that
+    // socket read would be lost.
     if (obstruction.isOver && (this.#isAwaited || !this.#isReading)) this.#obstruction = undefined;
   }
 

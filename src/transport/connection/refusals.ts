@@ -5,27 +5,30 @@ import { CLIENT_ANSWER_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { isRead } from "../codec/forward.ts";
 
-/** The answer to a client that does not read its answers. Definite, because only reads get it. */
+/**
+ * The answer to a client that does not read its answers. The failure is definite, because only reads receive
+ * it.
+ */
 export const OVERLOADED: Result<Reply, Failure> = fail({
   code: "overloaded",
   message: `this connection has more than ${CLIENT_ANSWER_BYTES_MAX} bytes of unread answers; ` +
     "read them, and request fewer large values at a time",
 });
 
-/** The failure of requests that are not started because the replica stops. */
+/** The failure for requests that are not started because the replica stops. */
 export const STOPPING: Failure = {
   code: "unavailable",
   message: "this replica is stopping; use another replica",
   elsewhere: true,
 };
 
-/** The failure of peers whose connection is older than the running replica. */
+/** The failure for peers whose connection is older than the running replica. */
 export const CHANGED: Failure = {
   code: "unavailable",
   message: "this replica has just changed its configuration; connect again",
 };
 
-/** The failure of requests for which there is no room while a replica is replaced. */
+/** The failure for requests that do not fit in the queue while a replica is replaced. */
 export const HELD_TOO_MANY: Failure = {
   code: "overloaded",
   message: "this replica is changing its configuration, and too many requests already wait; try again",

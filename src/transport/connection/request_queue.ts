@@ -18,7 +18,7 @@ export interface Share {
   readonly weight: number;
 }
 
-/** The number of requests as which a request counts: one for each entry of `put_many`. */
+/** The weight of a request in the connection's limits. `put_many` counts as one request per entry. */
 export function weightOf(request: Request): number {
   return request.op === "put_many" ? request.entries.length : 1;
 }
@@ -74,10 +74,13 @@ export class RequestQueue {
     return this.#waiting.length > 0;
   }
 
-  /** Whether this client has reached its limits. Why expected answers count: the client may not read them. */
+  /**
+   * Whether this client has reached its limits, counting expected answers too. Why: the client may not read
+   * those answers.
+   */
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
-    // Why a separate limit: watches wait for changes, and must not block other requests.
+    // Watches have a separate limit. Why: watches wait for changes, and must not block other requests.
     const expectedChars = (this.#inFlightCount - this.#watchCount) * (this.#expected ?? 0);
     return this.#weight - this.#watchCount >= countMax || this.#watchCount >= WATCHES_MAX ||
       this.#options.untakenChars() + expectedChars > CLIENT_QUEUE_BYTES_MAX;
@@ -108,8 +111,9 @@ export class RequestQueue {
   }
 
   /**
-   * Lifts the limit on the first requests if none is answered yet, and returns whether it did. Called at
-   * intervals. Why: requests that are still in flight wait for other replicas, and cost little here.
+   * Lifts the limit on the first requests if none is answered yet, and returns whether the limit was lifted.
+   * Called at intervals. Why: requests that are still in flight wait for other replicas, and cost little
+   * here.
    */
   sweep(): boolean {
     if (this.#inFlightCount === 0 || this.#expected !== undefined) return false;
