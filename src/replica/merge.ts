@@ -24,7 +24,8 @@ export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string,
   return (key, held, incoming, store) => {
     const kind = key.charCodeAt(0);
     if (kind === DATA || kind === HINT) {
-      // Why not earlier: new keyspaces are recorded in the store before their data.
+      // The merge function is created on first use. Why: new keyspaces are recorded in the store before their
+      // data.
       merge ??= mergeFor([...keyspacesIn(store?.get(KEYS_KEY), keyspaces).values()]);
       return merge(key, held, incoming);
     }
@@ -36,7 +37,7 @@ export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string,
 function mergeFor(all: readonly Merged[]): Merge {
   const withSiblings = new Set(all.filter(({ siblings }) => siblings).map(({ name }) => name));
   const strong = all.filter(({ mode }) => mode === "strong").map(({ name }) => dataRange(name).begin);
-  // Why this shortcut: if no keyspace is strong or keeps siblings, the merge is the same for all of them.
+  // If no keyspace is strong or keeps siblings, all keyspaces use the same merge.
   if (withSiblings.size === 0 && strong.length === 0) return mergeStored;
   const prefixes = [...withSiblings].map((name) => dataRange(name).begin);
   return (key, held, incoming) => {
@@ -46,7 +47,8 @@ function mergeFor(all: readonly Merged[]): Merge {
         if (strong.some((prefix) => key.startsWith(prefix))) {
           return incoming.length === 0 ? undefined : incoming;
         }
-        // Why prefixes: comparing them is cheaper than extracting the keyspace name from each key.
+        // Keyspaces are matched by prefix. Why: comparing prefixes is cheaper than extracting the keyspace
+        // name from each key.
         if (held === undefined || isDrop(incoming) || !prefixes.some((prefix) => key.startsWith(prefix))) {
           break;
         }

@@ -93,7 +93,8 @@ export class Replica {
     const queue = this.#queue;
     const { store } = options;
     const counters = this.#counters;
-    // Why random: a late answer to a request from before a restart must not match a new request.
+    // Round numbers start at a random value. Why: a late answer to a request from before a restart must not
+    // match a new request.
     this.#lastRound = options.entropy.uint32() * 1024;
     const nextRound = (): number => ++this.#lastRound;
     const isRecovering = (): boolean => this.#filling.isRecovering || this.#collecting.isLeftOut;
@@ -408,7 +409,8 @@ export class Replica {
       case "forward":
         return this.#forwards.onForward(from, message);
       case "group":
-        // Why only when ready: the votes and logs on the local disk must be read first.
+        // Group messages are ignored until the replica is ready. Why: the votes and logs on the local disk
+        // must be read first.
         if (this.#isReady) this.#groups.onMessage(from, message);
         return;
       case "fill":

@@ -150,7 +150,7 @@ export class Requests {
     this.#serve(id, request, target.value, { mayForward: true });
   }
 
-  /** Handles each entry as a put of its own, and replies when all have ended. */
+  /** Handles each entry as a separate put, and replies when all puts have ended. */
   #putMany(id: RequestId, { keyspace, level, entries }: PutManyRequest): void {
     const { queue } = this.#core;
     const answers = new Array<Result<Reply, Failure>>(entries.length);
@@ -165,8 +165,8 @@ export class Requests {
   }
 
   /**
-   * Coordinates a request without forwarding it again. `from`: the replica that passed it on, perhaps this
-   * one.
+   * Coordinates a request without forwarding it again. `from`: the replica that passed the request on, which
+   * may be this replica.
    */
   coordinate(id: RequestId, request: ForwardedRequest, from: ReplicaId): void {
     if (request.op === "watch") return this.#watch(id, request, from);
@@ -182,7 +182,7 @@ export class Requests {
     { mayForward }: { mayForward: boolean },
   ): void {
     const { keyspace, key, level, causal } = target;
-    // Why the trace begins first: the refusals below carry it too.
+    // The trace begins first. Why: the refusals below include the trace too.
     const trace = "trace" in request && request.trace ? this.#trace(id, keyspace, level) : undefined;
     const { refusal } = this;
     if (refusal !== undefined) {
@@ -351,7 +351,7 @@ export class Requests {
   #checkValue(value: string, expect: Expectation | undefined): Failure | undefined {
     const limit = this.#core.config.settings.valueBytesMax;
     if (expect !== undefined && "value" in expect) {
-      // Why the length of the JSON: the log entry contains the expected value as JSON.
+      // The expected value is measured as JSON. Why: the log entry contains it in that form.
       const bytes = utf8Length(value) + utf8Length(JSON.stringify(expect.value));
       if (bytes > limit) {
         const message =
@@ -374,7 +374,8 @@ export class Requests {
     const forwards = this.#parts.forwards.load;
     const strong = this.#parts.strong.load;
     const count = writes.count + this.#parts.reads.load + forwards.count + strong.count;
-    // Why the sum: copies and forwarded requests share the same send queues, which are limited in bytes.
+    // One limit applies to the sum. Why: copies and forwarded requests share the same send queues, which are
+    // limited in bytes.
     const bytes = writes.bytes + forwards.bytes + strong.bytes;
     const { selfId } = this.#core;
     if (count >= REQUESTS_IN_FLIGHT_MAX) {

@@ -94,8 +94,8 @@ export class Runner {
   }
 
   /**
-   * Feeds the event `turn`, unless the replica is paused. Why not through `feed`: this event must not request
-   * another turn.
+   * Feeds the event `turn` without calling `feed`, unless the replica is paused. Why: this event must not
+   * request another turn.
    */
   #endTurn(): void {
     if (this.#isBusy) return;

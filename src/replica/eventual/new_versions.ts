@@ -44,10 +44,13 @@ export class NewVersions {
     };
   }
 
-  /** The time from which `ttlMs` counts: not before the latest expiry that the session has seen. */
+  /**
+   * The time from which `ttlMs` counts. This time is never before the latest expiry that the session has
+   * seen.
+   */
   #nowMs({ session }: Causal, stamp: Stamp): number {
     const { peers, queue } = this.#core;
-    // After a start the clock may be behind. Stamps never go back, so their time is a lower limit.
+    // After a start the clock may be behind. Stamps never go back, so their time is a lower bound.
     const leastMs = peers.isTimeConfirmed ? 0 : wallMsOf(stamp);
     const latestMs = queue.now.wallMs + peers.behindMs();
     return Math.max(peers.agreedWallMs(), latestMs, leastMs, session?.expiredMs ?? 0);
@@ -80,7 +83,7 @@ export class NewVersions {
   }
 
   /**
-   * The versions that the writer has seen, according to its context. Why the session is ignored: a session
+   * The versions that the writer has seen, according to its context. The session is ignored. Why: a session
    * covers all keys, so the write would replace siblings that the client has not read (HAZARD H11).
    */
   #seenOf(replicas: readonly ReplicaId[], { context }: Causal): Pick<Version, "seen"> {

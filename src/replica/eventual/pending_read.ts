@@ -84,6 +84,7 @@ export function canReachLevel(
 
 /** The replicas that blocking read repair has already brought up to date. */
 export function alreadyRepaired({ round, blocking }: PendingRead): Set<ReplicaId> {
-  // Why compare: later answers may have newer versions, or a greater value for the same version (H6).
+  // Repairs count only while the merged versions are unchanged. Why: later answers may have newer versions,
+  // or a greater value for the same version (H6).
   return new Set(blocking && isSame(round.held(), blocking.held) ? blocking.repaired : []);
 }

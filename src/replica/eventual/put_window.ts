@@ -1,7 +1,7 @@
 /**
- * The limit on large values in unfinished puts. Like a TCP congestion window, it falls when a large put times
- * out, and rises with each large put that succeeds. Why: under overload, most of the work would be for large
- * puts that time out anyway.
+ * The limit on large values in unfinished puts, which avoids work for puts that would time out under
+ * overload. Like a TCP congestion window, the limit falls when a large put times out, and rises with each
+ * large put that succeeds.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -45,7 +45,8 @@ export class PutWindow {
     valueBytes: number,
     { nowMs, timeoutMs }: { readonly nowMs: number; readonly timeoutMs: number },
   ): void {
-    // Why at most once per `timeoutMs`: the other puts that time out meanwhile began before the reduction.
+    // The limit falls at most once per `timeoutMs`. Why: the other puts that time out meanwhile began before
+    // the reduction.
     if (valueBytes <= SMALL_VALUE_BYTES || nowMs - this.#reducedMs < timeoutMs) return;
     mark("put window: limit on large values reduced");
     this.#reducedMs = nowMs;

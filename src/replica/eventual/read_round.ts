@@ -96,7 +96,8 @@ export class ReadRound {
     if (counts && floor > this.#floor) this.#raiseFloor(floor);
     const kept = this.#withoutDeleted(held);
     this.#answers.set(id, { held: kept, counts });
-    // Why not former replicas: coordinators no longer send them the writes of this key.
+    // Answers of former replicas do not add to `#covered`. Why: coordinators no longer send the writes of
+    // this key to former replicas.
     if (counts && this.#options.asked.includes(id)) { for (const index of covered) this.#covered.add(index); }
     this.#held = this.#resolve(this.#held, kept);
   }
@@ -116,10 +117,10 @@ export class ReadRound {
    * The replicas that must be asked again. Their answers lack a version that was written in a session, and so
    * may also lack versions that its writer had seen.
    *
-   * Why not the other replicas: an answer is recent enough if it includes the version or a descendant, or if
-   * the version was already known when the replica was asked. At that time each version that the writer had
-   * seen was already on the disk of some replica. Without siblings there is no need to ask again, since the
-   * winner is later than all versions that its writer had seen.
+   * The other replicas are not asked again. Why: an answer is recent enough if it includes the version or a
+   * descendant, or if the version was already known when the replica was asked. At that time each version
+   * that the writer had seen was already on the disk of some replica. Without siblings there is no need to
+   * ask again, since the winner is later than all versions that its writer had seen.
    */
   askAgain(): string[] {
     const isIn = (held: Held, version: Version): boolean => held.some((other) => descends(other, version));
@@ -152,21 +153,22 @@ export class ReadRound {
       return isEnough ? { kind: "answered", held: this.#held, answered } : { kind: "waiting" };
     }
     const local = self === undefined ? undefined : this.#answers.get(self);
-    // Why only this copy: the result of a read at ONE must not depend on which other answers arrive in time.
+    // Only the local copy is used. Why: the result of a read at ONE must not depend on which other answers
+    // arrive in time.
     if (required === 1 && former === undefined && local?.counts) {
       return { kind: "answered", held: local.held, answered: [self!] };
     }
     return { kind: "answered", held: this.#held, answered };
   }
 
-  /** Whether enough answers count towards the level, also those of former replicas if they are needed. */
+  /** Whether enough answers count towards the level, including the answers of former replicas if required. */
   isMet(): boolean {
     const { required, former } = this.#options;
     return this.answered().length >= required &&
       (former === undefined || this.#counting(former.replicas).length >= former.required);
   }
 
-  /** Those of these replicas whose answers count towards the level, or are still awaited. */
+  /** The given replicas whose answers count towards the level, or are still awaited. */
   able(ids: readonly string[]): string[] {
     return ids.filter((id) => this.#answers.get(id)?.counts ?? !this.#failed.has(id));
   }

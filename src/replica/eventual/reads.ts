@@ -75,8 +75,8 @@ export class Reads {
     const { keyspace, key, level } = request;
     const replicas = keyspace.replicasOf(key);
     const required = requiredCount(level, keyspace.copies);
-    // Why not a copy that missed a tombstone collection: the copy may hold deleted values, whose tombstones
-    // are gone.
+    // A copy that missed a tombstone collection is not used. Why: that copy may hold deleted values, whose
+    // tombstones are gone.
     const { isLeftOut } = this.#core.collecting;
     const holdsCopy = replicas.includes(selfId) && !isLeftOut;
     const former = keyspace.formerQuorumOf(key, level);
@@ -176,11 +176,13 @@ export class Reads {
   }
 
   /**
-   * Whether the local copy has all versions of this key that the session has seen (HAZARD H12). If this is
-   * uncertain, the read waits until all answers together have these versions or no more answers are expected.
+   * Whether the local copy has all versions of this key that the session has seen (HAZARD H12). If the copy
+   * may lack some, the read waits until all answers together have these versions or no more answers are
+   * expected.
    *
-   * Why not with siblings: the writer of a sibling may have seen other versions that the local copy lacks,
-   * and a session that reads the sibling must see those versions too.
+   * With siblings, the local copy is not enough for a session that has seen writes. Why: the writer of a
+   * sibling may have seen other versions that the local copy lacks, and a session that reads the sibling must
+   * see those versions too.
    */
   #isLocalFresh(
     { causal: { session }, keyspace }: ReadRequest,
@@ -205,7 +207,7 @@ export class Reads {
       this.#heldBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
   }
 
-  /** Answers with the local copy. Why separate: such a read needs no round and no deadline. */
+  /** Answers with the local copy, on a separate path. Why: such a read needs no round and no deadline. */
   #readLocal(request: ReadRequest): void {
     const value = this.#core.store.get(request.keyspace.storeKey(request.key));
     const held = value ? decodeRecord(value) : [];
@@ -219,7 +221,8 @@ export class Reads {
     if (!counts) mark("reads: answer from a recovering replica");
     const { covered, floor = 0 } = answer;
     const { versions } = answer;
-    // Why a failure: a replica that missed a tombstone collection does not use its copy, so a repair is useless.
+    // The answer of a replica that missed a tombstone collection counts as a failure. Why: that replica does
+    // not use its copy, so a repair is useless.
     if (!counts && this.#core.collecting.isPeerLeftOut(from)) pending.round.onFailure(from);
     else pending.round.onAnswer(from, versions, { counts, covered, floor });
     pending.request.trace?.answered(from, versions, { counts });
@@ -253,7 +256,8 @@ export class Reads {
   #advance(pending: Pending): void {
     if (pending.isSettled) return;
     const { round } = pending;
-    // If a later answer shows that the versions in the waiting reply were deleted, compute it again (H30).
+    // If a later answer shows that the versions in the waiting reply were deleted, compute the reply again
+    // (H30).
     if (pending.blocking && round.isDeleted(pending.blocking.held)) pending.blocking = undefined;
     if (!pending.isReplied && pending.blocking) this.#continueBlocking(pending, pending.blocking);
     else if (!pending.isReplied) {
@@ -268,8 +272,8 @@ export class Reads {
   }
 
   /**
-   * Asks replicas again that may have answered too early. Only reads with a session and siblings need this.
-   * Returns whether there were any. If so, the read has already been continued.
+   * Repeats the request to replicas that may have answered too early; only reads with a session and siblings
+   * need to. Returns whether there were such replicas. If so, the read has already been continued.
    */
   #askAgain(pending: Pending): boolean {
     const { request: { keyspace, key }, round, needsFresh } = pending;
@@ -420,7 +424,7 @@ export class Reads {
     }
     mark("reads: local copy is stale");
     trace?.hold();
-    // Why a deadline: a blocking reply must not wait longer for a slow disk.
+    // The local repair has a deadline too. Why: a blocking reply must not wait past it for a slow disk.
     const { questions } = this.#core;
     const number = questions.expect("write", [selfId], {
       deadlineMs: pending.deadlineMs,

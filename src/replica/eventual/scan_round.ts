@@ -131,7 +131,8 @@ export class ScanRound {
     for (const [id, { entries }] of this.#pages) {
       for (const { key, held } of entries) {
         if (end !== undefined && key > end) break;
-        // Why this check: a replica may have keys that only another configuration assigns to it.
+        // Keys that do not belong to the sender are ignored. Why: a replica may have keys that only another
+        // configuration assigns to it.
         if (!replicasOf(key).includes(id)) {
           mark("scan round: key of a former replica ignored");
           continue;
@@ -166,6 +167,6 @@ function countIn(list: readonly string[], ids: readonly string[]): number {
 /** The size of an entry in characters, each of which takes at most six bytes in JSON. */
 function sizeOf({ key, held }: HeldEntry): number {
   const size = held.reduce((sum, { value }) => sum + (value?.length ?? 0), key.length);
-  // Why one value is added again: an entry with siblings shows it twice.
+  // One value is counted twice. Why: an entry with siblings shows that value twice.
   return held.length < 2 ? size : size + (held.find(({ value }) => value !== undefined)?.value?.length ?? 0);
 }

@@ -55,8 +55,8 @@ export class Scans {
   readonly #clock: Clock;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /**
-   * The maximum number of running scans. Why so few: each scan may hold a page from every replica, and a page
-   * may be one large value.
+   * The maximum number of running scans, which is small. Why: each scan may hold a page from every replica,
+   * and a page may be one large value.
    */
   readonly #runningMax: number;
   /** The running scans. Invariant: at most `#runningMax`. */
@@ -161,8 +161,8 @@ export class Scans {
   }
 
   #beginNext(): void {
-    // Why this check: a scan of local copies ends at once and calls this method again. Without the check,
-    // many waiting scans would nest as many calls.
+    // A nested call returns at once. Why: a scan of local copies ends immediately and calls this method
+    // again, so the stack would grow with the number of waiting scans.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     while (this.#running.size < this.#runningMax && this.#waiting.length > 0) {
@@ -235,8 +235,8 @@ export class Scans {
   }
 
   #onPage({ round }: Running, from: ReplicaId, page: HeldPage): void {
-    // Why the clock advances: if the client now writes through this replica, its write must get a greater
-    // stamp than the values it has read.
+    // The clock advances past the stamps in the page. Why: if the client now writes through this replica, its
+    // write must get a greater stamp than the values it has read.
     for (const { held } of page.entries) for (const { stamp } of held) this.#clock.observe(stamp);
     round.onPage(from, pageAt(page, this.#core.peers.agreedWallMs));
   }

@@ -89,9 +89,9 @@ function besideOf(found: Uint8Array, context: Vector): { readonly count: number;
 /**
  * The field `seen` of a new version: its writer's context, cut to the allowed number of entries (HAZARD H13).
  *
- * Why entries are removed only here: a removal during a merge could bring back replaced versions, or keep the
- * replicas from converging. Entries of origins that are not `isCurrent` are dropped first, beginning with the
- * oldest, because fewer replicas can still have their versions.
+ * Entries are removed only here. Why: a removal during a merge could bring back replaced versions, or keep
+ * the replicas from converging. Entries of origins that are not `isCurrent` are dropped first, beginning with
+ * the oldest, because fewer replicas can still have their versions.
  */
 export function seenOf(
   context: Vector | undefined,

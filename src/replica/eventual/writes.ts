@@ -153,12 +153,12 @@ export class Writes {
 
   /**
    * Stores the first clock ceiling, so that the first write need not wait for it, and refuses requests that
-   * have waited too long for a higher one.
+   * have waited too long for a higher ceiling.
    */
   tick(): void {
     if (!this.#isPrepared && this.#core.peers.isTimeConfirmed) {
-      // Why not at the start: only the clocks of others show that the local one is wrong, and stamps never
-      // go back below a ceiling.
+      // The first ceiling waits until the time is confirmed. Why: only the clocks of peers can show that the
+      // local clock is wrong, and stamps never go back below a ceiling.
       this.#isPrepared = true;
       if (this.#clockProblem() === undefined) this.renewCeiling();
     }

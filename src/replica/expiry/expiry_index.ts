@@ -1,6 +1,6 @@
 /**
- * An index in the store: the keys that expire, by time. With it, expired keys are found without a scan of all
- * keys. Its entries have no values, and change together with the records of the keys.
+ * An index in the store that lists expiring keys by time, so that expired keys are found without a scan of
+ * all keys. The index entries have no values, and change together with the records of the keys.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -22,17 +22,17 @@ const DATA = 0x64; // "d"
 /** The value of an index entry. */
 const NOTHING = new Uint8Array();
 
-/** The limits of one search. Why `passedMax`: a search steps over removed entries. */
+/** The limits of one search, including `passedMax`. Why: a search also steps over removed entries. */
 const PAGE = { bytesMax: 256 * 1024, passedMax: 2048 };
 
 /** A key that expires. */
 export interface ExpiringKey {
   readonly key: ByteString;
-  /** The place of the key in the index. The next search can start after it. */
+  /** The position of the key in the index. The next search can start after this position. */
   readonly place: ByteString;
 }
 
-/** A place in the index, and its time. */
+/** A position in the index, and its time. */
 interface Place {
   readonly place: ByteString;
   readonly wallMs: number;
@@ -43,7 +43,7 @@ const UNKNOWN: Pick<Place, "wallMs"> = { wallMs: 0 };
 /** The index of one store. */
 export class ExpiryIndex {
   #store: StoreReader | undefined;
-  /** By keyspace: a place before which there are no entries; absent while unknown. */
+  /** For each keyspace, a position before which there are no entries; absent while unknown. */
   readonly #first = new Map<string, Place>();
   #isInvalid = false;
 
@@ -95,7 +95,7 @@ export class ExpiryIndex {
     return wallMs <= untilMs && wallMs < Infinity;
   }
 
-  /** Some keys that expire up to `untilMs`, the earliest first, beginning after the place `after`. */
+  /** Some keys that expire up to `untilMs`, the earliest first, beginning after the position `after`. */
   due(
     keyspace: string,
     untilMs: number,

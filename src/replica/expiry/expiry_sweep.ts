@@ -1,7 +1,6 @@
 /**
- * Removes expired values from eventual keyspaces. Each leaves a tombstone, which is removed like that of a
- * delete. Every replica removes its own copies, and sends no messages for this. After a start it first waits
- * until its clock is confirmed.
+ * Replaces expired values in eventual keyspaces with tombstones, which are collected like those of deletes.
+ * Each replica sweeps its own copies once its clock is confirmed, and sends no messages.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -27,7 +26,7 @@ export class ExpirySweep {
   /** The keyspaces. Those that were searched last are at the end. */
   readonly #keyspaces: Keyspace[];
   /**
-   * The maximum size of a batch with several writes. Why at most the size of the largest record: a batch of
+   * The maximum size of a batch with several writes, at most the size of the largest record. Why: a batch of
    * this size fits into a log segment with any settings.
    */
   readonly #batchBytesMax: number;
@@ -50,7 +49,8 @@ export class ExpirySweep {
     const { queue, peers, counters } = this.#core;
     if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;
     if (!this.#keyspaces.some(({ name }) => this.#index.mayHave(name))) return;
-    // Why this check: a value that is removed here may also disappear from the other replicas.
+    // Nothing is removed until the time is confirmed. Why: a value that is removed here may also disappear
+    // from the other replicas.
     if (!peers.isTimeConfirmed) return;
     const nowMs = peers.agreedWallMs();
     const at = this.#keyspaces.findIndex(({ name }) => this.#index.mayHave(name, nowMs));

@@ -59,7 +59,7 @@ interface Delivery {
   after: ByteString | undefined;
   /** The time at which the target refused a hint, by store key. */
   readonly refused: Map<ByteString, number>;
-  /** The time since which the hints may wait for anti-entropy; undefined before. */
+  /** The time since which the hints may wait for anti-entropy; undefined until the wait begins. */
   returnedMs: number | undefined;
   /**
    * In the keyspaces that it compares, anti-entropy has delivered this replica's writes up to this stamp.
@@ -76,7 +76,7 @@ interface OldHints {
 
 /** The writes that this replica has coordinated. */
 interface OwnWrites {
-  /** Up to this stamp, none of them still waits for the local disk. */
+  /** No write up to this stamp still waits for the local disk. */
   readonly ownUntil: Stamp;
 }
 
@@ -137,8 +137,8 @@ export class HintedHandoff {
   }
 
   /**
-   * An anti-entropy pass has made the compared copies of both replicas equal. When it began, no write of this
-   * replica up to `until` still waited for the local disk.
+   * An anti-entropy pass has made the compared copies of both replicas equal. When the pass began, no write
+   * of this replica up to `until` still waited for the local disk.
    */
   onCompared(id: ReplicaId, until: Stamp): void {
     const delivery = this.#deliveryTo(id);
@@ -178,7 +178,7 @@ export class HintedHandoff {
     });
     const entries: NamedEntry[] = [];
     const sent: SentHint[] = [];
-    // Why `valueBytesMax` limits a batch too: the JSON of a batch must fit into one line.
+    // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
     const bytesMax = Math.min(BATCH_BYTES_MAX, config.settings.valueBytesMax + PAGE_SLACK_BYTES);
     let bytes = 0;
     let last = found.at(-1)?.key;
@@ -215,11 +215,13 @@ export class HintedHandoff {
     const hint = decodeHint(value);
     const { stamp, sinceMs, record } = hint;
     const refusedMs = delivery.refused.get(name);
-    // Why here: a hint that is removed below must not delay a later one for the same key.
+    // The refusal is forgotten first. Why: a hint that is removed below must not delay a later hint for the
+    // same key.
     delivery.refused.delete(name);
     const parts = partsOfHintKey(name);
     const keyspace = this.#keyspaces.get(parts.keyspace);
-    // Why two clocks and the stamp: the local clock may be wrong now, or may have been when the hint was stored.
+    // The age is based on two clocks and the stamp. Why: the local clock may be wrong now, or may have been
+    // wrong when the hint was stored.
     const nowMs = peers.isTimeConfirmed ? Math.min(now.wallMs, peers.agreedWallMs()) : 0;
     const ageMs = nowMs - Math.max(sinceMs, wallMsOf(stamp));
     if (keyspace === undefined || ageMs > config.settings.hintAgeMaxMs) {
@@ -233,9 +235,11 @@ export class HintedHandoff {
       this.#hints.remove(id, [{ name, stamp }]);
       return undefined;
     }
-    // Why the hint waits: the local disk may have been too full for the write, and a hint contains no value.
+    // The hint waits until its write is on the local disk. Why: the disk may have been too full for the
+    // write, and a hint contains no value.
     if (stamp > this.#complete.ownUntil) return undefined;
-    // Why before the copy is read: there may be many such hints, for large values, until a pass ends.
+    // Old hints are detected before the copy is read. Why: there may be many such hints, for large values,
+    // until a pass ends.
     const isOld = record === undefined && this.#old.isPromisedBy(id, keyspace.name, stamp);
     if (isOld && !this.#old.isProven(keyspace.name, stamp)) {
       this.#tooOldFor.add(id);
@@ -243,7 +247,8 @@ export class HintedHandoff {
     }
     const copy = store.get(keyspace.storeKey(parts.key));
     const held = copy === undefined ? [] : decodeRecord(copy);
-    // Why the hint waits: a damaged table may have had the value, which this replica then fetches again.
+    // A hint without a local copy waits during recovery. Why: the value may have been in a damaged table, and
+    // this replica then fetches it again.
     if (copy === undefined && record === undefined && this.#core.isRecovering()) return undefined;
     const versions = record === undefined ? held : resolve(held, decodeRecord(record), keyspace.config);
     if (versions.length === 0 || this.#old.isProven(keyspace.name, versions[0]!.stamp)) {
@@ -314,7 +319,7 @@ export class HintedHandoff {
       const { monotonicMs } = this.#core.queue.now;
       delivery = {
         allowance: 0,
-        // Why one second earlier: the rate limit must not delay the first batch.
+        // The allowance starts one second in the past. Why: the rate limit must not delay the first batch.
         allowanceMs: monotonicMs - 1000,
         isWaiting: false,
         pauseUntilMs: -Infinity,

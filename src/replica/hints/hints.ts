@@ -1,6 +1,6 @@
 /**
- * The hints that this replica keeps for other replicas. Each hint names a key, and a replica that may have
- * missed a write of it. Hints are durable, and limited in number and size. `HintedHandoff` delivers them.
+ * The durable hints that this replica keeps for other replicas, limited in number and size. Each hint names a
+ * key and a replica that may have missed a write of that key; `HintedHandoff` delivers the hints.
  * @module
  */
 import { type ByteString, equalBytes } from "../../base/bytes.ts";
@@ -194,7 +194,7 @@ export class Hints {
     close({ kind: "applied", changes: [] });
   }
 
-  /** Changes one hint. Why only one: several hints together may not fit into a log segment. */
+  /** Changes a single hint. Why: several hints together may not fit into a log segment. */
   #change(id: ReplicaId, write: StoreWrite, done: (result: StoreResult) => void): void {
     this.#queue.apply([write], (result) => {
       if (result.kind === "applied") this.#count(id, result.changes[0]!);

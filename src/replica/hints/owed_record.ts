@@ -1,16 +1,17 @@
 /**
- * The stored form of an owed record, which lists writes and the replicas that may lack them. The coordinator
- * stores it together with its own copies (HAZARD H8). The record is removed once all replicas have
- * acknowledged the writes. Otherwise hints replace it, as far as their limits allow. Disk format: only
- * append.
+ * The stored form of an owed record, which lists writes and the replicas that may lack them. Disk format:
+ * only append.
+ *
+ * The coordinator stores the record together with its own copies (HAZARD H8). The record is removed once all
+ * replicas have acknowledged the writes. Otherwise hints replace the record, as far as their limits allow.
  *
  * ```
  * owed   JSON [keyspace, key, "target target …", keyspace, key, …] | (u8 10 | record)?
  * ```
  * The first two fields name one write, and each later pair names another write. The versions (`record`) are
  * present only in owed records from earlier quartet versions, if the coordinator had no copy of the key. Such
- * an owed record names only one write. Why `record` is not part of the JSON: a byte may take six bytes there,
- * so the largest value would not fit into a log segment.
+ * an owed record names only one write. `record` is not part of the JSON. Why: a byte may take six bytes in
+ * JSON, so the largest value would not fit into a log segment.
  * @module
  */
 import { type ByteString, decodeText, encodeShortText } from "../../base/bytes.ts";

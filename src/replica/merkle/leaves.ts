@@ -77,7 +77,7 @@ export interface Digest {
   readonly low: number;
 }
 
-/** The result of the last call of `digest`. Why not returned: every write would allocate an object. */
+/** The result of the last call of `digest`. Why: a return value would allocate an object for every write. */
 let high = 0;
 let low = 0;
 
@@ -90,8 +90,8 @@ export function digestOf(key: ByteString, record: Uint8Array): Digest {
 /**
  * Computes two halves of 32 bits, one from key and head, the other from key and checksum, and mixes them.
  *
- * Why not the checksum alone: the checksum is linear, so equal changes in two records could cancel each other
- * in the XOR.
+ * The checksum alone is not enough. Why: the checksum is linear, so equal changes in two records could cancel
+ * each other in the XOR.
  */
 function digest(key: ByteString, record: Uint8Array): void {
   let a = 0x811c9dc5;
@@ -120,7 +120,7 @@ function mix(half: number): number {
   return half ^ half >>> 16;
 }
 
-/** The initial leaves of every keyspace; never modified. Why shared: one array takes up to 256 KiB. */
+/** The initial leaves, shared by all keyspaces and never modified. Why: one array takes up to 256 KiB. */
 const BLANK = new Uint32Array(HASH_CELLS);
 
 /** The leaves and indexes of one keyspace. */
@@ -135,8 +135,8 @@ export class KeyspaceLeaves {
   /** The number of keys with tombstones. */
   tombstoneCount = 0;
   /**
-   * A lower bound for the stamps in the index of tombstones. Why kept: a scan from 0 would step over
-   * collected tombstones.
+   * A lower bound for the stamps in the index of tombstones. Why: a scan from 0 would step over collected
+   * tombstones.
    */
   #tombstonesFrom: Stamp = 0;
   /** The prefix of the store keys of this keyspace's records. */
@@ -299,7 +299,7 @@ export class Leaves implements Derivation {
   readonly #keyspaces: ReadonlyMap<string, KeyspaceLeaves>;
   readonly #list: readonly KeyspaceLeaves[];
   readonly #log: Log;
-  /** The keys that expire, also those of strong keyspaces. */
+  /** The keys that expire, including those of strong keyspaces. */
   readonly expiries = new ExpiryIndex();
   #store: StoreReader | undefined;
   /** The keyspaces whose leaves and indexes `rebuild` must derive again. */
@@ -374,7 +374,7 @@ export class Leaves implements Derivation {
         count++;
       }
     }
-    // Why no log message: nothing was rebuilt, for example because a keyspace is new.
+    // No message is logged if nothing was rebuilt, for example because a keyspace is new.
     if (count === 0) return;
     mark("leaves: rebuilt at a restart");
     this.#log.write("info", "rebuilt the Merkle leaves from the stored keys", {

@@ -15,11 +15,11 @@
  * width      1                 ▪ a bucket: its keys are compared
  * ```
  *
- * Why XOR instead of hashing the hashes of the level below: the hash of any range, for any set of cells that
- * is shared with a peer, is available at once. No tree is stored or rebuilt when members change, and a write
- * changes only one leaf. The drawback: an attacker who can choose records freely can construct two different
- * sets with the same hash. Peers are trusted, and a client can choose keys and values, but not the stamp,
- * which the digest includes.
+ * The tree uses XOR instead of hashing the hashes of the level below. Why: the hash of any range, for any set
+ * of cells that is shared with a peer, is available at once. No tree is stored or rebuilt when members
+ * change, and a write changes only one leaf. The drawback: an attacker who can choose records freely can
+ * construct two different sets with the same hash. Peers are trusted, and a client can choose keys and
+ * values, but not the stamp, which the digest includes.
  *
  * **Pitfalls.**
  * - Digests must be mixed before the XOR. Checksums are linear: the same change in two records could cancel
@@ -105,9 +105,9 @@ export class MerkleTree {
   /** The cells in the tree, ascending. */
   readonly #cells: Uint32Array;
   /**
-   * The hash of each group of cells, in two halves, and the group's number of changes when the hash was
-   * computed. Why cached: most comparisons need the hash of all cells, and usually few leaves have changed
-   * since the last comparison.
+   * The cached hash of each group of cells, in two halves, and the group's number of changes when the hash
+   * was computed. Why: most comparisons need the hash of all cells, and usually few leaves have changed since
+   * the last comparison.
    */
   readonly #upper: Uint32Array;
   readonly #lower: Uint32Array;

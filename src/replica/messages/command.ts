@@ -1,6 +1,6 @@
 /**
- * The commands in the log of a strong keyspace, and their results. All replicas apply the same commands in
- * the same order, so results must not depend on the replica or the time. Wire and disk format: only append.
+ * The commands in the log of a strong keyspace, and their results, which must not depend on the replica or
+ * the time because all replicas apply the same commands. Wire and disk format: only append.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -48,8 +48,8 @@ export interface TransactionCommand extends Transaction {
   /** The stamp that the leader assigned to all writes of the transaction. */
   readonly stamp: Stamp;
   /**
-   * The maximum size of the results. Why in the command: replicas with different settings must agree on the
-   * outcome.
+   * The maximum size of the results, as part of the command. Why: replicas with different settings must agree
+   * on the outcome.
    */
   readonly room: number;
   readonly once?: Once;
@@ -81,11 +81,13 @@ export interface OperationOutcome {
   readonly isNew?: true;
 }
 
-/** Why an operation of a transaction was impossible, so that the whole transaction wrote nothing. */
+/**
+ * The reason why an operation of a transaction was impossible, so that the whole transaction wrote nothing.
+ */
 export type Obstacle =
   /** The value of the key is not a counter. */
   | "not_integer"
-  /** The new value of the counter would be too large, or too far below 0. */
+  /** The new value of the counter would be out of range. */
   | "out_of_range"
   /** The results would exceed `room`. */
   | "too_large";

@@ -1,5 +1,5 @@
 /**
- * Messages between replicas about the copies of keys. `round` identifies a request of the sending process,
+ * Messages between replicas about the copies of keys; `round` identifies a request of the sending process,
  * and answers repeat it. Wire format: only append.
  * @module
  */
@@ -95,8 +95,8 @@ export interface ForwardMessage {
   readonly type: "forward";
   readonly round: number;
   /**
-   * Together with `round` it identifies the message, so that duplicates are detected. Each start of the
-   * sender uses new values. 0 for watches, which may be repeated.
+   * Identifies the message together with `round`, so that duplicates are detected. The sender uses new values
+   * after each start. The value is 0 for watches, which may be repeated.
    */
   readonly life: number;
   readonly request: ForwardedRequest;
@@ -247,15 +247,15 @@ export interface GiveMessage {
   readonly keyspace: string;
   readonly entries: readonly Entry[];
   /**
-   * The epoch of the receiver's directory. Another directory must refuse the versions, since it does not know
-   * which of them were deleted.
+   * The epoch of the receiver's directory. A replica with another directory must refuse the versions, since
+   * it does not know which of them were deleted.
    */
   readonly epoch?: string;
 }
 
 /**
- * Acknowledges `give`: the sender has stored all versions that were new to it. `entries` has the keys of
- * which it may have further versions, each with all its versions.
+ * Acknowledges `give`: the sender has stored all versions that were new to it. `entries` lists the keys for
+ * which the sender may have further versions, each key with all its versions.
  */
 export interface GivenMessage {
   readonly type: "given";

@@ -60,14 +60,17 @@ export interface SnapshotTaken {
   /** The last entry that the snapshot includes; set once the whole snapshot is on disk. */
   readonly index?: number;
   readonly needless?: true;
-  /** The part is not on disk yet. Why sent: the leader gives up if the member does not answer. */
+  /**
+   * The part is not on disk yet, but the member answers anyway. Why: the leader gives up on a member that
+   * does not answer.
+   */
   readonly storing?: true;
 }
 
 /** Requests a snapshot: the sender's state is incomplete, or parts of the current snapshot are missing. */
 export interface SnapshotWanted {
   readonly kind: "snapshot_wanted";
-  /** An entry that the sender knows to be committed; a new leader may not know this yet. */
+  /** An entry that the sender knows to be committed; a new leader may not know of the commit yet. */
   readonly index?: number;
   readonly term?: number;
 }

@@ -1,4 +1,4 @@
-/** The answering side of anti-entropy passes. Keeps no state between questions. @module */
+/** The answering side of anti-entropy passes, which keeps no state between questions. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -52,7 +52,7 @@ export class RepairAnswers {
 
   /**
    * Compares the keys in a peer's list. Sends the versions that the peer lacks, and requests the versions
-   * that this replica lacks. In a dry run it only names the keys that differ.
+   * that this replica lacks. In a dry run, the answer only names the keys that differ.
    */
   onList(from: ReplicaId, message: ListMessage): void {
     const keyspace = this.#find(from, message);
@@ -108,8 +108,8 @@ export class RepairAnswers {
     if (keyspace === undefined) return;
     const { core } = this.#repair;
     const { round } = message;
-    // Why refused: versions for an earlier data directory may be older than deletes whose tombstones have
-    // already been removed (HAZARD H14).
+    // Versions for an earlier data directory are refused. Why: these versions may be older than deletes whose
+    // tombstones have already been removed (HAZARD H14).
     if (message.epoch !== core.epoch && (message.epoch !== undefined || core.promises.kept > 0)) {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
@@ -147,7 +147,7 @@ export class RepairAnswers {
   }
 
   /**
-   * The listed keys, and the local keys in the range that the peer asks for, in order. Why a generator: an
+   * Lazily yields the listed keys, and the local keys in the range that the peer asks for, in order. Why: an
    * answer may have room for only a few keys, and reading the others would cost needless scans.
    */
   *#keysToCompare(
@@ -199,8 +199,7 @@ export class RepairAnswers {
     claim: Claim | undefined,
     record: Uint8Array | undefined,
   ): "none" | "theirs" | "ours" {
-    // Why the floor matters: if this replica lacks the key, and the peer has no version after the floor, the
-    // key was deleted.
+    // If this replica lacks the key, and the peer has no version after the floor, the key was deleted.
     const isGone = claim !== undefined && claim.stamp <= this.#repair.core.promises.floorOf(keyspace.name);
     if (record === undefined) return claim === undefined || isGone ? "none" : "ours";
     if (claim === undefined) return "theirs";

@@ -77,7 +77,7 @@ export class Copied {
     this.#isSaved = false;
   }
 
-  /** Shows the counts in `status`, and stores them if it is time. */
+  /** Shows the counts in `status`, and stores them when a write is due. */
   tick(gauges: Gauges): void {
     const { move, keys, bytes, ms } = this.#counts;
     if (move === "") return;

@@ -20,8 +20,8 @@ import type { AntiEntropyMessage, Entry } from "../messages/copies.ts";
 import type { Copied } from "./copied.ts";
 
 /**
- * Size limit of the keys and values in one message with several keys. Why larger than the batches that are
- * stored: each page costs a round trip.
+ * The size limit of the keys and values in one message with several keys, which is larger than a stored
+ * batch. Why: each page costs a round trip.
  */
 const PAGE_BYTES_MAX = 4 * REPAIR_PAGE_BYTES_MAX;
 
@@ -157,7 +157,7 @@ export class RepairCore {
           for (let i = begin; i < end; i++) {
             const { old, new: held } = result.changes[i - begin]!;
             if (old === undefined || held === undefined || !equalBytes(old, held)) changedCount++;
-            // Why identity first: most records are stored as they came.
+            // References are compared before bytes. Why: most records are stored unchanged.
             if (held !== writes[i]!.value && (held === undefined || !equalBytes(held, writes[i]!.value))) {
               richer.push(keys[i]!);
             }
@@ -192,7 +192,7 @@ export class RepairCore {
 /** The approximate size of a version in a message, without its value. */
 const ENTRY_BYTES = 64;
 
-/** The approximate size of a message. Why not exact: each value would be encoded twice. */
+/** The approximate size of a message. Why: an exact size would require encoding each value twice. */
 export function bytesOf(message: AntiEntropyMessage): number {
   if (!("entries" in message)) return JSON.stringify(message).length;
   let bytes = JSON.stringify({ ...message, entries: [] }).length;

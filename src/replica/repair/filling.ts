@@ -12,9 +12,9 @@
  * - A peer knows an earlier epoch: the replica has lost its data directory.
  * - A peer reports a change: the replica may be a new member.
  *
- * In the last two cases the replica fetches all of its keys from the others before its answers count. Why the
- * majority includes only peers: this replica remembers nothing, and otherwise two majorities could have only
- * this replica in common.
+ * In the last two cases the replica fetches all of its keys from the others before its answers count. The
+ * majority includes only peers. Why: this replica remembers nothing, and otherwise two majorities could have
+ * only this replica in common.
  *
  * The result is stored together with the layout (`layout.ts`). Later restarts do not repeat the decision.
  * After a change of the layout, the replica fetches the keys that it may lack. A keyspace that most members
@@ -71,8 +71,8 @@ interface Source {
   readonly peer: ReplicaId;
   after: WireKey | undefined;
   /**
-   * The requests for the page after `after`; an answer to any of them is accepted. Why several: with a slow
-   * link or disk every page may take longer than the timeout.
+   * The requests for the page after `after`; an answer to any of them is accepted. Why: with a slow link or
+   * disk every page may take longer than the timeout.
    */
   readonly rounds: Set<number>;
   askedMs: number;
@@ -196,8 +196,7 @@ export class Filling {
   }
 
   /**
-   * Whether keys of a keyspace may still be missing that this replica did not have to store before, or that it
-   * has lost.
+   * Whether this replica may still lack keys of a keyspace that it has lost or did not have to store before.
    */
   lacksKeysOf(keyspace: Keyspace): boolean {
     return this.#state !== "filled" && this.#moves.get(keyspace)?.fetches === "first";
@@ -373,8 +372,8 @@ export class Filling {
     }
     this.#moves = moves;
     this.#isPartial = [...moves.values()].some((move) => move.isPartial);
-    // Why the stored layout changes now: the configuration may return to the old layout before this directory
-    // is complete.
+    // The stored layout is updated before the fetch. Why: the configuration may return to the old layout
+    // before this directory is complete.
     const isHeldOn = [...moves.values()].every((move) => move.isHeldOn);
     if (!isHeldOn) this.#keep(leftOf(before, this.#layout), () => {});
     this.#noteCounting();

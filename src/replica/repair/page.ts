@@ -48,7 +48,7 @@ export function* placesIn(
   for (let i = 0; i < cells.length;) {
     const first = cells[i++]!;
     if (!leaves.hasKeys(first)) continue;
-    // Why adjacent cells are read together: starting a scan usually costs more than reading a cell.
+    // Adjacent cells are read together. Why: starting a scan usually costs more than reading a cell.
     let last = first;
     while (i < cells.length && cells[i] === last + 1 && last - first < RUN_CELLS_MAX) last = cells[i++]!;
     const range = { begin: cellRange(name, first).begin, end: cellRange(name, last).end };
@@ -57,8 +57,8 @@ export function* placesIn(
 }
 
 /**
- * An upper bound for the bytes of a key in a list. Why both lengths: one includes JSON escapes, the other
- * UTF-8 bytes.
+ * An upper bound for the bytes of a key in a list, based on both lengths of the key. Why: one length includes
+ * JSON escapes, and the other counts UTF-8 bytes.
  */
 export function listBytesOf(keyspace: Keyspace, key: ByteString): number {
   return JSON.stringify(keyspace.wireKey(key)).length + key.length + DIGEST_BYTES;

@@ -1,8 +1,10 @@
 /**
- * One anti-entropy pass with one peer, on the side that starts it. For each keyspace it walks down the Merkle
- * tree to the differences and lists the keys there. Unless it is a dry run, it also fetches the versions that
- * this replica lacks and sends the versions that the peer lacks. The pass asks one question at a time and
- * repeats unanswered ones. An interrupted pass loses nothing: the next one finds the remaining differences.
+ * One anti-entropy pass with one peer, on the side that starts the pass.
+ *
+ * For each keyspace, the pass walks down the Merkle tree to the differences and lists the keys there. Except
+ * in a dry run, the pass also fetches the versions that this replica lacks and sends the versions that the
+ * peer lacks. The pass asks one question at a time and repeats unanswered questions. An interrupted pass
+ * loses nothing: the next pass finds the remaining differences.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -37,8 +39,8 @@ import type { PassEnd } from "./schedule.ts";
 const ATTEMPTS_MAX = 5;
 
 /**
- * No question is asked while this many pages wait for the local disk. Why more than one: otherwise the disk
- * and the peer would take turns.
+ * No question is asked while this many pages wait for the local disk. Why: with a limit of one, the disk and
+ * the peer would take turns.
  */
 const STORING_MAX = 2;
 
@@ -217,8 +219,8 @@ export class RepairPass {
   }
 
   /**
-   * Whether the peer still has the same data directory. Why checked: a new directory lacks the keys that
-   * were equal before.
+   * Whether the peer still has the same data directory. Why: a new directory lacks the keys that were equal
+   * before.
    */
   #isSameDirectory(message: ComparedMessage | ListedMessage | GivenMessage): boolean {
     if (message.type === "given" || message.epoch === undefined) return true;
@@ -243,7 +245,8 @@ export class RepairPass {
       return this.#ask({ type: "compare", round: 0, keyspace: stage.keyspace.name, ...split, hashes });
     }
     if (stage.listed === undefined) this.#sortFound(stage, stage.walk.found());
-    // Why checked here: the limit is for keys, not for the comparison of hashes.
+    // The rate limit is checked only after the walk. Why: the limit applies to keys, not to the comparison of
+    // hashes.
     this.#isHeldBack = !this.#isOver(stage) && !this.#options.mayMove();
     if (this.#isHeldBack) return;
     if (stage.toSend.length > 0) return this.#give(stage);
@@ -253,7 +256,8 @@ export class RepairPass {
     if (lacked !== undefined) {
       this.#noteDiffering(stage.keyspace, lacked.keys.map((key) => stage.keyspace.wireKey(key)));
       if (!this.#options.isDryRun) stage.toSend.push(...lacked.keys);
-      // Why wait: the records that are being stored may show that the peer lacks versions.
+      // The pass waits for the records that are being stored. Why: these records may show that the peer lacks
+      // versions.
     } else if (this.#storingCount > 0) return;
     else this.#stage = undefined;
     this.#advance();
@@ -332,7 +336,7 @@ export class RepairPass {
     const isLeft = (other: ByteString): boolean => comparePlaces(placeOf(keyspace, other), place) > 0;
     return {
       ...page,
-      // Why the spans become shorter: the peer need not search the cells before the key again.
+      // The spans are shortened too. Why: the peer need not search the cells before the key again.
       spans: page.spans.filter(({ end }) => end > place.cell)
         .map(({ begin, end }) => ({ begin: Math.max(begin, place.cell), end })),
       keys: page.keys.filter(isLeft),
@@ -386,7 +390,8 @@ export class RepairPass {
   }
 
   #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {
-    // A peer with no room, or with a lower value_bytes_max, can still send its own versions.
+    // A peer that is out of disk space or memory, or has a lower value_bytes_max, can still send its own
+    // versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {
       mark("repairs: peer refused versions that it lacks");
       this.#isRepaired = false;

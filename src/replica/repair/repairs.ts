@@ -267,9 +267,11 @@ export class Repairs {
   }
 
   #begin(options: BegunPass): void {
-    // Why no rate limit: while this replica lacks data, its answers usually count towards no level.
+    // A pass that fills this replica has no rate limit. Why: while this replica lacks data, its answers
+    // usually do not count towards any level.
     const isFilling = this.#isFilledBy(options.peer);
-    // Why slower while keys move: the replicas that count need capacity for clients.
+    // The pass is slower while keys move. Why: the replicas that count towards levels need capacity for
+    // clients.
     const isMoving = isFilling && options.keyspaces.some((keyspace) => keyspace.gainsKeys(this.#core.selfId));
     const pace = isMoving ? new HalfPace() : undefined;
     const until = this.#complete.ownUntil;
@@ -317,10 +319,11 @@ export class Repairs {
   /** Whether a peer may continue its pass with this replica. Refuses the message if not. */
   #admits(from: ReplicaId, round: number): boolean {
     const pass = this.#pass;
-    // Why the lower id has priority: two replicas that compare with each other could otherwise refuse each
+    // The lower id has priority. Why: two replicas that compare with each other could otherwise refuse each
     // other again and again.
     const hasPriority = pass?.isWalking === true && (pass.peer !== from || this.#core.selfId < from);
-    // Why the peer is refused: this replica needs data from it, and fetches the data faster in its own pass.
+    // A peer is refused if this replica needs data from it and has the lower id. Why: this replica fetches
+    // the data faster in its own pass.
     const isFilledByUs = this.#core.selfId < from && this.#core.peers.isCounted(from) &&
       this.#isFilledBy(from);
     if (hasPriority || isFilledByUs || !this.#schedule.admit(from, this.#nowMs)) {

@@ -24,7 +24,9 @@ const DOUBLINGS_MAX = 5;
 /** After a pause, a burst may have as many keys as the rate limit allows in this time, and one more page. */
 const BURST_MS = 250;
 
-/** Longest rest of `HalfPace`. Less than `LEASE_MS`, so that the peer does not turn to another pass. */
+/**
+ * The longest pause of `HalfPace`; less than `LEASE_MS`, so that the peer does not switch to another pass.
+ */
 const REST_MS_MAX = 1000;
 
 /**
@@ -55,7 +57,7 @@ export interface ScheduleSettings {
 }
 
 /**
- * Lets a pass transfer keys for about half of the time. After each page, the pass rests for as long as the
+ * Lets a pass transfer keys for about half of the time. After each page, the pass pauses for as long as the
  * page took, up to a limit.
  */
 export class HalfPace {
@@ -80,7 +82,7 @@ export class AntiEntropy {
   readonly #settings: ScheduleSettings;
   readonly #draw: () => number;
   readonly #pairs = new Map<string, Pair>();
-  /** The number of keys that the rate limit allows now. A page may exceed it, which makes it negative. */
+  /** The number of keys that the rate limit allows now; negative after a page has exceeded the allowance. */
   #allowance = 0;
   #allowanceMs: number | undefined;
   /** The peer whose pass this replica is answering. */
@@ -199,7 +201,8 @@ export class AntiEntropy {
     else if (pair.doublings < DOUBLINGS_MAX) pair.doublings++;
     const pauseMs = this.#settings.antiEntropyIntervalMs *
       (end === "failed" ? FAILED_SHARE : 2 ** pair.doublings);
-    // Why up to a tenth earlier: otherwise the passes of many replicas could stay synchronized.
+    // The pause is shortened at random by up to a tenth. Why: otherwise the passes of many replicas could
+    // stay synchronized.
     return pauseMs - this.#below(pauseMs / 10);
   }
 

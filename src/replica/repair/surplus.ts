@@ -20,8 +20,8 @@ const BATCH_COUNT = 256;
 const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
 
 /**
- * The time from the end of a search for keys to the next search. Why another one: a full disk may have refused
- * to delete some keys. Others may have expired while they were deleted, and left a tombstone afterwards.
+ * The time from the end of a search for keys until the search is repeated. Why: a full disk may have refused
+ * to delete some keys. Other keys may have expired while they were deleted, and left a tombstone afterwards.
  */
 const SEARCH_INTERVAL_MS = 1000;
 
@@ -93,7 +93,8 @@ export class Surplus {
     this.#queue.apply(writes, (result) => {
       this.#isDeleting = false;
       if (result.kind === "applied") return;
-      // Why from the beginning: the disk has refused to delete entries before `next`.
+      // The search starts from the beginning again. Why: the disk has refused to delete entries before
+      // `next`.
       for (const stretch of this.#stretches) stretch.next = stretch.begin;
     });
   }
@@ -126,7 +127,8 @@ export class Surplus {
       const { next: begin, end } = stretch;
       if (begin === end) continue;
       const page = this.#store.scan({ begin, end, ...PAGE });
-      // Why not from the beginning: the store would read past all deleted keys again.
+      // The next batch continues after this page. Why: a scan from the beginning would read past all deleted
+      // keys again.
       stretch.next = endOf(page, end);
       if (page.more || page.entries.length > 0) {
         return page.entries.map(({ key }) => ({ key, value: NOTHING }));

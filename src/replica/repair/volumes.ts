@@ -27,10 +27,13 @@ const LOOKS_MIN = 64;
 /** Once the sample has more keys than this, older ones lose weight. */
 const SAMPLED_KEYS_MAX = 4096;
 
-/** With fewer empty cells than this, their number says little. */
+/** With fewer empty cells than this, an estimate from their number is unreliable. */
 const EMPTY_CELLS_MIN = 64;
 
-/** The step from one sampled cell to the next: a prime above the number of cells, so that all have a turn. */
+/**
+ * The step from one sampled cell to the next: a prime above the number of cells, so that every cell is
+ * sampled in turn.
+ */
 const STRIDE = 104_729;
 
 /** The estimate for one keyspace. */

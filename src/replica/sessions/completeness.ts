@@ -191,8 +191,9 @@ export class Completeness {
     const covered: number[] = [];
     let index = 0;
     for (const name in vector) {
-      // Why only own writes: other spans are only true for keys that this replica had to store when it heard of
-      // them. This replica stores each write that it coordinates.
+      // While keys are fetched, only the writes of this process count. Why: other spans are only true for
+      // keys that this replica had to store when the spans were reported. This replica stores each write that
+      // it coordinates.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, proven)) covered.push(index);
       index++;
@@ -209,22 +210,23 @@ export class Completeness {
   #covers(name: string, until: Stamp, proven: Stamp): boolean {
     const { origin, after } = partsOf(name);
     if (origin === this.#origin) this.#hearOurselves();
-    // Why only current origins: a write that was lost with its disk may be on no replica, and the proof does
-    // not know that it existed.
+    // A proof covers only current origins. Why: a write that was lost with its disk may be on no replica, and
+    // the proof does not account for that write.
     if (until <= proven && (proven === Infinity || this.#isCurrent(origin))) return true;
     return this.#heard.has(origin, { after, until });
   }
 
   /**
    * Adds versions that a client has written or read to the vector of its session, and removes entries whose
-   * writes are provably on all replicas. Why removed: the vector is stored with each later write of the
-   * session.
+   * writes are provably on all replicas. Why: the vector is stored with each later write of the session, so
+   * it should stay small.
    */
   readonly addSeen = (vector: Vector, versions: Held): Vector => {
     let joined = vector;
     for (const { origin, stamp, seen = {}, deps = {} } of versions) {
       const name = nameOf({ origin, after: this.#heard.runOf(origin, stamp) });
-      // Why `deps` too: a client that has seen a write must also see all versions that its writer had seen.
+      // `deps` is added too. Why: a client that has seen a write must also see all versions that its writer
+      // had seen.
       joined = joinVectors(joinVectors(joined, { [name]: stamp }), joinVectors(seen, deps));
     }
     const proven = Math.min(...this.#keyspaces.map(({ name }) => this.#provenOf(name)));

@@ -1,7 +1,9 @@
 /**
  * For each origin, the spans of stamps in which this replica lacks none of the origin's writes to eventual
- * keyspaces. A span means: of these writes with stamps after `after` and up to `until`, the replica has all
- * that it should store, or newer versions. A span remains true as long as the data directory exists, except while
+ * keyspaces.
+ *
+ * A span covers the writes with stamps after `after` and up to `until`. The replica has all such writes that
+ * it should store, or newer versions. A span remains true as long as the data directory exists, except while
  * the replica fetches keys that it did not have to store before.
  * @module
  */
@@ -38,8 +40,8 @@ const STORED_ORIGINS_MAX = 64;
 const STORED_SPANS_MAX = 6;
 
 /**
- * The maximum number of remembered origins, divided by the number of members. Why more than one: a wiped
- * replica gets a new origin.
+ * The maximum number of remembered origins per member, which is more than one. Why: a wiped replica gets a
+ * new origin.
  */
 const ORIGINS_PER_MEMBER_MAX = 8;
 
@@ -83,7 +85,7 @@ export class Spans {
     this.#set(origin, { ...before, runs: [...before.runs, run].sort((a, b) => a - b).slice(-SPANS_MAX) });
   }
 
-  /** Encodes the latest spans, to be stored. Why not all: the record must fit into a log segment. */
+  /** Encodes only the latest spans for storage. Why: the record must fit into a log segment. */
   encode(): Uint8Array {
     const latest = this.#byLatestStamp().slice(-STORED_ORIGINS_MAX);
     return encodeText(JSON.stringify(latest.map(([origin, { spans, runs }]) => [origin, {

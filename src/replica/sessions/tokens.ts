@@ -102,9 +102,9 @@ export function afterWrite(
   },
 ): CausalAnswer {
   if (causal === UNTOLD) return NO_TOKENS;
-  // A context includes all versions of an origin up to a stamp. So it must not include this version if it
-  // would also include versions that the client has not seen: a sibling with the same origin, or a version of
-  // that origin that only the writer of a sibling had seen.
+  // A context includes all versions of an origin up to a stamp. So the context must not include this version
+  // if it would also include versions that the client has not seen: a sibling with the same origin, or a
+  // version of that origin that only the writer of a sibling had seen.
   const isAlone = beside.every(({ origin, seen }) =>
     origin !== version.origin && isSeenBy(version, seen?.[version.origin])
   );

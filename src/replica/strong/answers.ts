@@ -200,7 +200,7 @@ function receiptOf(
   };
 }
 
-/** The session token of an answer. With it, a later get at ONE waits for the entry at `index`. */
+/** The session token of an answer. A later get at ONE with this token waits for the entry at `index`. */
 function sessionAfter(
   { causal: { session }, keyspace }: Pick<AnsweredRequest, "causal" | "keyspace">,
   stamp: Stamp,

@@ -26,7 +26,7 @@ export interface StrongAsked {
 
 /**
  * The index of the last log entry that the client has seen, according to its session or watch. Undefined if
- * it is unknown. Then only the leader can answer.
+ * the index is unknown; then only the leader can answer.
  */
 export function seenIndex({ keyspace, request, causal: { session } }: StrongAsked): number | undefined {
   if (request.op === "scan" && request.watch !== undefined) return parseCursor(request.watch)?.revision ?? 0;

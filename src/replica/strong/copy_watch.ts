@@ -64,7 +64,8 @@ export class CopyWatch {
   /** The report to add to an acknowledgement, if one is due. */
   report(): CopyMark | undefined {
     const { applied } = this.#options;
-    // Why `!==` and not `>`: a copy that starts again may be at an earlier entry than before.
+    // The comparison uses `!==` and not `>`. Why: a copy that starts again may be at an earlier entry than
+    // before.
     const isNew = applied.hashedIndex > 0 && applied.hashedIndex !== this.#reportedIndex;
     if (applied.isIncomplete || !isNew && this.#nowMs - this.#reportedMs < AGAIN_MS) return undefined;
     const index = isNew ? applied.hashedIndex : applied.index;
@@ -118,13 +119,13 @@ export class CopyWatch {
     this.#exclude(raft);
   }
 
-  /** Excludes this member. The next acknowledgement reports this to the leader. */
+  /** Excludes this member. The next acknowledgement reports the exclusion to the leader. */
   #exclude(raft: Raft<Command>): void {
     const { identity, store } = this.#options;
     identity.isDamaged = true;
     raft.isComplete = false;
-    // Why stored: after a restart this member still must not vote, because its copy is wrong or lacks
-    // acknowledged entries.
+    // The exclusion is stored. Why: after a restart this member still must not vote, because its copy is
+    // wrong or lacks acknowledged entries.
     store.saveMember(identity.record(raft.state), () => {});
   }
 

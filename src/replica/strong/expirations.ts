@@ -1,7 +1,9 @@
 /**
- * Expired values of strong keyspaces. A value exists until an entry of the log removes it. When the leader
- * finds an expired value, it adds that entry before it answers. So no later leader shows the value again,
- * even if its clock is behind. Reads at ONE may still return expired values.
+ * Removes expired values of strong keyspaces through entries of the log.
+ *
+ * A value exists until an entry removes it. When the leader finds an expired value, the leader adds that
+ * entry before it answers. So no later leader shows the value again, even if its clock is behind. Reads at
+ * ONE may still return expired values.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -28,7 +30,7 @@ export type Unsettled = Exclude<Decision["kind"], "applied">;
 /** The regular removal of expired values in one group, whether or not they are read. */
 interface Sweep {
   isRunning: boolean;
-  /** The last place in the index that this sweep has reached. */
+  /** The last position in the index that this sweep has reached. */
   after: ByteString | undefined;
   notBeforeMs: number;
 }
@@ -59,7 +61,8 @@ export class Expirations {
     const { state, keyspace } = group;
     if (!state.hasExpiring && !this.#index.mayHave(keyspace.name)) return then(undefined, 0);
     const expiring = keys.filter((key) => state.get(key)?.expires !== undefined);
-    // Why first: most keys never expire, and computing the agreed time is slow in large clusters.
+    // This check comes first. Why: most keys never expire, and computing the agreed time is slow in large
+    // clusters.
     if (expiring.length === 0) return then(undefined, 0);
     const until = this.#core.peers.agreedWallMs();
     const expired = expiring.filter((key) => state.get(key)!.expires! <= until);

@@ -1,9 +1,9 @@
 /**
  * Creates a group: the first replica of a keyspace asks all others whether they belong to a group, and
- * creates one if none does. During a move it also asks the former replicas.
+ * creates one if none does. During a move the former replicas are asked too.
  *
- * Why all of them: if the first replica is new or lost its directory, the members of the old group do not
- * answer. If a replica could be left out, there could be two groups (HAZARD H17).
+ * All of these replicas must answer. Why: if the first replica is new or lost its directory, the members of
+ * the old group do not answer. If a replica could be left out, there could be two groups (HAZARD H17).
  * @module
  */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
@@ -41,7 +41,8 @@ export class Founding {
   next(others: ReadonlyMap<ReplicaId, MemberName | undefined>, nowMs: number): FoundingStep {
     if (this.isUnderWay) return { kind: "wait" };
     const names = [...others.values()].filter((name) => name !== undefined);
-    // Why the names are compared: a replica that has lost its directory since its answer is another member.
+    // The member names are compared too. Why: a replica that has lost its directory since its answer is
+    // another member.
     const areFree = [...others].every(([id, name]) => name !== undefined && this.#free.get(id) === name);
     if (areFree) return { kind: "found", names };
     if (nowMs - this.#askedMs < ASK_MS) return { kind: "wait" };

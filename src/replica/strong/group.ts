@@ -150,7 +150,8 @@ export class Group {
   /** Reads the state that earlier runs stored. */
   recover(): void {
     const found = this.#applied.recover();
-    // Why decided now: a copy that this replica gets from the others later must not replace theirs.
+    // The forced recovery is decided at the start. Why: a copy that this replica later gets from the others
+    // must not replace their copies.
     this.#isRecoveryDue = this.#options.acceptsLoss && hasCopy(found);
     if (this.#options.acceptsLoss && !this.#isRecoveryDue) this.#logger.onRecoveryRefused();
     if (found !== undefined) this.#join(found);
@@ -170,7 +171,7 @@ export class Group {
     const { commit, savedIndex: saved, leading } = this.#raft;
     const isHanging = this.#catchUp.tick(now.monotonicMs, { commit, saved });
     this.#changeMembers(this.#raft);
-    // Why a full disk alone is no reason for a transfer: the disk of the next leader may be full too.
+    // A full disk alone causes no leadership transfer. Why: the disk of the next leader may be full too.
     const isStuck = isDiskFull && saved < commit || this.#applied.isStuckBefore(commit, leading!.lastedMs);
     const isLeftBehind = isHanging || isStuck || memory.isLeadOver(leading!.lastedMs);
     if ((isLeftBehind && leading!.mayHandOver || this.#identity.isDamaged) && this.transfer(undefined)) {
@@ -187,7 +188,8 @@ export class Group {
     const { from: name, to, body } = message;
     if (replicaOf(name) !== from) return mark("group: a message with a wrong sender ignored");
     if (this.#identity.isRecoveredLater(message)) this.#isRecoveryDue = false;
-    // Why ignored: this copy must stay as it is, and a full disk may delay the recovery.
+    // Messages are ignored until the forced recovery. Why: this copy must stay unchanged, and a full disk may
+    // delay the recovery.
     if (this.#isRecoveryDue) return mark("group: a message before a forced recovery ignored");
     const life = this.#raft && this.#identity.newLife(message);
     if (life !== undefined) return this.#rejoin(message, life);
@@ -204,8 +206,8 @@ export class Group {
     }
     if (!this.#identity.fits(message)) return mark("group: a message of another group ignored");
     if (this.#identity.isDamaged && body.kind === "request_vote") return;
-    // Why the memory limit of deletes, which is higher: a delete can be stored only after the puts before it.
-    // Messages without values, such as heartbeats, need hardly any memory.
+    // The memory limit of deletes, which is higher, applies here. Why: a delete can be stored only after the
+    // puts before it. Messages without values, such as heartbeats, need hardly any memory.
     if (this.#core.queue.memory.refuses("delete") && bringsValues(body)) return;
     switch (body.kind) {
       case "appended":
@@ -223,7 +225,8 @@ export class Group {
         if (this.#isReplacing) return;
         if (this.#applied.isIncomplete) {
           this.#receiver.want(name, this.#applied.record);
-          // Why without entries: this member cannot apply them, but can confirm reads of the leader.
+          // The append is handled without its entries. Why: this member cannot apply the entries, but can
+          // confirm reads of the leader.
           return this.#act((raft) => raft.receive(this.#core.queue.now.monotonicMs, name, signOfLife(body)));
         }
         if (isTooLarge(this.#core.config.settings, body.entries)) {
@@ -310,7 +313,8 @@ export class Group {
     const entries = [{ term: 0, membership: firstMembership(this.#self, next.names, this.#replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     this.#founding.isUnderWay = true;
-    // Why saved first: if this replica forgot the group, the others would wait for it forever.
+    // The group is stored before it starts. Why: if this replica forgot the group, the others would wait for
+    // it forever.
     this.#store.saveLog({ member, log, first: 1, entries }, (isStored) => {
       this.#founding.isUnderWay = false;
       if (!isStored) return;
@@ -338,7 +342,7 @@ export class Group {
     const generation = this.#identity.generationAt(this.#core.queue.now.wallMs);
     const member = this.#identity.record(raft.state, generation);
     const alone = { term: log.lastTerm, membership: { voters: [this.#self], learners: [] } };
-    // Why no other writes meanwhile: such writes would have the old generation.
+    // No other writes are made during this save. Why: such writes would have the old generation.
     this.#isReplacing = true;
     this.#store.saveLog({ member, log, first: log.lastIndex + 1, entries: [alone] }, (isStored) => {
       this.#isReplacing = false;
@@ -410,7 +414,7 @@ export class Group {
       case "save":
         return this.#save(raft, effect);
       case "readable":
-        // Why wait: committed entries may not be applied yet.
+        // The reads wait for the commit index. Why: committed entries may not be applied yet.
         return this.onceApplied(raft.commit, () => this.#waits.endReads(effect.tickets, { isRead: true }));
       case "unreadable":
         return this.#waits.endReads(effect.tickets, { isRead: false });
@@ -467,7 +471,7 @@ export class Group {
   #onSnapshotPart(from: MemberName, body: SnapshotPart): void {
     const raft = this.#raft!;
     const { id, part, applied } = body;
-    // Why an empty append first: every part also serves as a heartbeat.
+    // Raft first gets an empty append. Why: every part also serves as a heartbeat.
     this.#act((member) => member.receive(this.#core.queue.now.monotonicMs, from, signOfLife(body)));
     if (raft.leader !== from || this.#isReplacing) return;
     const { log, commit } = raft;

@@ -22,7 +22,7 @@ export class Groups {
   constructor(options: {
     readonly core: Core;
     readonly clock: Clock;
-    /** All keyspaces of the cluster, eventual ones too. */
+    /** All keyspaces of the cluster, including eventual keyspaces. */
     readonly keyspaces: Iterable<Keyspace>;
     readonly entropy: Entropy;
     readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
@@ -32,7 +32,7 @@ export class Groups {
   }) {
     const { core, clock, entropy, witness, acceptLoss, log } = options;
     this.#selfId = core.selfId;
-    // Why also former replicas: the group needs their votes until it has replaced them.
+    // Former replicas keep their group too. Why: the group needs their votes until it has replaced them.
     const held = [...options.keyspaces].filter((keyspace) =>
       keyspace.config.mode === "strong" &&
       (keyspace.isHeldBy(core.selfId) || keyspace.formerReplicas.includes(core.selfId) ||

@@ -1,5 +1,5 @@
 /**
- * The identity of a member: its name and its group. Every message and the stored state include it.
+ * The identity of a member: its name and its group. Every message and the stored state include the identity.
  * @module
  */
 import { utf8ByteString } from "../../base/bytes.ts";
@@ -39,9 +39,9 @@ export class MemberIdentity {
   }
 
   /**
-   * The generation of a forced recovery that begins now. Why the time: if two replicas are recovered apart
-   * from each other, the whole group must continue with one of them, usually the later one. So another
-   * attempt after a full disk has the generation of the first.
+   * The generation of a forced recovery that begins now, based on the wall time. Why: if two replicas are
+   * recovered independently, the whole group must continue with one of them, usually the later one. So
+   * another attempt after a full disk keeps the generation of the first attempt.
    */
   generationAt(wallMs: number): number {
     return this.#recovery ??= Math.max(this.#generation + 1, Math.floor(wallMs));

@@ -30,7 +30,7 @@ export function nextMembership(
   }
   const ready = learners.find(isCaughtUp);
   const isFormer = (voter: MemberName): boolean => !wanted.some(({ id }) => id === replicaOf(voter));
-  // Why a former replica stays until a new one has replaced it: the group may need its vote and its log.
+  // A former replica stays until a new replica has replaced it. Why: the group may need its vote and its log.
   const leaver = voters.length > wanted.length && voters.find(isFormer) ||
     voters.find((voter) => ready !== undefined && replicaOf(voter) === replicaOf(ready));
   if (leaver !== undefined) return { voters: voters.filter((voter) => voter !== leaver), learners };
@@ -115,7 +115,9 @@ export class CatchUpCheck {
   }
 }
 
-/** Splits the replicas into those with an entry on disk, whose members are `holders`, and all others. */
+/**
+ * Splits the replicas into those that have an entry on disk (their members are in `holders`) and all others.
+ */
 export function holdersAmong(
   replicas: readonly ReplicaId[],
   holders: readonly MemberName[],

@@ -18,8 +18,8 @@ interface Part {
 }
 
 /**
- * Splits a message: members that do not know its content get a heartbeat instead. Why a heartbeat: otherwise
- * they would consider the leader dead.
+ * Splits a message: members that do not know its content get a heartbeat instead. Why: without a heartbeat,
+ * these members would consider the leader dead.
  */
 export function partsFor({ peers }: Pick<Core, "peers">, to: readonly MemberName[], body: GroupBody): Part[] {
   const older = peers.olderThan(TRANSACTIONS_VERSION, to.map(replicaOf));

@@ -4,7 +4,7 @@ import type { Once } from "../../protocol/request.ts";
 import type { StrongAsked } from "./asked.ts";
 import type { WriteName } from "./write_names.ts";
 
-/** One forwarding of a request. */
+/** One attempt to forward a request. */
 export interface Sent {
   readonly to: ReplicaId;
   readonly round: number;
@@ -18,13 +18,13 @@ export interface Pending {
   readonly asked: StrongAsked;
   readonly deadlineMs: number;
   isLocal: boolean;
-  /** The forwarding whose answer this replica waits for, if any. */
+  /** The forwarding attempt whose answer this replica waits for, if any. */
   sent: Sent | undefined;
   /** The time to wait for an answer before a retry. Each timeout doubles it, up to the election timeout. */
   timeoutMs: number;
   /** The leader, according to a replica that refused the request. */
   hint: ReplicaId | undefined;
-  /** The forwardings of a write that may have taken effect. */
+  /** The forwarding attempts of a write that may have taken effect. */
   open: readonly Sent[];
   /** The identity that this replica gave to a forwarded write, if any. */
   named: WriteName | undefined;

@@ -30,8 +30,8 @@ export class Proposals {
   #appliedTerm = 0;
 
   /**
-   * Whether the limit for proposals is reached. Why a limit: requests time out, but their entries stay
-   * pending until a majority has them.
+   * Whether the limit on pending proposals is reached. Why: requests time out, but their entries stay pending
+   * until a majority has them.
    */
   get isFull(): boolean {
     return this.#byIndex.size >= REQUESTS_IN_FLIGHT_MAX || this.#chars >= REQUEST_BYTES_IN_FLIGHT_MAX;
@@ -48,7 +48,7 @@ export class Proposals {
     if (name !== undefined) this.#byName.set(name, index);
   }
 
-  /** If the same write is pending in the same term, `then` gets its decision. False if it is not pending. */
+  /** If the same write is pending in the same term, `then` gets its decision. Returns false otherwise. */
   join(term: number, proposal: Proposal, then: Listener): boolean {
     const name = nameOf(proposal);
     const index = name === undefined ? undefined : this.#byName.get(name);
@@ -59,14 +59,17 @@ export class Proposals {
     return true;
   }
 
-  /** An entry was applied. `decision` is that of its proposal; undefined if the entry has no command. */
+  /**
+   * An entry was applied. `decision` is the decision for its proposal; undefined if the entry has no command.
+   */
   onApplied(index: number, term: number, decision: Decision | undefined): void {
     if (term > this.#appliedTerm) {
       this.#appliedTerm = term;
-      // After a committed entry no entry of an earlier term can be committed. Why ended now: the log may not
-      // reach the indexes of these proposals for a long time.
+      // After a committed entry no entry of an earlier term can be committed, so the proposals of earlier
+      // terms end now. Why: the log may not reach their indexes for a long time.
       const old = [...this.#byIndex].filter(([, proposed]) => proposed.term < term);
-      // Why all are removed first: a listener may propose its write again, at the index of another one.
+      // All these proposals are removed before any listener runs. Why: a listener may propose its write
+      // again, at the index of another of these proposals.
       const lost = old.flatMap(([at]) => this.#remove(at)?.listeners ?? []);
       for (const listener of lost) listener({ kind: "lost" });
     }

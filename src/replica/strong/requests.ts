@@ -1,7 +1,9 @@
 /**
- * Client requests to strong keyspaces. The leader answers them, and voters may also answer reads at level
- * ONE. Other replicas forward them, follow a new leader, and retry until the deadline. If a forwarded write
- * names no client, this replica adds its own name, so that the write is applied only once (HAZARD H19).
+ * Handles client requests to strong keyspaces.
+ *
+ * The leader answers the requests, and voters may also answer reads at level ONE. Other replicas forward the
+ * requests, follow a new leader, and retry until the deadline. If a forwarded write names no client, this
+ * replica adds its own name, so that the write is applied only once (HAZARD H19).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -110,7 +112,8 @@ export class StrongRequests {
         continue;
       }
       if (pending.asked.request.op === "transfer" && (pending.isLocal || pending.sent !== undefined)) {
-        // Why not simply sent to the next leader: that leader would transfer the leadership again.
+        // A transfer is not simply sent to the next leader. Why: that leader would transfer the leadership
+        // again.
         this.#checkTransfer(pending);
         continue;
       }
@@ -140,7 +143,8 @@ export class StrongRequests {
     const { asked: { keyspace, level, request, mayForward } } = pending;
     const group = this.#groups.get(keyspace.name);
     const seen = level === "ONE" ? seenIndex(pending.asked) : undefined;
-    // Why the disk matters: a full one may have no room to apply the entries that the client has seen.
+    // With a full disk, the read does not wait for unapplied entries. Why: the disk may have no room to apply
+    // the entries that the client has seen.
     if (
       seen !== undefined && group?.hasState && (seen <= group.appliedIndex || !this.#core.queue.isDiskFull)
     ) {
@@ -235,7 +239,7 @@ export class StrongRequests {
 
   #onRefused(pending: Pending, from: ReplicaId, round: number, failure: Failure): void {
     const { queue } = this.#core;
-    // Not once this replica handles the request itself.
+    // No round counts as the last once this replica handles the request itself.
     const isLast = !pending.isLocal && pending.sent?.round === round;
     if (failure.code === "no_leader") {
       pending.open = pending.open.filter((sent) => sent.round !== round);
@@ -244,14 +248,14 @@ export class StrongRequests {
       pending.hint = failure.leader === from ? undefined : failure.leader;
       const { monotonicMs: nowMs } = queue.now;
       const isFollowed = pending.hint !== undefined && pending.notBeforeMs <= nowMs;
-      // Why not at once for every hint: if two replicas name each other as the leader, the request would go
-      // back and forth without a pause.
+      // Not every hint is followed at once. Why: if two replicas name each other as the leader, the request
+      // would go back and forth without a pause.
       pending.notBeforeMs = nowMs + (isFollowed ? AGAIN_MS : pending.againMs);
       if (isFollowed) return this.#attempt(pending);
       const group = this.#groups.get(pending.asked.keyspace.name);
       if (group === undefined || group.leaderId !== undefined) return;
-      // Why longer each time: a partitioned member cannot name a leader, and this replica learns of a new
-      // leader anyway.
+      // The delay doubles each time. Why: a partitioned member cannot name a leader, and this replica learns
+      // of a new leader anyway.
       pending.againMs = Math.min(2 * pending.againMs, this.#core.config.settings.electionTimeoutMs);
       return;
     }
@@ -260,7 +264,7 @@ export class StrongRequests {
       pending.open = pending.open.filter((sent) => sent.round !== round);
     }
     if (isForgotten) return pending.isLocal ? undefined : this.#onForgotten(pending, from);
-    // Why a decision is final: all rounds carry the same write, which is applied only once. After any other
+    // A decision is final. Why: all rounds carry the same write, which is applied only once. After any other
     // failure another round, or this replica as the new leader, may still succeed.
     const isRefused = !pending.isLocal &&
       (isWrite(pending.asked.request) ? pending.open.length === 0 : pending.sent?.to === from);
@@ -330,7 +334,7 @@ export class StrongRequests {
           // The stamp of a transaction without writes has no effect.
           return this.#evaluate(pending, group, { ...proposal, stamp: 0 });
         }
-        // Why first: a write to a key whose value has expired must find no value.
+        // Expired values are removed first. Why: a write to a key whose value has expired must find no value.
         this.#expirations.settle(group, keysIn(proposal), () => {});
         pending.asked.trace?.step("logged");
         group.propose(proposal, greatestOf(causal), (decision) => {
@@ -386,13 +390,13 @@ export class StrongRequests {
   }
 
   /**
-   * Ends a transfer when there is another leader than the one that handles it. If the client wants yet another
-   * one, the new leader is asked.
+   * Ends a transfer once the leader that handles it has been replaced. If the client wants a different
+   * leader, the request goes to the new leader.
    */
   #checkTransfer(pending: Pending): void {
     const { asked: { keyspace, request }, isLocal, sent } = pending;
     const { leader, term = 0 } = this.#groups.get(keyspace.name)?.status() ?? {};
-    // If no leader was known, the current one may be the one that handles the transfer.
+    // If no leader was known, the current leader may be the replica that handles the transfer.
     const hasChanged = isLocal
       ? leader !== this.#core.selfId
       : sent?.leader !== undefined && leader !== undefined && !isSameLeader(sent, leader);
@@ -424,7 +428,8 @@ export class StrongRequests {
     this.#expirations.settle(group, expiring.map(keyOf), (unsettled) => {
       if (unsettled !== undefined) return this.#onNotApplied(pending, unsettled);
       const nowMs = expiring.length === 0 ? 0 : peers.agreedWallMs();
-      // Why the state decides: other requests may have removed expired values since the page was read.
+      // The current state decides whether a value is gone. Why: other requests may have removed expired
+      // values since the page was read.
       const isGone = (entry: HeldEntry): boolean =>
         hasExpiredValue(entry.held[0]!, nowMs) && group.state.get(keyOf(entry)) === undefined;
       const entries = found.filter((entry) => !isGone(entry))
@@ -460,7 +465,8 @@ export class StrongRequests {
     const failure = mayHaveHappened || pending.isLocal
       ? failures.strongTimeout(handler, request, why)
       : failures.noLeader(keyspace, {
-        // Why not `counted`: a replica that still copies eventual keyspaces may have a vote.
+        // The list uses `isAlive` and not `counted`. Why: a replica that still copies eventual keyspaces may
+        // have a vote.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
         lost: group?.lostVoters ?? [],
         timeoutMs,
