@@ -87,7 +87,7 @@ const SUGGESTIONS: ReadonlyMap<string, string> = new Map([
   ["desc", "config"],
 ]);
 
-/** A typed word that is longer than this is cut in error messages. */
+/** Error messages truncate a typed word that is longer than this. */
 const NAME_WIDTH_MAX = 40;
 
 /** The `VERBS` that work in a console or a script. */

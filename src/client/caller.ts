@@ -54,7 +54,9 @@ export class Caller {
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
-  /** `deadlines` belongs to the caller whose connections this one shares, if any. */
+  /**
+   * `deadlines` is set if this caller shares the connections of another caller, and belongs to that caller.
+   */
   constructor(options: CallerOptions, deadlines: Deadlines = new Deadlines()) {
     const { link, replicas, areAllMembers, coordinator, timeoutMs, wayOut } = options;
     this.#deadlines = deadlines;
@@ -83,9 +85,7 @@ export class Caller {
     return new Caller(this.#optionsFor(this.#link.another()));
   }
 
-  /**
-   * Returns a caller that has its own coordinator and uses the connections of this one until this one closes.
-   */
+  /** Returns a caller that has its own coordinator and shares these connections until they are closed. */
   beside(): Caller {
     const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);
     caller.turnTo(this.coordinator, { stays: false });
@@ -103,27 +103,27 @@ export class Caller {
   }
 
   /**
-   * Sends later requests to this replica first. With `stays` no other replica is tried, even if this one is
-   * down.
+   * Sends later requests to this replica first. With `stays` no other replica is tried, even if this replica
+   * is down.
    */
   turnTo(replica: string, choice: { readonly stays: boolean }): void {
     this.#client.turnTo(replica, choice);
   }
 
   /**
-   * Chooses another coordinator after `replica` has failed. Does nothing if that is not the coordinator, or
-   * if no other replica may be asked.
+   * Chooses another coordinator after `replica` has failed. Does nothing if `replica` is not the coordinator,
+   * or if no other replica may be asked.
    */
   turnAway(replica?: string): void {
     this.#client.turnAway(replica);
   }
 
-  /** Sends a request to the coordinator. If that is down, others may be tried. */
+  /** Sends a request to the coordinator. If the coordinator is down, other replicas may be tried. */
   request(request: Request, timeoutMs?: number): Promise<Outcome> {
     return new Promise((resolve) => this.send(request, timeoutMs, resolve));
   }
 
-  /** Sends a request like `request`, and calls `done` once, which may be during this call. */
+  /** Sends a request like `request`, and calls `done` once, possibly before returning. */
   send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void): void {
     this.#client.request(performance.now(), request, done, timeoutMs);
     this.#deadlines.watch(this.#client);

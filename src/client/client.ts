@@ -1,8 +1,9 @@
 /**
- * The rules of a client: which replica to ask, how long to wait, and when to try another one. Pure: the
- * caller passes the time, and a `Link` carries the requests, over TCP or inside the simulator.
+ * The rules of a client: which replica to ask, how long to wait, and when to try another replica. The module
+ * does no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the
+ * simulator.
  *
- * A client stays with one coordinator. On its own it turns to the next replica only if it could not connect
+ * A client stays with one coordinator. The client fails over to the next replica only if it could not connect
  * to the coordinator, or if the coordinator is out of service (`elsewhere`). In both cases the request had no
  * effect. All other failures are returned without another attempt.
  * @module
@@ -28,7 +29,7 @@ export interface Attempt {
 
 /** The end of an attempt. */
 export type AttemptEnd =
-  /** The result came from the replica, or from the connection to it. */
+  /** The result came from the replica, or from the connection to the replica. */
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
   /** No connection could be made, so nothing was sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string };
@@ -57,7 +58,7 @@ export interface ClientOptions {
 /** A live replica usually accepts a connection within this time. A shorter attempt proves nothing. */
 const CONNECT_MS_MIN = 100;
 
-/** The result of a request, and the replica that sent it; if none answered, the last one that was asked. */
+/** The result of a request, and the replica that sent it; if no replica answered, the last replica asked. */
 export interface Outcome {
   readonly result: Result<Reply, Failure>;
   readonly replica: string;
@@ -109,8 +110,8 @@ export class Client {
   }
 
   /**
-   * Sends later requests to this replica first. With `stays` no other replica is tried, even if this one is
-   * down.
+   * Sends later requests to this replica first. With `stays` no other replica is tried, even if this replica
+   * is down.
    */
   turnTo(replica: string, { stays }: { readonly stays: boolean }): void {
     this.#coordinator = replica;
@@ -119,8 +120,8 @@ export class Client {
   }
 
   /**
-   * Chooses another coordinator after `replica` has failed. Does nothing if that is not the coordinator, or
-   * if no other replica may be asked.
+   * Chooses another coordinator after `replica` has failed. Does nothing if `replica` is not the coordinator,
+   * or if no other replica may be asked.
    */
   turnAway(replica: string = this.#coordinator): void {
     if (this.#isPinned || replica !== this.#coordinator) return;
@@ -133,7 +134,10 @@ export class Client {
     return this.#pending.size === 0;
   }
 
-  /** Sends `request` to the coordinator. If that is down, others may be tried. Calls `done` once. */
+  /**
+   * Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done`
+   * once.
+   */
   request(
     nowMs: number,
     request: Request,
@@ -194,9 +198,9 @@ export class Client {
   #attempt(nowMs: number, pending: Pending): void {
     const { candidates, at } = pending;
     const replica = candidates[at]!;
-    // Why shares: an address that drops packets must not use up the time of live replicas. Each candidate
-    // gets an equal share of the time left, and one share is kept for the request itself. If the shares would
-    // be too short to connect, the first candidates get more time, and the last ones may get none.
+    // Each candidate gets an equal share of the time left, and one share is kept for the request itself. Why:
+    // an address that drops packets must not use up the time of live replicas. If the shares would be too
+    // short to connect, the first candidates get more time, and the last ones may get none.
     const leftMs = pending.deadlineMs - nowMs;
     const shareMs = Math.max(leftMs / (candidates.length - at + 1), Math.min(leftMs, CONNECT_MS_MIN));
     const { request, deadlineMs, timeoutMs } = pending;
@@ -217,7 +221,8 @@ export class Client {
         const reason = end.kind === "answered" ? "out of service" : end.reason;
         pending.refusals = [...pending.refusals, { replica, reason }];
         if (at === candidates.length - 1 || laterMs >= deadlineMs) {
-          // Why: this answer names the cause and the fix, which the error of an unreachable replica lacks.
+          // An out-of-service answer takes precedence. Why: that answer names the cause and the fix, and the
+          // error of an unreachable replica does not.
           if (pending.outOfService !== undefined) return this.#end(pending, pending.outOfService);
           mark("client: no replica can be reached");
           return this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });

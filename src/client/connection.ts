@@ -74,12 +74,12 @@ interface InFlight {
   readonly done: (result: Result<Reply, Failure>) => void;
 }
 
-/** A replica that answers nothing for a shorter time may only be busy. */
+/** A replica that is silent for less than this time may only be busy. */
 const SILENT_MS = 1000;
 /**
- * If a request is too long for a connection that is older than this, the client connects again: the replica
- * may have raised its limit. Why not always: a program that sends many such requests must not connect for
- * each.
+ * If a request is too long for a connection that is older than this, the client reconnects: the replica may
+ * have raised its limit. A newer connection is kept. Why: a program that sends many such requests must not
+ * reconnect for each of them.
  */
 const LIMIT_MS = 1000;
 /** Interval between checks of the deadlines. */
@@ -93,8 +93,10 @@ const GATHER_TURNS = 6;
 /**
  * After the answers to half of the requests in flight, but at least this many, the client pauses for
  * `CALLER_TURNS`, so that the callers can send their next requests. Why: otherwise the replica would wait
- * while this client handles all answers, and then the client would wait. Why only after reads: writes wait
- * for disks anyway, and cost the replicas less if they arrive together.
+ * while this client handles all answers, and then the client would wait.
+ *
+ * The client pauses only after reads. Why: writes wait for disks anyway, and cost the replicas less if they
+ * arrive together.
  */
 const ANSWERS_MIN = 32;
 /** A pause also follows a read with an answer at least this long: many callers may have waited for it. */
@@ -116,7 +118,10 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
   "wrong_cluster",
 ]);
 
-/** The failure, if the replica closed the connection with it and executed none of the requests in flight. */
+/**
+ * Returns the failure if it is a refusal: the replica closed the connection and executed no request in
+ * flight.
+ */
 function refusalIn(failure: Failure | undefined): Failure | undefined {
   return failure !== undefined && REFUSALS.has(failure.code) && isDefinite(failure) ? failure : undefined;
 }
@@ -144,8 +149,8 @@ export class Connection {
   /** The time of the last input. */
   #heardMs = performance.now();
   /**
-   * Whether new requests need another connection: a request has timed out without any input meanwhile, so a
-   * firewall may have cut this one, or the replica may accept longer requests now.
+   * Whether new requests need another connection. Either a request has timed out with no input in the
+   * meantime, so a firewall may have cut this connection, or the replica may accept longer requests now.
    */
   #isReplaced = false;
   #isGathering = false;
@@ -153,7 +158,7 @@ export class Connection {
   #shared: string[] = [];
   #sharedChars = 0;
   #sweepTimer: ReturnType<typeof setInterval> | undefined;
-  /** The last failure of the connection itself: one that the replica has sent, or an invalid answer. */
+  /** The last failure of the connection itself: a failure that the replica has sent, or an invalid answer. */
   #closeReason: Failure | undefined;
 
   private constructor(address: string, hello: ServerHello, dialled: Dialled, rest: readonly Line[]) {
@@ -195,7 +200,7 @@ export class Connection {
     }
   }
 
-  /** Whether new requests need another connection. Those in flight may still be answered. */
+  /** Whether new requests need another connection. Requests in flight may still be answered. */
   get isClosed(): boolean {
     return this.#channel.isClosed || this.#isReplaced;
   }
@@ -210,7 +215,7 @@ export class Connection {
     return new Promise((resolve) => this.send(request, options, resolve));
   }
 
-  /** Sends a request like `request`, and calls `done` once, which may be during this call. */
+  /** Sends a request like `request`, and calls `done` once, possibly before returning. */
   send(request: Request, { timeoutMs, deadlineMs }: RequestOptions, done: InFlight["done"]): void {
     if (this.#channel.isClosed) {
       const refusal = refusalIn(this.#closeReason);
@@ -305,7 +310,7 @@ export class Connection {
     this.#inFlight.clear();
   }
 
-  /** Handles one line. Returns whether it has answered a read. */
+  /** Handles one line. Returns whether the line answers a read. */
   #onLine(line: Line): boolean {
     const reply = this.#replies.read(line);
     if (reply === undefined) {
@@ -367,7 +372,7 @@ async function dial(options: ConnectOptions, address: string, signal: AbortSigna
       lineBytesMax: LINE_BYTES_MAX,
       readBytesMax: READ_BYTES_MAX,
       onChange: () => {},
-      // Why a microtask: nothing catches an error thrown there, and a bug must end the process.
+      // The error is thrown in a microtask. Why: nothing catches it there, and a bug must end the process.
       halt: (cause) =>
         queueMicrotask(() => {
           throw cause;
@@ -404,7 +409,7 @@ async function shakeHands(
   const first = await nextLine(channel, address, rest);
   const hello = parseServerHello(first);
   if (!hello.ok) {
-    // A replica without room for the connection may send its reason instead of a hello.
+    // A replica at its connection limit may send a refusal instead of a hello.
     const reply = decodeReply(first);
     if (reply !== undefined && !reply.result.ok) throw new ConnectError("rejected", reply.result.failure);
     const { failure } = hello;

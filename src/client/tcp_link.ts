@@ -70,7 +70,8 @@ export class TcpLink implements Link {
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
     const open = this.#open.get(attempt.replica);
     if (open !== undefined && !open.isClosed) {
-      // Why no promise, and no time after a success: both cost too much with many requests in flight.
+      // Uses no promise, and does not read the clock after a success. Why: both cost too much with many
+      // requests in flight.
       const onAnswer = (result: Result<Reply, Failure>): void => {
         // The limit of the replica may have been raised since this connection was opened.
         if (!result.ok && result.failure.code === "too_large" && open.isClosed) this.#begin(attempt, done);
@@ -118,13 +119,13 @@ export class TcpLink implements Link {
     return { kind: "answered", result: await connection.request(attempt.request, optionsOf(attempt)) };
   }
 
-  /** Waits for a connection. Requests that wait for the same one continue in the order in which they came. */
+  /** Waits for a connection. Requests that wait for the same connection continue in arrival order. */
   async #connect(replica: string, timeoutMs: number): Promise<Connection> {
     const beginMs = performance.now();
     for (;;) {
       const leftMs = Math.max(1, beginMs + timeoutMs - performance.now());
       const known = this.#connections.get(replica);
-      // Why more time for a new connection: `#dial` has its own time limit, with a better message.
+      // A new connection gets extra time. Why: `#dial` has its own time limit, with a better message.
       const connection = await (known === undefined
         ? within(this.#dial(replica, leftMs), leftMs + GRACE_MS)
         : within(known, leftMs));
@@ -213,7 +214,7 @@ async function unlessHttp(
   attempt: AbortController,
 ): Promise<Connection> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  // Why not `Promise.withResolvers`: Node 20 does not have it.
+  // Avoids `Promise.withResolvers`. Why: Node 20 does not have it.
   const silence = new Promise<undefined>((resolve) =>
     timer = setTimeout(() => resolve(undefined), SILENCE_MS)
   );
@@ -239,8 +240,9 @@ function endOf(
   place: ReplicaAddress,
   { secret, cluster, secretAdvice = "add --config FILE, or set QUARTET_SECRET" }: TcpLinkOptions,
 ): AttemptEnd {
-  // Why not unreachable: all replicas would reject the same secret or protocol, and the error would be
-  // hidden. A replica without room sets `elsewhere`, so that another one is tried.
+  // A failed handshake counts as an answer, not as an unreachable replica. Why: all replicas would reject the
+  // same secret or protocol, and the error would be hidden. A replica at its connection limit sets
+  // `elsewhere`, so that another replica is tried.
   if (error.failure !== undefined) {
     const { code, message } = error.failure;
     const isBare = code === "unauthorized" && secret === undefined && cluster === undefined;
@@ -252,7 +254,7 @@ function endOf(
   }
   return {
     kind: "unreachable",
-    // Why only the text before the semicolon: the client adds its own advice.
+    // Only the text before the semicolon is kept. Why: the client adds its own advice.
     reason: error.message.includes("ConnectionRefused")
       ? `connection refused by ${placeText(place)}`
       : `${error.message.split(";")[0]!}${error.kind === "timeout" ? " (paused?)" : ""}`,

@@ -1,8 +1,8 @@
 /** Waits for an outcome until a signal is aborted. @module */
 
 /**
- * Waits for the outcome. Resolves to undefined if the signal is aborted first. Why not `Promise.race`: a race
- * would keep each outcome in memory for as long as the signal exists.
+ * Waits for the outcome. Resolves to undefined if the signal is aborted first. Avoids `Promise.race`. Why: a
+ * race would keep each outcome in memory for as long as the signal exists.
  */
 export function unlessAborted<T>(
   outcome: Promise<T>,

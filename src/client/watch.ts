@@ -1,6 +1,6 @@
 /**
  * Watches keys: sends one `watch` after another, tries again after most failures, if possible on another
- * replica, and reads the current state if changes may have been missed. Pure: the caller sends the requests.
+ * replica, and reads the current state if changes may have been missed. The caller sends the requests.
  *
  * ```ts
  * const known = new Map();
@@ -10,7 +10,8 @@
  * }
  * ```
  *
- * Why the cursor is taken before the state is read: a change in between is then reported again, and not lost.
+ * The cursor is taken before the state is read. Why: a change in between is then reported again, and not
+ * lost.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -39,10 +40,10 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Some changes, in order. There may be none, for example if nothing has changed for a while. */
+/** A batch of changes, in order. A batch may be empty, for example if nothing has changed for a while. */
 export interface WatchBatch {
   readonly changes: readonly Change[];
-  /** The cursor to continue later: pass it as `after`. */
+  /** The cursor to pass as `after` to resume the watch. */
   readonly next: string;
   /**
    * The current state begins with this batch, because the watch began with "0" or changes may have been
@@ -60,7 +61,7 @@ export interface WatchPorts {
   /** Sends a request to a replica, and stays with that replica as long as it answers. Never rejects. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   pause(ms: number): Promise<void>;
-  /** Sends the next request to another replica, because this one has failed. */
+  /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
   /** Called at the first failure that another attempt may fix, and not again until a request succeeds. */
   onFailure?(failure: Failure): void;
@@ -132,15 +133,17 @@ async function* readState(
     const isWhole = key !== undefined || !more;
     yield {
       changes: entries.filter((entry) => key === undefined || entry.key === (isNumber ? Number(key) : key)),
-      // Why not the cursor: a watch that continues from here needs the whole state again.
+      // The cursor stays "0" until the last page. Why: a watch that resumes from an earlier page needs the
+      // whole state again.
       next: isWhole ? cursor : "0",
       isReset: last === undefined,
       isStale,
     };
     if (isWhole) return cursor;
     last = covered;
-    // Why between pages: the replica may not keep all changes until the whole state is read. The next page is
-    // at least as new as these changes, because it is read with the cursor after them.
+    // Changes are read between pages. Why: the replica may not keep all changes until the whole state is
+    // read. The next page is at least as new as these changes, because that page is read with the cursor
+    // after them.
     const passed = await asker.ask("changes", { op: "watch", keyspace, prefix, after: cursor, wait_ms: 0 });
     if (passed === undefined) return undefined;
     if (passed.ok) {

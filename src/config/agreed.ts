@@ -38,8 +38,8 @@ export interface Agreed {
   /** The keyspaces whose move has ended. Each replica may delete their keys that are not placed on it. */
   readonly moved?: readonly string[];
   /**
-   * The dropped keyspaces, whose data stays on disk. If one is created again, its keys move from where they
-   * are. Its entry stays until the move has ended.
+   * The dropped keyspaces, whose data stays on disk. If such a keyspace is created again, its keys move from
+   * their old placement, and its entry stays until the move has ended.
    */
   readonly dropped?: Readonly<Record<string, Dropped>>;
 }
@@ -93,7 +93,8 @@ export function configOf(
       ...keyspace,
       ...counting,
       on: counting.on.join() === all.join() ? undefined : counting.on,
-      // A strong keyspace copies nothing beforehand: the new replicas join its Raft group once they count.
+      // A strong keyspace copies nothing beforehand: the new replicas join its Raft group in the step `hand
+      // over`.
       also: isMoving && (keyspace.mode === "eventual" || step === "hand over") ? other : undefined,
       isHandedOver: isMoving && step === "hand over",
       defaultLevel: isPossible ? keyspace.defaultLevel : before?.defaultLevel ?? "QUORUM",
@@ -108,8 +109,8 @@ export function configOf(
 }
 
 /**
- * The placement of a keyspace among the members of this configuration. Why they are listed: during a move,
- * members of another configuration may run too.
+ * The placement of a keyspace, with an explicit list of the members of this configuration. Why: during a
+ * move, members of another configuration may run too.
  */
 function placedIn(
   { members }: ClusterConfig,
@@ -134,7 +135,7 @@ export function isWithout(agreed: Agreed, id: string): boolean {
   return config.ok && !config.value.members.some((member) => member.id === id);
 }
 
-/** The replicas that vote on the next change: while a move copies keys, still the former ones. */
+/** The replicas that vote on the next change. While a move copies keys, the former replicas still vote. */
 export function votersOf({ content, former, step }: Agreed): string[] {
   const config = configOf({ content: step === "copy" ? former! : content });
   return config.ok ? config.value.members.map(({ id }) => id) : [];

@@ -163,8 +163,9 @@ export function recordBytesMax(settings: Settings): number {
 /**
  * Maximum size of the siblings of one key that one replica creates, in a keyspace with `copies` copies.
  *
- * Why only a share of `recordBytesMax`: partitioned replicas may each create siblings, and the merged record
- * must fit everywhere. One more share is for a replica that lost its disk and creates siblings again.
+ * Each replica gets only a share of `recordBytesMax`. Why: partitioned replicas may each create siblings, and
+ * the merged record must fit everywhere. One more share is for a replica that lost its disk and creates
+ * siblings again.
  */
 export function siblingBytesMax(settings: Settings, copies: number): number {
   return Math.floor(recordBytesMax(settings) / (copies + 1));
@@ -211,7 +212,8 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   const httpKeyspace = parseHttpKeyspace(top, keyspaces);
   const settings = parseSettings(top.table("settings"));
   checkClockEntries(settings, keyspaces, top);
-  // Why only without other problems: a setting with a problem may not have its configured value here.
+  // The staleness bound is checked only if there are no other problems. Why: a setting with a problem may not
+  // have its configured value here.
   const late = problems.length > 0 ? undefined : stalenessProblem(settings, keyspaces.values());
   if (late !== undefined) problems.push(late);
   top.refuseUnknown([
@@ -276,7 +278,7 @@ function parsePlace(table: Table, name: string, example: string): Place {
 }
 
 /**
- * Reads `http_keyspace`. Why the defaults are `items` and then `kv`: clients of `/kv-store` expect these
+ * Reads `http_keyspace`. The default is `items`, or else `kv`. Why: clients of `/kv-store` expect these
  * keyspaces.
  */
 function parseHttpKeyspace(top: Table, keyspaces: ReadonlyMap<string, KeyspaceConfig>): string | undefined {
@@ -289,7 +291,7 @@ function parseHttpKeyspace(top: Table, keyspaces: ReadonlyMap<string, KeyspaceCo
     top.problem("http_keyspace", `"${name}" is not declared; declared: ${declared}`);
   }
   if (keyspaces.get(name)?.siblings === true) {
-    // Why refuse siblings: writes without a context never replace a version.
+    // A keyspace with siblings is refused. Why: writes without a context never replace a version.
     top.problem(
       "http_keyspace",
       `"${name}" has siblings, which /kv-store does not support; use another keyspace`,

@@ -48,14 +48,11 @@ export interface KeyspaceConfig extends Placed {
   /** The type of the keys. `byte`: integers 0–255. `text`: UTF-8, 1 to 1024 bytes. */
   readonly keys: "byte" | "text";
   /**
-   * During a move: another placement. In eventual keyspaces, replicas that are only in this placement store
-   * the keys too, but do not count towards levels. In strong ones it is the former placement.
+   * The second placement during a move. In eventual keyspaces, replicas that are only in this placement store
+   * the keys too, but do not count towards levels. In strong keyspaces this field is the former placement.
    */
   readonly also?: Placed | undefined;
-  /**
-   * Whether the replicas of `also` are former ones, which may still have writes that the replicas of this
-   * placement lack.
-   */
+  /** Whether `also` names the former replicas, which may still have writes that the current replicas lack. */
   readonly isHandedOver?: boolean;
   readonly defaultLevel: Level;
   readonly readRepair: "background" | "blocking" | "off";
@@ -91,7 +88,8 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
       'byte-ordered needs byte keys; set keys = "byte", or use consistent-hash or all',
     );
   }
-  // Why at least 1: a file without replicas has one problem, which is reported elsewhere.
+  // The maximum is at least 1. Why: a file without replicas should get only one problem, which is reported
+  // elsewhere.
   const countMax = Math.max(1, memberCount);
   const replication = table.integer("replication", { fallback: countMax, min: 1, max: countMax });
   const levels = isStrong ? STRONG_LEVELS : EVENTUAL_LEVELS;
@@ -166,9 +164,10 @@ function checkStrong(table: Table, partitioner: Partitioner): void {
 /**
  * Whether a tombstone is collected once all replicas of its key are known to have it (HAZARD H14).
  *
- * Why not with siblings: a record is replicated with all its siblings, and old siblings are accepted only
- * through anti-entropy. A new write would have to wait for the old siblings, or be stored without them. A
- * client that then reads the new write would get a context that covers siblings it has not seen (HAZARD H10).
+ * Keyspaces with siblings keep their tombstones. Why: a record is replicated with all its siblings, and old
+ * siblings are accepted only through anti-entropy. A new write would have to wait for the old siblings, or be
+ * stored without them. A client that then reads the new write would get a context that covers siblings it has
+ * not seen (HAZARD H10).
  */
 export function collectsTombstones({ antiEntropy, siblings }: KeyspaceConfig): boolean {
   return antiEntropy && !siblings;

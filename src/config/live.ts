@@ -1,6 +1,6 @@
 /**
- * The part of a configuration that a running replica can change at once. Requires: all code reads these
- * values when it needs them, and keeps no copies.
+ * The part of a configuration that a running replica can change without a restart. Requires: all code reads
+ * these values when it needs them, and keeps no copies.
  * @module
  */
 import type { ClusterConfig, Settings } from "./cluster.ts";
@@ -34,7 +34,7 @@ const OPTIONS = [
   "coordination",
 ] as const satisfies readonly (keyof KeyspaceConfig)[];
 
-/** Whether a running replica can change from one configuration to the other at once. */
+/** Whether a running replica can change from one configuration to the other without a restart. */
 export function isLiveChange(before: ClusterConfig, after: ClusterConfig): boolean {
   return restOf(before) === restOf(after);
 }

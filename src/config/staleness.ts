@@ -21,11 +21,11 @@ const DIFFERING_KEYS_MAX = 20_000;
 /** Anti-entropy usually repeats a request after this time without an answer. */
 export const ANSWER_TIMEOUT_MS = 1000;
 
-/** A setting, and its part of the time until all copies are equal. */
+/** A setting, and its contribution to the time until all copies are equal. */
 interface Part {
   readonly name: string;
   readonly partMs: number;
-  /** The same part of the time, with the default setting. */
+  /** The contribution of the setting at its default value. */
   readonly defaultMs: number;
   readonly remedy: "lower" | "raise";
 }

@@ -1,4 +1,7 @@
-/** Detects appends that contradict the rules of Raft or the local log. `Raft` ignores them. @module */
+/**
+ * Detects appends that contradict the rules of Raft or the local log. `Raft` ignores such appends.
+ * @module
+ */
 import type { Append, MemberName } from "./messages.ts";
 import type { RaftLog } from "./raft_log.ts";
 

@@ -3,7 +3,7 @@ import type { Entry, MemberName, RaftMessage } from "./messages.ts";
 import type { ReadTicket } from "./read_rounds.ts";
 import type { HardState, SaveTicket } from "./saves.ts";
 
-/** One effect. The owner of the `Raft` carries it out. */
+/** One effect, which the owner of the `Raft` carries out. */
 export type RaftEffect<C> =
   /** Best effort: the message may be lost, repeated, delayed or reordered. */
   | { readonly kind: "send"; readonly to: readonly MemberName[]; readonly message: RaftMessage<C> }

@@ -1,6 +1,6 @@
 /**
- * A view: the members of a cluster that was started without a cluster file. Members exchange their views, and
- * the latest one wins. Pure.
+ * A view lists the members of a cluster that was started without a cluster file. Members exchange their
+ * views, and the latest view wins.
  * @module
  */
 import { idOf } from "./view_start.ts";
@@ -30,8 +30,8 @@ export function holdersOf({ members, copies = members.length }: View): readonly 
 }
 
 /**
- * The view between two others: at least the holders of both have copies. Why: the new holders copy the data
- * while the old ones still answer.
+ * The intermediate view of a change, in which at least the holders of both views have copies. Why: the new
+ * holders copy the data while the old ones still answer.
  */
 export function bridgeBetween(before: View, after: View): View {
   const { members } = viewOf(0, [...before.members, ...after.members], undefined);

@@ -1,7 +1,7 @@
 /**
- * Finds the data directory of a replica that starts without a cluster file. By default it is named after the
- * replica's address. If the letter case of the host name has changed since the directory was created, the
- * replica keeps its directory and its id.
+ * Finds the data directory of a replica that starts without a cluster file; by default the directory is named
+ * after the replica's address. If the letter case of the host name has changed since the directory was
+ * created, the replica keeps its directory and its id.
  * @module
  */
 import { basename, dirname, join, resolve } from "@std/path";
@@ -34,7 +34,7 @@ export async function directoryLike(path: string): Promise<string> {
   return names.includes(name) ? path : join(dirname(path), names.sort()[0] ?? name);
 }
 
-/** Whether no other replica is known to own the directory. The start reports all other problems. */
+/** Whether no other replica is known to own the directory. All other problems are reported at startup. */
 async function mayBelongTo(directory: string, { config, id }: ViewStart): Promise<boolean> {
   const names = await namesIn(directory);
   try {
@@ -53,7 +53,7 @@ async function namesIn(directory: string): Promise<string[]> {
   try {
     return (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name);
   } catch {
-    // The directory does not exist or cannot be read. The start reports the error if it matters.
+    // The directory does not exist or cannot be read. If the error matters, it is reported at startup.
     return [];
   }
 }

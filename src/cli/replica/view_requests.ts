@@ -15,7 +15,7 @@ const PREPARE_MS = 6000;
 /** Timeout for a change, which may copy a lot of data. */
 const CHANGE_MS = 180_000;
 
-/** The reason why a server cannot join others. In messages it follows the name of the server. */
+/** The reason why a server cannot join a cluster. In messages the reason follows the name of the server. */
 export const NO_ADDRESS =
   "was started with PORT and does not know its address; start it with IPPORT=ADDRESS:PORT instead";
 
@@ -37,7 +37,7 @@ export class ViewRequests {
   readonly #headers: Readonly<Record<string, string>>;
 
   constructor(secret: string | undefined) {
-    // Why UTF-8 bytes: `fetch` rejects characters above U+00FF in a header.
+    // The secret is sent as UTF-8 bytes. Why: `fetch` rejects characters above U+00FF in a header.
     const proof = secret && { Authorization: `Bearer ${utf8ByteString(secret)}` };
     this.#headers = { "Content-Type": "application/json", ...proof };
   }

@@ -1,6 +1,6 @@
 /**
- * Configuration of a replica from environment variables instead of a cluster file. `VIEW` lists the members,
- * `IPPORT` is the address of this member, and `K` is the number of copies. `PORT` alone starts a single
+ * Configures a replica from environment variables instead of a cluster file. `VIEW` lists the members,
+ * `IPPORT` is the address of this member, and `K` is the number of copies; `PORT` alone starts a single
  * replica.
  * @module
  */
@@ -189,8 +189,8 @@ function copyCount(text: string, memberCount: number): Result<number, string> {
  * The id of the member at an address. Ids of IPv4 addresses sort like the addresses. The K members with the
  * lowest ids hold copies. Wire format: never change it, because data directories and versions contain ids.
  *
- * Why leading zeros: `10.0.0.9` must sort before `10.0.0.10`. Why not r1, r2, …: a new member must not change
- * the ids of other members.
+ * Numbers are padded with zeros. Why: `10.0.0.9` must sort before `10.0.0.10`. Ids are not sequential (r1,
+ * r2, …). Why: a new member must not change the ids of other members.
  */
 export function idOf({ host, port }: Place): string {
   const end = `_${String(port).padStart(5, "0")}`;

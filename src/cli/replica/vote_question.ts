@@ -1,11 +1,11 @@
-/** Parses the questions that members send each other to agree on a configuration. @module */
+/** Parses the Paxos requests that members send each other to agree on a configuration. @module */
 import { type Agreed, configOf } from "../../config/agreed.ts";
 import type { Question } from "../../consensus/register.ts";
 import { PARTITIONERS } from "../../membership/partitioner.ts";
 import { isFields } from "../../transport/codec/fields.ts";
 import type { Known } from "./find_cluster.ts";
 
-/** Parses the question to a Paxos voter in a request; undefined if it is malformed. */
+/** Parses a request to a Paxos voter; undefined if the request is malformed. */
 export function questionIn(given: Readonly<Record<string, unknown>>): Question<Agreed> | undefined {
   const { kind, number, ballot, value, chosen } = given;
   if (kind === "learn") {

@@ -1,6 +1,6 @@
 /**
  * Splits a command line into words and flags, without knowing any command. Flags may appear anywhere before
- * `--`. A word that starts with `-` and a digit is a value, so `put 7 -1` works.
+ * `--`, and a word that starts with `-` and a digit is a value, so `put 7 -1` works.
  * @module
  */
 import { parseArgs } from "node:util";
@@ -35,8 +35,8 @@ export interface Arguments {
 /**
  * Parses a command line. Throws `UsageError`, for example for an unknown flag or a missing value.
  *
- * Why `node:util`: with its tokens a negative number can be told from a flag. @std/cli may take the word
- * after an unknown flag as its value.
+ * Uses `node:util`. Why: its tokens distinguish a negative number from a flag, and @std/cli may take the word
+ * after an unknown flag as the value of that flag.
  */
 export function parseArguments(args: readonly string[], known: Flags): Arguments {
   const { tokens } = parseArgs({

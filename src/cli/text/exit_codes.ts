@@ -1,6 +1,6 @@
 /**
- * The exit codes of `quartet client` and `quartet replica`, and their meanings. A test compares those of the
- * client with the manual.
+ * The exit codes of `quartet client` and `quartet replica`, and their meanings. A test compares the client's
+ * exit codes with the manual.
  * @module
  */
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";

@@ -1,7 +1,9 @@
 /**
- * Formats help pages for a terminal. A page is plain text: the first line is the title, a line in capitals is
- * a heading, unindented lines form a paragraph that is wrapped. An indented line with a gap of at least two
- * spaces is a term and its meaning; only the meaning is wrapped. Other indented lines are not wrapped.
+ * Formats help pages for a terminal.
+ *
+ * A page is plain text: the first line is the title, a line in capitals is a heading, and unindented lines
+ * form a paragraph that is wrapped. An indented line with a gap of at least two spaces is a term and its
+ * meaning; only the meaning is wrapped. Other indented lines are not wrapped.
  * @module
  */
 import type { Flags } from "./arguments.ts";
@@ -23,7 +25,7 @@ export interface HelpStyle {
 
 /**
  * Prints a page to stdout if the user asked for it, or to stderr after an invalid command line. With `--json`
- * it always goes to stdout.
+ * the page always goes to stdout.
  */
 export function showHelp(page: string, output: Output, { isAsked }: { isAsked: boolean }): void {
   const { paintOut, paintErr, widthOut, widthErr } = output;

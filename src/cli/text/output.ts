@@ -41,7 +41,7 @@ export class Output {
     this.widthErr = widthOfTerminal(Deno.stderr);
   }
 
-  /** The same output with `--json`. */
+  /** Returns this output in `--json` mode. */
   asJson(): Output {
     return this.isJson ? this : new Output({ ...this.#options, isJson: true });
   }

@@ -22,7 +22,7 @@ export interface ReceiptOptions {
    * own copy, which may be stale.
    */
   readonly isOwnCopy?: boolean;
-  /** Columns of the terminal; without it the receipt is one line. */
+  /** Columns of the terminal; if absent, the receipt is one line. */
   readonly widthMax?: number | undefined;
 }
 

@@ -1,4 +1,7 @@
-/** Ctrl-C for long-running verbs: the first signal stops a verb gracefully, the second at once. @module */
+/**
+ * Handles Ctrl-C for long-running verbs: the first signal stops a verb gracefully, the second at once.
+ * @module
+ */
 
 /** Exit code of unfinished work that Ctrl-C stopped, as in a shell. */
 export const EXIT_STOPPED = 130;

@@ -1,5 +1,5 @@
 /**
- * Tables and line wrapping. Widths are terminal columns: wide East Asian characters and emoji take two,
+ * Formats tables and wraps lines. Widths are terminal columns: wide East Asian characters and emoji take two,
  * combining marks none.
  * @module
  */
@@ -48,7 +48,7 @@ export function joinParts(parts: readonly string[], widthMax = Infinity): string
 export function wrapLine(line: string, widthMax = Infinity): string {
   if (widthOf(line) <= widthMax) return line;
   const lines: string[] = [];
-  // Why not split at runs of spaces: two spaces separate parts and must be kept.
+  // Splits at single spaces, not at runs of spaces. Why: two spaces separate parts and must be kept.
   for (const word of line.split(" ")) {
     const last = lines.at(-1);
     if (last === undefined) lines.push(word);

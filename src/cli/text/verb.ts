@@ -13,7 +13,7 @@ export interface Call {
   readonly keyspace?: string;
   /** Level of requests without a LEVEL; absent for the default level of the keyspace. */
   readonly level?: Level;
-  /** Whether stdin contains the commands, so that no value can be read from it. */
+  /** Whether stdin contains the commands, so that no value can be read from stdin. */
   readonly isStdinTaken?: boolean;
   /** The cluster file, or a newer configuration; absent with `--connect`, or without a cluster file. */
   readonly config?: ClusterConfig;

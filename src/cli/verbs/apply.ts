@@ -47,7 +47,7 @@ EXAMPLES
 
 async function applyFile(call: Call, options: ChangeOptions): Promise<number> {
   if (call.file === undefined) throw new UsageError("name the cluster file with --config FILE");
-  // Why read again: in a console, the user may have edited the file since the start.
+  // The file is read again. Why: in a console, the user may have edited the file since the console started.
   const { content } = await configOf(call.file);
   return await changeConfiguration(call, () => ok(content), options);
 }

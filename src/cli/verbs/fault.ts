@@ -116,8 +116,8 @@ function report(
   const isDown = ({ message }: Failure): boolean => !needsAll && message.startsWith("connection refused");
   const views = answers.flatMap(({ id, result }) => result.ok ? [{ id, faults: result.value }] : []);
   const failures = answers.flatMap(({ id, result }) => result.ok ? [] : [{ id, failure: result.failure }]);
-  // For heal and list, an unreachable replica is no error, unless no replica answers: an unreachable replica
-  // is probably down, and then has no faults.
+  // For heal and list, an unreachable replica is not an error, unless no replica answers. Why: an unreachable
+  // replica is probably down, and then has no faults.
   const isWrong = ({ failure }: { failure: Failure }): boolean =>
     needsAll || views.length === 0 || failure.code !== "unavailable";
   const wrong = failures.find(isWrong)?.failure;

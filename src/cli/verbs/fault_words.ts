@@ -1,4 +1,4 @@
-/** Parses the arguments of `fault`, and computes the fault of each replica. Pure. @module */
+/** Parses the arguments of `fault`, and computes the fault of each replica. @module */
 import { parseSpan } from "../../base/span_text.ts";
 import type { Fault } from "../../protocol/fault.ts";
 import { FAULT_DELAY_MS_MAX, FAULT_SKEW_MS_MAX } from "../../protocol/limits.ts";
@@ -67,8 +67,8 @@ function same(word: string, fault: Fault): FaultPlanner {
 /**
  * Isolates each replica of a group from all other groups. Replicas in no group still reach all others.
  *
- * Why cut both sides: a replica that is down gets no fault, but the faults of its peers still cut it off
- * after it restarts.
+ * Both sides of each link are cut. Why: a replica that is down gets no fault, but the faults of its peers
+ * still cut it off after it restarts.
  */
 function partitionPlan(words: readonly string[], members: readonly string[]): FaultPlan {
   const groups = words.map((word) => idsIn(word, members));

@@ -11,7 +11,7 @@ import { expiryText } from "../text/time.ts";
 import type { Action, Verb } from "../text/verb.ts";
 import { askHoldings, findHolders, type HoldingsView, type KeyView, pickReplicas } from "../view/cluster.ts";
 
-/** Longer keys and values are cut in the table; `--json` has them in full. */
+/** The table truncates keys and values that are longer than this; `--json` has them in full. */
 const KEY_WIDTH_MAX = 40;
 const VALUE_WIDTH_MAX = 24;
 

@@ -107,7 +107,8 @@ async function watchLeader(
   const { caller, output, isStdinTaken } = call;
   const cluster = await presentCluster(call);
   if (!cluster.ok) return reportFailure(cluster.failure, output);
-  // Why no signal in a console or a script: a console handles Ctrl-C itself, and a script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
+  // script ends at once.
   using signal = isStdinTaken === true ? undefined : new StopSignal(() => {});
   const stop = signal?.stop.signal ?? new AbortController().signal;
   const watch = new LeaderWatch();
@@ -159,7 +160,9 @@ function atMostOne(verb: Verb, words: readonly string[]): string | undefined {
   return words[0] === undefined ? undefined : plainWord(words[0]);
 }
 
-/** The named keyspace, or else the only strong one, or else that of `--keyspace` or `use`. */
+/**
+ * The named keyspace, or else the only strong keyspace, or else the keyspace set with `--keyspace` or `use`.
+ */
 async function keyspaceIn(call: Call, word: string | undefined): Promise<Result<string, Failure>> {
   const strong = await strongKeyspaces(call);
   if (!strong.ok) return strong;

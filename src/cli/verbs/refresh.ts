@@ -27,7 +27,7 @@ export function refreshTimes(
   };
 }
 
-/** Shows the statuses of all replicas repeatedly, until Ctrl-C, `q` or the end of the time. */
+/** Shows the statuses of all replicas repeatedly, until Ctrl-C, `q` or the time limit. */
 export async function refresh(
   call: Call,
   { everyMs, forMs }: { readonly everyMs: number; readonly forMs: number },

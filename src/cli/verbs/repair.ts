@@ -17,7 +17,9 @@ import { bytesText } from "../view/machines.ts";
 const NAMED_KEYS_MAX = 8;
 const KEY_WIDTH_MAX = 40;
 
-/** Without `--timeout`, the timeout for the answer of a replica is the longest repair plus this time. */
+/**
+ * Without `--timeout`, the client waits for a replica as long as the longest repair takes, plus this time.
+ */
 const GRACE_MS = 5000;
 
 /** `repair [KEYSPACE]` */
@@ -64,7 +66,8 @@ async function repair(
   const cluster = await presentCluster(call);
   if (!cluster.ok) return reportFailure(cluster.failure, call.output);
   const answers: RepairAnswer[] = [];
-  // Why not in parallel: a replica takes part in one comparison at a time, so others could end as busy.
+  // The replicas are asked in turn. Why: a replica takes part in one comparison at a time, so parallel
+  // comparisons could end as busy.
   for (const { id } of cluster.value.members) {
     answers.push(await ask(call, id, keyspace, isDryRun));
     const last = answers.at(-1)!.result;

@@ -25,7 +25,7 @@ EXAMPLES
     const [name, value] = words;
     if (words.length === 0) return listSettings;
     if (words.length !== 2) throw wordCountError(this, words);
-    // Why no confirmation: the command itself names the change.
+    // No confirmation is requested. Why: the command itself names the change.
     const options = { ...changeOptions(flags), isAgreed: true };
     return (call) => changeConfiguration(call, ({ content }) => withSetting(content, name!, value!), options);
   },

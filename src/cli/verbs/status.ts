@@ -74,7 +74,7 @@ function watch(call: Call, times: ReturnType<typeof refreshTimes>): Promise<numb
   }
   let move: MoveView | undefined;
   return refresh(call, times, (views, screen) => {
-    // Why the move of the previous refresh is shown: this function cannot wait for the new one.
+    // Shows the move that the previous refresh found. Why: this function cannot wait for `findMove`.
     findMove(call, views).then((found) => move = found, () => {});
     if (output.isJson) output.json(statusObject(views, statusesIn(views).length > 0, move));
     else {screen.draw(
@@ -152,7 +152,9 @@ export function statusLines(views: readonly StatusView[], paint: Paint, widthMax
   return formatTable(fittingRows(rows, widthMax), { widthMax, paint: paintCell });
 }
 
-/** Columns left out on a narrow terminal, in this order. The table of links shows what `sees` contains. */
+/**
+ * Columns left out on a narrow terminal, in this order. The table of links also has the content of `sees`.
+ */
 const SPARE_COLUMNS = ["epoch", "sees"];
 
 /**

@@ -70,7 +70,7 @@ async function waitFor(call: Call, condition: Condition, ids: string | undefined
   }
 }
 
-/** The result of the work; undefined after the timeout. */
+/** The result of the work; undefined if the work times out. */
 async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<undefined>((resolve) => {

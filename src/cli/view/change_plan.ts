@@ -1,4 +1,4 @@
-/** Describes a change of the agreed configuration, before it is made and while keys move. Pure. @module */
+/** Describes a change of the agreed configuration, before the change is made and while keys move. @module */
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placement/copies.ts";
@@ -57,7 +57,7 @@ export function planOf(
   if (changes.length === 0 && JSON.stringify(before) !== JSON.stringify(after)) {
     changes.push("other parts of the file change");
   }
-  // A replica that the move adds does not count yet, so nothing is lost without it.
+  // A replica that the move adds does not count towards levels yet, so no data is lost without that replica.
   const lost = gone.filter((id) => counting.members.some((member) => member.id === id));
   const isTooMany = joining.length > olds.length + 1;
   return {
@@ -105,7 +105,7 @@ function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
   });
 }
 
-/** One line for each replica that copies keys: how much, and how long it takes. */
+/** One line for each replica that copies keys, with the amount and the duration. */
 export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
   return copies.map(({ replica, keys, bytes, keys_per_second, bytes_per_second, takes_ms }) => {
     const rate = `${keys_per_second} keys/s (${bytesText(bytes_per_second)}/s)`;

@@ -37,7 +37,9 @@ export interface KeyView {
 /** The copies on several replicas, in key order. */
 export interface HoldingsView {
   readonly replicas: readonly string[];
-  /** The replicas of each key. Undefined if the placement is unknown; then all asked ones are compared. */
+  /**
+   * The replicas of each key. Undefined if the placement is unknown; then all asked replicas are compared.
+   */
   readonly holders?: KeyHolders;
   readonly failures: ReadonlyMap<string, Failure>;
   readonly keys: readonly KeyView[];
@@ -138,7 +140,7 @@ export async function askDigest(caller: Caller): Promise<Result<Digest, Failure>
 }
 
 /**
- * Asks each replica for its versions of `keys`; if that is empty, of all keys of the keyspace, up to
+ * Asks each replica for its versions of `keys`. If `keys` is empty, asks for all keys of the keyspace, up to
  * `pagesMax` pages. Replicas outside `holders` are not asked: versions left on them do not count as copies.
  */
 export async function askHoldings(
@@ -200,7 +202,7 @@ async function askReplica(
     const page = await askPage(caller, replica, { ...request, after: last ? last.key : undefined });
     if (!page.ok) return page;
     entries.push(...page.value.entries);
-    // Why check the length: an empty page with `more` would be requested again forever.
+    // An empty page ends the listing. Why: an empty page with `more` would be requested again forever.
     hasMore = page.value.more && page.value.entries.length > 0;
   }
   return ok({ entries, isCut: hasMore });

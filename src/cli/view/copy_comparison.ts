@@ -35,7 +35,8 @@ export class CopyComparison {
     const open: string[] = [];
     let isBusy = false;
     let hasMore = false;
-    // Why ask each replica: one that still has a tombstone may miss the difference from a peer without it.
+    // Every replica is asked. Why: a replica that still has a tombstone may miss the difference from a peer
+    // without that tombstone.
     for (const id of ids) {
       const request = { op: "repair", keyspace: name, dry_run: true, brief: true } as const;
       const { result } = await this.#call.caller.ask(id, request);

@@ -1,4 +1,4 @@
-/** Finds differences between the configurations of replicas, and broken links. Pure. @module */
+/** Finds broken links, and differences between the configurations of replicas. @module */
 import type { PeerStatus, Status } from "../../protocol/reply.ts";
 
 /** One sentence for each field that differs, and usually for each broken link to a peer that others reach. */
@@ -26,7 +26,7 @@ function differingFields(statuses: readonly Status[]): string[] {
 function brokenLinks(statuses: readonly Status[]): string[] {
   return statuses.flatMap(({ id, peers, warnings = [] }) =>
     peers.filter((peer) => !peer.alive).flatMap((peer) => {
-      // The replica's own warning says more.
+      // The replica's own warning is more detailed.
       if (warnings.some(({ name }) => name === `unreachable:${peer.id}`)) return [];
       const isReached = (other: PeerStatus): boolean => other.id === peer.id && other.alive;
       const witness = statuses.find((other) => other.peers.some(isReached));

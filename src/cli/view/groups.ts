@@ -91,8 +91,8 @@ function whyLeaderless(members: readonly MemberView[]): string {
     const roles = members.map(({ id, group: { role } }) => `${id} ${role.replace("_", "-")}`);
     return `none: ${roles.join(", ")}${isMajorityLost(members) ? "; see replica --accept-loss" : ""}`;
   }
-  // Why name only the replicas that do not answer: the replica that bootstraps the group waits for them, and
-  // the other live replicas wait for that replica.
+  // Only replicas that do not answer are named. Why: the replica that bootstraps the group waits for them,
+  // and the other live replicas wait for that replica.
   const live = new Set(members.map(({ id }) => id));
   const missing = new Set(
     members.flatMap(({ group }) => group.waits_for ?? []).filter((id) => !live.has(id)),

@@ -1,4 +1,7 @@
-/** The replicas of a key, computed from the configuration or from a replica's digest of it. @module */
+/**
+ * The replicas of a key, computed from the configuration or from a replica's configuration digest.
+ * @module
+ */
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { PARTITIONERS } from "../../membership/partitioner.ts";

@@ -1,4 +1,4 @@
-/** The placement of a key: its token and its preference list. Pure. @module */
+/** The placement of a key: its token and its preference list. @module */
 import { ok, type Result } from "../../base/failure.ts";
 import { hash64, hexOf } from "../../base/hash64.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -42,7 +42,7 @@ function tokenOf(keyspace: Keyspace, key: Parameters<Keyspace["cellOf"]>[0]): To
     case "all":
       return { kind: "none" };
     case "byte-ordered": {
-      // Why `===`: the cells of a range share one list.
+      // The lists are compared by identity. Why: the cells of a range share one list.
       const replicas = keyspace.replicasOfCell(cell);
       let [first, last] = [cell, cell];
       while (first > 0 && keyspace.replicasOfCell(first - 1) === replicas) first--;

@@ -1,4 +1,4 @@
-/** Detects changes of the leader of a strong keyspace from repeated answers of its replicas. Pure. @module */
+/** Detects changes of the leader of a strong keyspace from repeated answers of its replicas. @module */
 import { leaderOf, type MemberView } from "./groups.ts";
 
 /** A group without a leader is reported after this time. */
@@ -20,7 +20,10 @@ export interface LeaderChange {
   readonly term: number;
   /** The new leader; absent if there is none. */
   readonly leader?: string;
-  /** Estimated time without a leader before this one; absent for the first leader, or if there is none. */
+  /**
+   * Estimated time without a leader before this change; absent for the first leader, or if there is no
+   * leader.
+   */
   readonly withoutMs?: number;
 }
 

@@ -35,7 +35,7 @@ export function clockLeadMs({ peers }: Status): number | undefined {
   const offsets = peers.flatMap(({ alive, clock_offset_ms }) =>
     alive && clock_offset_ms !== undefined ? [clock_offset_ms] : []
   );
-  // Why `0 -`: a minus would turn 0 into -0.
+  // Subtracts from 0. Why: a unary minus would turn 0 into -0.
   return offsets.length === 0 ? undefined : 0 - referenceClockMs(offsets);
 }
 

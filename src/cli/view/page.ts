@@ -27,7 +27,9 @@ export function headedTable(
   });
 }
 
-/** The replicas' own warnings, and those about stalled writes, different configurations and broken links. */
+/**
+ * The replicas' own warnings, and warnings about stalled writes, different configurations and broken links.
+ */
 export function warningLines(statuses: readonly Status[], { paint, widthMax }: PageStyle): string[] {
   return [
     ...statuses.flatMap(({ id, warnings = [] }) => warnings.map(({ text }) => `${id}: ${text}`)),
@@ -36,7 +38,7 @@ export function warningLines(statuses: readonly Status[], { paint, widthMax }: P
   ].flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n"));
 }
 
-/** The warning of a replica whose writes wait for its storage engine; empty if they do not. */
+/** The warning for a replica whose writes wait for its storage engine; empty if no writes wait. */
 function stallText({ id, storage }: Status): string[] {
   if (!storage?.stalled) return [];
   return [`${id}: writes wait for the disk; compactions have ${bytesText(storage.debt_bytes)} left to write`];

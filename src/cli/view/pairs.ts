@@ -7,7 +7,7 @@ import type { PeerStatus } from "../../protocol/reply.ts";
 import { printable } from "../text/output.ts";
 import { statusesIn, type StatusView } from "./cluster.ts";
 
-/** The table of links, the header first; empty if no replica answered or there is only one. */
+/** The table of links, the header first; empty if no replica answered or there is only one replica. */
 export function linkRows(views: readonly StatusView[]): string[][] {
   return views.length < 2 ? [] : pairRows("sees", views, linkText);
 }

@@ -1,4 +1,4 @@
-/** Requests per second, failures and latencies, from two statuses of each replica. Pure. @module */
+/** Computes requests per second, failures and latencies from two statuses of each replica. @module */
 import type { RequestStatus, Status } from "../../protocol/reply.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { printable } from "../text/output.ts";
@@ -7,10 +7,7 @@ import { printable } from "../text/output.ts";
 export interface Rate {
   readonly perSecond: number;
   readonly failedPerSecond: number;
-  /**
-   * Latency that half of the requests did not exceed; undefined without requests, `Infinity` above the
-   * largest bound.
-   */
+  /** Upper bound of the median latency; undefined without requests, `Infinity` above the largest bound. */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
 }

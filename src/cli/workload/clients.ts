@@ -1,6 +1,5 @@
 /**
- * The clients of `workload`, which send the requests that the simulator's generator draws, and record a
- * history.
+ * The clients of `workload`. They send requests from the simulator's generator, and record a history.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -25,7 +24,7 @@ const BACK_OFF_MS = 100;
 /** A client skips requests that are late by more than this. */
 const LATE_MS_MAX = 1000;
 
-/** Values are padded to a random length, at most this one. */
+/** Values are padded to a random length, up to this maximum. */
 const VALUE_CHARS = 40;
 
 /** Options of the clients. */
@@ -130,7 +129,8 @@ export class WorkloadClients {
       deletePerMille: 100,
       valueChars: VALUE_CHARS,
       wanderPerMille: 50,
-      // Why no traces: a traced request waits for the last copy, which takes long if a replica is down.
+      // Requests are not traced. Why: a traced request waits for the last copy, which is slow if a replica is
+      // down.
       tracePerMille: 0,
       levelsOf: (op) => [(op === "get" ? plan.readLevel : plan.writeLevel) ?? "QUORUM"],
       keyspacesAt: () => [{

@@ -1,6 +1,6 @@
 /**
- * The cluster during a workload: its members and the replicas of each key. Records in the history how a
- * change of the configuration affects them.
+ * Tracks the members and the replicas of each key during a workload. Records in the history how a change of
+ * the configuration affects them.
  * @module
  */
 import { encodeCopies, encodeDiskLoss, encodeFault, encodeHolders } from "../../checker/history/encoder.ts";
@@ -16,14 +16,14 @@ import type { HistoryWriter } from "./history_writer.ts";
 
 /** The cluster of a workload. `follow` applies changes of its configuration. */
 export class WorkloadCluster {
-  /** The ids of the members. The list is changed in place, because the clients keep it. */
+  /** The ids of the members. The list is changed in place, because the clients hold a reference to it. */
   readonly ids: string[];
   readonly #caller: Caller;
   readonly #keys: readonly WireKey[];
   #members: readonly ReplicaAddress[];
   #keyspace: KeyspaceConfig;
   #holders: KeyHolders;
-  /** The greatest number of copies so far. */
+  /** The highest replication factor so far. */
   #copies: number;
   /** The number of the last configuration from `follow`. */
   #number = 0;

@@ -22,7 +22,7 @@ const FOLLOW_MS = 1000;
 /** A replica that does not answer within this time is considered down. */
 const SILENCE_MS = 1000;
 
-/** After a longer round trip, the clock in an answer is too imprecise. */
+/** If a round trip takes longer than this, the clock reading in the answer is too imprecise. */
 const ROUND_TRIP_MS_MAX = 250;
 
 /**

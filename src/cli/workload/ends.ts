@@ -1,5 +1,6 @@
 /**
- * Records the existing versions before a workload. After it, reads all keys and compares the copies.
+ * Records the existing versions before a workload. After the workload, reads all keys and compares the
+ * copies.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -110,7 +111,8 @@ export async function compareAfter(
     leave,
   );
   if (unhealthy.length > 0) {
-    // Why name only the replicas that are down, if any: the others may be unhealthy only because of them.
+    // If some replicas are down, only those are named. Why: the other replicas may be unhealthy only as a
+    // result.
     const causes = (watch.down.length > 0 ? watch.down : unhealthy).join(" ");
     if (!leave.aborted) {
       note(

@@ -1,8 +1,11 @@
-/** Writes a history to a file line by line, so that it is readable even if the client is killed. @module */
+/**
+ * Writes a history to a file line by line, so that the file is readable even if the client is killed.
+ * @module
+ */
 import { UsageError } from "../text/arguments.ts";
 import { OutputLostError, writeWhole } from "../text/output.ts";
 
-/** A history file, and the clock for the times in it. */
+/** A history file, and the clock for its timestamps. */
 export class HistoryWriter implements Disposable {
   readonly #file: Deno.FsFile;
   readonly #startMs = performance.now();

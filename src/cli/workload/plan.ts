@@ -1,4 +1,4 @@
-/** Parses the flags of `workload`. Pure. @module */
+/** Parses the flags of `workload`. @module */
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount } from "../../protocol/level.ts";

@@ -81,7 +81,8 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
   const present = await presentCluster(call);
   const config = present.ok && present.value.config || call.config;
   const keyspace = keyspaceOf(plan, config, call.keyspace);
-  // Why before the history is opened: if no replica can be reached, an existing history must not be emptied.
+  // The cluster is contacted before the history is opened. Why: if no replica can be reached, an existing
+  // history must not be emptied.
   const { result } = await caller.request({ op: "status" });
   if (!result.ok) return reportFailure(result.failure, output);
   const seed = plan.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;

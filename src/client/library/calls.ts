@@ -56,14 +56,14 @@ const DECISIONS: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * Whether a failure also holds for earlier attempts. `too_large` without a coordinator is only the limit of
- * one replica.
+ * Whether a failure also applies to earlier attempts. `too_large` without a coordinator reflects only the
+ * limit of one replica.
  */
 function isDecision({ code, coordinator }: Failure): boolean {
   return DECISIONS.has(code) && (code !== "too_large" || coordinator !== undefined);
 }
 
-/** Pauses before the next attempts. The last one repeats. */
+/** Pauses between attempts. The last pause repeats. */
 const PAUSES_MS = [5, 20, 50, 100, 250];
 
 /** Longest timeout of a call: twice the longest `request_timeout_ms`, and a second more. */
@@ -78,8 +78,8 @@ export interface Limits {
   readonly endMs: number;
   readonly signal: AbortSignal | undefined;
   /**
-   * Set if the request joins several calls. It is then usually not repeated after `unavailable`, because each
-   * call may succeed alone, for example during an upgrade.
+   * Set if the request joins several calls. Such a request is usually not repeated after `unavailable`,
+   * because each call may succeed alone, for example during an upgrade.
    */
   readonly isJoined?: true;
 }
@@ -115,7 +115,10 @@ export class Calls {
     this.#parent = parent;
   }
 
-  /** Calls that stay with one replica as long as it answers them, whatever happens to the calls of this object. */
+  /**
+   * Returns a `Calls` with its own coordinator, which is kept as long as it answers. A failover of this
+   * object does not affect the new one.
+   */
   apart(): Calls {
     return new Calls(this.#caller.beside(), this.#limits, this);
   }
@@ -131,7 +134,7 @@ export class Calls {
 
   /** Sends a request, and repeats it after temporary failures if this is safe and there is time. */
   send(request: Request, limits: Limits): Promise<Result<Reply, Failure>> {
-    // Why callbacks and not `await`: each promise costs as much as several other steps of a call.
+    // Uses callbacks, not `await`. Why: each promise costs as much as several other steps of a call.
     return new Promise((resolve) =>
       this.#attempt({
         request,
@@ -151,7 +154,8 @@ export class Calls {
     if (signal?.aborted) {
       return call.resolve(fail(unknown ?? aborted(request, signal, { wasSent: false })));
     }
-    // Why not always the shorter time: if there is no time for two attempts, one long attempt is better.
+    // An attempt gets all the time left if two attempts do not fit. Why: one long attempt is then more likely
+    // to succeed.
     const limitMs = call.isRepeatable && leftMs >= 2 * attemptMs ? attemptMs : leftMs;
     if (signal === undefined) {
       return this.#caller.send(request, limitMs, (outcome) => this.#onOutcome(call, outcome));
@@ -174,7 +178,8 @@ export class Calls {
     const isOver = !isTemporary(failure) || call.leftMs <= 0 ||
       call.unknown !== undefined && !call.isRepeatable ||
       call.limits.isJoined === true && call.unknown === undefined && failure.code === "unavailable";
-    // Why also at the end: later calls must not wait for the same replica again.
+    // The coordinator changes even after the last attempt. Why: later calls must not wait for the same
+    // replica again.
     if (isTemporary(failure)) this.#caller.turnAway(replica);
     if (isOver) return call.resolve(fail(call.unknown ?? failure));
     setTimeout(() => this.#attempt(call), pauseMs);

@@ -1,4 +1,4 @@
-/** Watches keys for applications: the changes of `client/watch.ts`, one after the other. @module */
+/** Watches keys for applications, and yields the changes from `client/watch.ts` one at a time. @module */
 import type { Change } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { watchKeys } from "../watch.ts";
@@ -25,7 +25,10 @@ export interface WatchOptions {
   readonly onReset?: () => void;
 }
 
-/** Begins a watch immediately. Why not a generator function: a generator begins only on the first read. */
+/**
+ * Begins a watch immediately, and so is not a generator function. Why: a generator begins only on the first
+ * read.
+ */
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
@@ -33,9 +36,10 @@ export function watchChanges(
 ): AsyncGenerator<Change, void, void> {
   const end = new AbortController();
   if (signal?.aborted) end.abort();
-  // Why not `AbortSignal.any`: Node 20.0 does not have it.
+  // Avoids `AbortSignal.any`. Why: Node 20.0 does not have it.
   signal?.addEventListener("abort", () => end.abort(), { signal: end.signal });
-  // Why apart: on another replica of an eventual keyspace the watch would have to begin again.
+  // The watch has its own coordinator. Why: in an eventual keyspace, a watch has to begin again on another
+  // replica.
   const own = calls.apart();
   const batches = watchKeys({
     ask: async (request) => {

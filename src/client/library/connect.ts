@@ -20,20 +20,21 @@ import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 /** The cluster, and the defaults of all calls. */
 export interface ConnectOptions {
   /**
-   * Addresses of replicas, such as `127.0.0.1:7411`. With one address, the client asks that replica for the
-   * others, and begins with it. With several, it uses only these, and begins with a random one.
+   * Addresses of replicas, such as `127.0.0.1:7411`. With one address, the client begins with that replica
+   * and asks it for the others. With several, the client uses only these addresses, and begins with a random
+   * one.
    */
   readonly addresses?: string | readonly string[];
   /**
-   * The path of a `cluster.toml`, instead of `addresses`. Its secret is used, unless another one is set here
-   * or in the environment.
+   * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
+   * in these options or in the environment.
    */
   readonly config?: string;
   /** The secret of the cluster, if it has one. */
   readonly secret?: string;
   /** The keyspace; by default `default_keyspace` of the cluster. */
   readonly keyspace?: string;
-  /** The level of reads, and of writes to eventual keyspaces; by default that of the keyspace. */
+  /** The level of reads, and of writes to eventual keyspaces; by default the keyspace's default level. */
   readonly level?: Level;
   /**
    * Maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it

@@ -1,7 +1,8 @@
 /**
- * Joins calls that are made at the same time on one keyspace, so that many calls cost one request. Each call
- * gets its own answer. In a strong keyspace, gets share one transaction and puts another. In an eventual
- * keyspace, puts share a `put_many`, and gets are sent alone.
+ * Joins concurrent calls on one keyspace, so that many calls cost one request. Each call gets its own answer.
+ *
+ * In a strong keyspace, gets share one transaction and puts another. In an eventual keyspace, puts share a
+ * `put_many`, and gets are sent alone.
  *
  * The level in a successful answer shows whether a keyspace is strong. Until a get has succeeded, gets are
  * sent alone. The same holds for puts.
@@ -19,8 +20,8 @@ import { type Calls, isTemporary, type Limits, remainingOf } from "./calls.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
 
 /**
- * Maximum number of calls in one request. Why not as many as a replica accepts: with several requests in
- * flight, the client handles one answer while the replicas work on the next.
+ * Maximum number of calls in one request; fewer than a replica accepts. Why: with several requests in flight,
+ * the client handles one answer while the replicas work on the next request.
  */
 const JOINED_MAX = 64;
 /** After a transaction was too large, `countMax` grows by this each time calls are sent. */
@@ -119,7 +120,7 @@ export class JoinedCalls {
       chars += sizeOf(request);
       const isOver = at - begin >= Math.floor(lane.countMax) || chars > SMALL_VALUE_BYTES ||
         written.has(key) ||
-        // The default keyspace may have changed since the lane was learned.
+        // The default keyspace may have changed since the lane was created.
         keyspace !== calls[begin]!.request.keyspace ||
         limits.timeoutMs !== calls[begin]!.limits.timeoutMs || level !== calls[begin]!.level;
       if (isOver) {
@@ -149,7 +150,7 @@ export class JoinedCalls {
     const answers = result.ok && result.value.kind === "answers" ? result.value.answers : [];
     for (const [at, call] of calls.entries()) {
       const answer = answers[at] ?? result;
-      // `Calls` has already repeated the whole request after temporary failures, but no single put.
+      // `Calls` has already retried the whole request after temporary failures, but not the individual puts.
       const mayRepeat = !answer.ok && isDefinite(answer.failure) &&
         (result.ok ? isTemporary(answer.failure) : !isTemporary(answer.failure));
       if (mayRepeat && performance.now() < call.limits.endMs) this.#sendAlone(call, remainingOf(call.limits));
@@ -164,8 +165,8 @@ export class JoinedCalls {
     const then = calls.map(({ request }) => operationOf(request));
     const request: TransactionRequest = { op: "txn", keyspace, if: [], then, else: [] };
     const result = op === "get"
-      // Why half of the time: one key may delay the others, for example if its value has expired and cannot
-      // be removed.
+      // The transaction gets only half of the time. Why: one key may delay the others, for example if its
+      // value has expired and cannot be removed.
       ? await this.#calls.send(request, { ...halfOf(limits), isJoined: true })
       : await this.#writes.send(request, { ...limits, isJoined: true }, undefined);
     if (result.ok && result.value.kind === "transacted") {
@@ -224,7 +225,7 @@ function isShortText(value: unknown, charsMax: number): boolean {
   return typeof value === "string" && value.length <= charsMax && value.isWellFormed();
 }
 
-/** Half of the time if that is enough for one attempt, else all of it. */
+/** Half of the time limit if that is enough for one attempt, else the whole limit. */
 function halfOf(limits: Limits): Limits {
   const { timeoutMs, attemptMs, endMs } = limits;
   if (timeoutMs < 2 * attemptMs) return limits;
@@ -246,7 +247,7 @@ function answerOf(
   { value, version, created }: OperationResult,
   { acked, owed, repaired, ...rest }: Receipt,
 ): Result<Reply, Failure> {
-  // Why copies of the lists: callers may change them.
+  // The lists are copied. Why: callers may change them.
   const lists = { acked: [...acked], owed: [...owed], repaired: [...repaired] };
   const receipt = { ...rest, ...lists, version, ...(created && { created }) };
   if (op !== "get") return ok({ kind: "written", receipt });

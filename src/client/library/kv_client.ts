@@ -1,6 +1,6 @@
 /**
- * The client for applications: one keyspace of a cluster, with typed results. `connect` makes the first one.
- * All clients that are derived from it share its connections.
+ * The client for applications: one keyspace of a cluster, with typed results. `connect` creates the first
+ * client, and all clients derived from that client share its connections.
  * @module
  */
 import { base64Of, bytesOfBase64 } from "../../base/bytes.ts";
@@ -48,11 +48,11 @@ export interface Reading {
   readonly key: WireKey;
   /** Absent if the key does not exist. */
   readonly value?: string;
-  /** The version of the value; for a missing key that of its delete or expired value, if known. */
+  /** The version of the value; for a missing key, the version of its tombstone or expired value, if known. */
   readonly version?: VersionName;
   /** All concurrent versions of the value, if there are several. */
   readonly siblings?: readonly Sibling[];
-  /** Pass it to the next write of this key; for keyspaces with siblings. */
+  /** The context to pass to the next write of this key; for keyspaces with siblings. */
   readonly context?: string;
   /** The answer may lack writes that the session has seen. */
   readonly maybe_stale?: true;
@@ -85,7 +85,7 @@ export interface BatchResult extends OperationResult {
   readonly error?: QuartetError;
 }
 
-/** The keyspace of a client, and the level of its calls that have none. */
+/** The keyspace of a client, and the default level of its calls. */
 export interface Defaults {
   readonly keyspace: string | undefined;
   readonly level: Level | undefined;
@@ -145,7 +145,7 @@ export class KvClient implements AsyncDisposable {
     const { ttl_ms, context, level } = options;
     const { keyspace } = this.#defaults;
     const session = this.#session?.token;
-    // Why not `#where`: puts are frequent, and `#where` copies all fields.
+    // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
     const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
     return receiptOf(valueOf(await this.#write(request, options)));
   }
@@ -277,7 +277,7 @@ export class KvClient implements AsyncDisposable {
   async getBytes(key: WireKey, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
     const value = await this.get(key, options);
     const bytes = value === undefined ? undefined : bytesOfBase64(value);
-    // Why a copy: small buffers share their memory.
+    // Returns a copy. Why: small buffers share their memory.
     if (bytes !== undefined) return new Uint8Array(bytes);
     if (value === undefined) return undefined;
     throw new TypeError(`the value of key ${JSON.stringify(key)} is not base64; read it with get`);
@@ -288,16 +288,18 @@ export class KvClient implements AsyncDisposable {
     return await this.put(key, base64Of(value), options);
   }
 
-  /** The same cluster with another keyspace. Without `level`, the default level of that keyspace applies. */
+  /**
+   * Returns a client for another keyspace of the same cluster. Without `level`, the default level of that
+   * keyspace applies.
+   */
   keyspace(name: string, { level }: { readonly level?: Level } = {}): KvClient {
     return new KvClient(this.#parts, { keyspace: name, level }, this.#session);
   }
 
   /**
-   * The same keyspace in a session: each call sees everything that earlier successful calls of the session
-   * have written or read, through any replica, if a reachable replica has it. Scans and watches ignore the
-   * session.
-   * `token` continues the session of another process.
+   * Returns a client for the same keyspace with a session: each call sees everything that earlier successful
+   * calls of the session have written or read, through any replica, if a reachable replica has the data.
+   * Scans and watches ignore the session. `token` continues the session of another process.
    */
   session(token = ""): KvClient {
     return new KvClient(this.#parts, this.#defaults, new SessionToken(token));
@@ -384,7 +386,7 @@ function isMissing(result: Result<Reply, Failure>): result is Extract<typeof res
   return !result.ok && result.failure.code === "not_found";
 }
 
-/** The part of a reading that missing keys have too. */
+/** The fields of a read result that are also present for a missing key. */
 function readingOf(
   key: WireKey,
   { version, context, maybe_stale }: Pick<Failure, "version" | "context" | "maybe_stale">,

@@ -1,7 +1,7 @@
 /**
- * Gives each write to a strong keyspace an identity (`once`), so that it can be repeated and still happens at
- * most once. The client registers before its first write to a keyspace. The answer also shows whether the
- * keyspace is strong: eventual keyspaces refuse the registration.
+ * Gives each write to a strong keyspace an identity (`once`), so that the write can be retried and still
+ * happens at most once. The client registers before its first write to a keyspace, and so learns the mode:
+ * eventual keyspaces refuse the registration.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -41,8 +41,8 @@ export class OnceWrites {
   }
 
   /**
-   * Sends a write. In strong keyspaces it may be repeated even while its outcome is unknown. `level` is the
-   * default for eventual keyspaces.
+   * Sends a write. In strong keyspaces the write may be repeated even while its outcome is unknown. `level`
+   * is the default for eventual keyspaces.
    */
   send(request: WriteRequest, limits: Limits, level: Level | undefined): Promise<Result<Reply, Failure>> {
     const registration = this.#registrationIn(request.keyspace ?? "");
@@ -68,11 +68,12 @@ export class OnceWrites {
   ): Promise<Result<Reply, Failure>> {
     const { keyspace } = request;
     const { window } = registration;
-    // Why before the registration: the window has room now, but other writes may fill it in the meantime.
+    // The sequence number is taken before the registration. Why: the window has room now, but other writes
+    // may fill it in the meantime.
     const sequence = window.begin()!;
     if (registration.isStrong === undefined) {
-      // Why each of several concurrent first writes registers: each has its own time limit, and registering
-      // twice changes nothing.
+      // Concurrent first writes each register. Why: each write has its own time limit, and registering twice
+      // changes nothing.
       const result = await this.#calls.send({ op: "register", keyspace, client: window.client }, limits);
       if (!result.ok && result.failure.code !== "malformed_request") {
         window.end(sequence);

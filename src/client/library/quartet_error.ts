@@ -7,7 +7,7 @@ export class QuartetError extends Error {
   override readonly name = "QuartetError";
   readonly code: ErrorCode;
   /**
-   * `true`: nothing happened, and nothing will. `false`: if the call was a write, it may have happened, or
+   * `true`: the call had no effect and never will. `false`: if the call was a write, it may have happened, or
    * may still happen.
    */
   readonly definite: boolean;

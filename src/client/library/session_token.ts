@@ -21,8 +21,8 @@ export class SessionToken {
 }
 
 /**
- * The token of both sessions together, or the later token if they cannot be joined. Why not always the later
- * token: the answers to concurrent requests extend one session, and each may lack the writes of the others.
+ * Joins two tokens, or returns the later token if they cannot be joined. Why: the answers to concurrent
+ * requests extend one session, and even the later token may lack the writes of the other requests.
  */
 function joined(one: string, other: string): string {
   const [earlier, later] = one < other ? [one, other] : [other, one];

@@ -85,7 +85,8 @@ async function changed(
   const mode = config?.keyspaces.get(keyspace ?? config.defaultKeyspace)?.mode;
   let isStrong = mode !== "eventual";
   for (let tries = 1;; tries++) {
-    // Why a session: the answer then has a context, which gives the put a later version.
+    // A get in an eventual keyspace uses a session. Why: the answer then has a context, which gives the put a
+    // later version.
     const asked = isStrong ? { level: "LINEARIZABLE" } as const : { level, session: "" };
     const { result: found } = await caller.request({ op: "get", ...common, ...asked });
     if (!found.ok && isStrong && mode === undefined && found.failure.code === "malformed_request") {

@@ -37,10 +37,10 @@ import {
 /** The form of a value that is text, and is not in a file. */
 const TEXT: ValueForm = { isBinary: false };
 
-/** Longer user input is cut in messages. */
+/** Messages truncate user input that is longer than this. */
 const WORD_WIDTH_MAX = 40;
 
-/** A longer current value is cut in the message after a conflict. */
+/** The message about a conflict truncates a current value that is longer than this. */
 const HELD_WIDTH_MAX = 200;
 
 /** The paragraph about LEVEL in the help of several verbs. */
@@ -320,7 +320,7 @@ const CURLY = "[\u2018-\u201f]";
 const CURLY_BEGIN = new RegExp(`^${CURLY}`);
 const CURLY_AROUND = new RegExp(`^${CURLY}.*${CURLY}$`, "s");
 
-/** Describes a likely typing or pasting mistake in a key or value, which is used anyway. */
+/** Describes a likely typing or pasting mistake in a key or value. The key or value is used anyway. */
 function suspicionOf(value: string): string | undefined {
   if (CURLY_AROUND.test(value)) return "with its curly quotes; only ' and \" quote";
   if (/^[^\s;]+;$/.test(value)) return "with its semicolon; commands need none";
@@ -376,7 +376,7 @@ export async function perform(
   }
   const reply = result.value;
   if (output.isJson) output.json({ ...replyObject(reply), elapsed_ms: Math.round(elapsedMs * 1000) / 1000 });
-  // Why print no value if it is too old: the reader of a pipe sees the exit code too late.
+  // A value that is too old is not printed. Why: the reader of a pipe sees the exit code too late.
   else if (reply.kind === "value" && !isTooOld && !isListed) printValue(output, reply.value, form);
   if (isListed && !isTooOld) listSiblings(output, result, options.nowMs);
   if (reply.kind === "value" || reply.kind === "written") {

@@ -92,7 +92,8 @@ function parseRange(verb: Verb, { words, flags }: Arguments): Range {
 
 async function list(call: Call, range: Range & { readonly isKeysOnly: boolean }): Promise<number> {
   const { output } = call;
-  // Why no signal in a console or a script: a console handles Ctrl-C itself, and a script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
+  // script ends at once.
   using signal = call.isStdinTaken === true ? undefined : new StopSignal(() => {});
   const stopped = stopOf(signal);
   let count = 0;
@@ -154,7 +155,7 @@ async function askPage(
   if (!result.ok) return result;
   if (result.value.kind !== "page") return fail(unexpectedAnswer(result.value.kind));
   const { page } = result.value;
-  // Why: the same page would be requested again forever.
+  // A page that does not advance is an error. Why: the same page would be requested again forever.
   if (page.more && (page.last === undefined || page.last === after)) {
     return fail({ code: "internal", message: "the replica sent a page that does not advance the listing" });
   }
@@ -168,7 +169,7 @@ function show(output: Output, page: Page): void {
   }
 }
 
-/** The line of each entry. Why escape even for a pipe: keys and values may contain line breaks. */
+/** One line for each entry, escaped even for a pipe. Why: keys and values may contain line breaks. */
 export function entryLines(
   entries: readonly Pick<PageEntry, "key" | "value">[],
   output: Output,
@@ -217,6 +218,7 @@ function countText(count: number): string {
 function onwardText(after: WireKey | undefined): string {
   if (after === undefined) return "";
   const word = quoteWord(String(after));
-  // After a space, a word that starts with two dashes would be refused.
+  // A value that starts with a dash follows `=`. Why: after a space, a word with two leading dashes would be
+  // refused.
   return `; continue with --after${word.startsWith("-") ? "=" : " "}${word}`;
 }

@@ -8,7 +8,7 @@ import { CommandReader, isBlankLine, splitWords } from "../../console/words.ts";
 import { UsageError } from "../../text/arguments.ts";
 import { cut } from "../../text/table.ts";
 
-/** Longer user input is cut in messages. */
+/** Messages truncate user input that is longer than this. */
 const SHOWN_MAX = 60;
 
 const IF_ALLOWED = "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists";

@@ -14,7 +14,7 @@ export const TTL_FLAG: Flags = {
   },
 };
 
-/** The field `ttl_ms` for `--ttl`, if that is given. Throws `UsageError`. */
+/** The field `ttl_ms` for `--ttl`, if the flag is given. Throws `UsageError`. */
 export function ttlFlag(flags: Arguments["flags"]): { ttl_ms?: number } {
   const text = flags.get("ttl");
   return text === undefined ? {} : { ttl_ms: parseTtlMs(text, "--ttl") };
@@ -32,8 +32,8 @@ export function parseTtlMs(text: string, what: string, others = ""): number {
 }
 
 /**
- * The exit code of a successful request. If the replica has ignored the expiry time, because it runs an
- * earlier version, prints a warning, and the exit code is not 0.
+ * The exit code of a successful request. If the replica runs an earlier version and has ignored the expiry
+ * time, prints a warning and returns a non-zero code.
  */
 export function ttlExitCode(
   { ttl_ms }: { readonly ttl_ms?: number | undefined },

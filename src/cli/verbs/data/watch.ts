@@ -58,7 +58,8 @@ interface Given {
 
 async function watch(call: Call, given: Given, forMs: number | undefined): Promise<number> {
   const { caller, output, keyspace, isStdinTaken } = call;
-  // Why no signal in a console or a script: a console handles Ctrl-C itself, and a script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
+  // script ends at once.
   using signal = isStdinTaken === true ? undefined : new StopSignal(() => end.abort());
   const end = new AbortController();
   const timer = forMs === undefined ? undefined : setTimeout(() => end.abort(), forMs);
@@ -125,7 +126,8 @@ export function watchObjects({ changes, next, isReset, isStale }: WatchBatch): R
   const state = { next, ...(isStale ? { maybe_stale: true } : {}) };
   const reset = isReset ? [{ ok: true, reset: true }] : [];
   if (changes.length === 0) return [...reset, { ok: true, ...state }];
-  // Only the last object has the cursor. In an earlier object it would skip the changes that follow.
+  // Only the last object has the cursor. Why: a watch that resumed from an earlier object would skip the rest
+  // of the batch.
   const objects = changes.map((change, index) => ({
     ok: true,
     ...change,
