@@ -106,7 +106,7 @@ function answerBy(pattern: Pattern | undefined): Answer {
 
 /** Random operations of four clients on two keys. Gets return any value of the key, usually a recent one. */
 function draw(random: Random, { deletesPerMille }: { readonly deletesPerMille: number }): Operation[] {
-  // Why usually another key than before: violations within a session hide those of causality.
+  // A client usually switches keys. Why: violations within a session hide violations of causality.
   const before = ["x", "x", "y", "y"];
   const drafts = Array.from({ length: random.between(4, 14) }, (_, index) => {
     const client = random.below(4);

@@ -172,7 +172,8 @@ Deno.test("10,000 operations over 10 keys by 10 clients, one in a hundred unknow
     keyCount: 10,
     unknownPerMille: 10,
   });
-  // Why steps and not seconds: the machine may be busy. On an idle one it takes a tenth of a second.
+  // The limit is in steps, not seconds. Why: the machine may be busy. An idle machine needs a tenth of a
+  // second.
   assertEquals(judgeLinearizability({ operations }, 300_000), {
     violations: [],
     measured: "every key is linearizable",

@@ -12,7 +12,7 @@ import { registerRun } from "./register_run.ts";
  */
 function draw(random: Random, { hasVersions }: { readonly hasVersions: boolean }): Operation[] {
   const count = random.between(4, 12);
-  // Why usually another key than before: violations within a session hide those of causality.
+  // A client usually switches keys. Why: violations within a session hide violations of causality.
   const before = ["x", "x", "x"];
   const keyOf = (client: number): string => {
     return before[client] = random.chance(200) ? before[client]! : before[client] === "x" ? "y" : "x";

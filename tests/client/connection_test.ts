@@ -198,7 +198,7 @@ Deno.test("Requests on a connection that the replica refused are definite failur
 
 Deno.test("A replica without room for a connection says so, and a client goes on with another", async () => {
   const ports = freePorts("r1", "r2");
-  // Why a configuration for each: a peer would take the place of a client.
+  // Each replica has its own configuration. Why: a peer would take the connection slot of a client.
   await using r2 = new FakeReplica(configOf({ ports: { r2: ports.r2 } }), "r2");
   for (const limits of [{ socketsMax: 0 }, { connectionsMax: 0 }]) {
     await using r1 = new FakeReplica(configOf({ ports: { r1: ports.r1 } }), "r1", limits);

@@ -121,7 +121,8 @@ clusterTest(
       u: `u${number}`,
       value: `v${number}`,
     }));
-    // Why also lose messages: a write that is only delayed reaches r3 before anything that went through r2.
+    // Messages from r1 to r3 are also dropped. Why: a write that is only delayed reaches r3 before anything
+    // that went through r2.
     await fault(cluster, "one-way", "r1", "r3", "--for", "10m");
     await fault(cluster, "delay", "r1,r2,r3", DELAY, "--for", "10m");
     const beginMs = performance.now();

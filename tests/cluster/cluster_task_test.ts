@@ -55,7 +55,7 @@ class Bench implements AsyncDisposable {
       env: { NO_COLOR: "1", npm_command: "" },
       stdout: "piped",
       stderr: "inherit",
-      // Why detached: a terminal also gives each command its own process group.
+      // The child is detached. Why: a terminal also gives each command its own process group.
       detached: true,
     }).spawn();
     this.#children.push(child);
@@ -160,7 +160,7 @@ Deno.test("Ctrl-C in the terminal stops all replicas once, and their logs are sh
     what: "a line of a log",
   });
   // Like a terminal, send signals to the whole process group. `deno task` forwards Ctrl-C a second time.
-  // Why Ctrl-Z first: a stopped process would not handle Ctrl-C.
+  // Ctrl-Z comes first. Why: a stopped process would not handle Ctrl-C.
   Deno.kill(-foreground.child.pid, "SIGTSTP");
   await eventually(() => foreground.output.includes("cluster | Ctrl-Z does not suspend"), {
     withinMs: 10_000,

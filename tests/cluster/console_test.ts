@@ -12,7 +12,8 @@ function consoleTest(name: string, replicas: number, body: (cluster: LocalCluste
   Deno.test({
     ...unless(whyNot, name),
     fn: async () => {
-      // Why a long timeout: on a busy machine, a replica may get no processor time for a second.
+      // The failure timeout is long. Why: on a busy machine, a replica may get no processor time for a
+      // second.
       await using cluster = await LocalCluster.start({
         replicas,
         settings: { failure_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
@@ -31,14 +32,14 @@ function consoleTest(name: string, replicas: number, body: (cluster: LocalCluste
 
 function openConsole(cluster: LocalCluster, ...flags: string[]): Terminal {
   const [command, args] = quartetCommand(binaryUnderTest(), ["client", "--config", cluster.config, ...flags]);
-  // Why 200 columns: no message is wrapped.
+  // The terminal has 200 columns. Why: no message may be wrapped.
   const env = { QUARTET_HISTORY: join(cluster.directory, "history") };
   return Terminal.open(command, args, { columns: 200, env });
 }
 
 /**
- * Types text, waits until the terminal shows it, and presses Tab. Why wait: readline treats text that arrives
- * at once as pasted.
+ * Types text, waits until the terminal shows it, and only then presses Tab. Why: readline treats text that
+ * arrives at once as pasted.
  */
 async function complete(terminal: Terminal, typed: string, completed: string): Promise<void> {
   await terminal.type(typed);

@@ -45,7 +45,8 @@ async function fill(
  * Fills the disks until all replicas report that they are full, and a put from the command line is refused.
  * Resolves to the result of this put.
  *
- * Why several attempts: a compaction or a new table may make room, and then the replica accepts puts again.
+ * Makes several attempts. Why: a compaction or a new table may free space, and then the replica accepts puts
+ * again.
  */
 async function fillAndPut(
   cluster: LocalCluster,

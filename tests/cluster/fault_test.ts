@@ -27,7 +27,7 @@ async function untilAlive(
   }, { withinMs: 20_000, what: `${replica} sees ${expected.join(" ") || "no peer"} alive` });
 }
 
-/** Waits until all replicas see each other alive. Why not `wait up`: a command takes longer. */
+/** Waits until all replicas see each other alive, without running `wait up`. Why: a command takes longer. */
 async function untilAllAlive(client: ClusterClient, { ids }: LocalCluster): Promise<void> {
   await Promise.all(ids.map((id) => untilAlive(client, id, ids.filter((other) => other !== id))));
 }

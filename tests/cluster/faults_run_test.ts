@@ -59,7 +59,8 @@ Deno.test(`No acknowledged write is lost in ${SECONDS} s of faults, and all copi
     assertEquals([...run.counts.keys()].sort(), [...new Set(Object.values(HANDS).flat())].sort());
 
     const lines = await historyLines(history);
-    // Why check this: judges excuse the writes on a lost disk, and no fault here loses a disk.
+    // The history must report no lost disk. Why: judges excuse the writes on a lost disk, and no fault here
+    // loses a disk.
     assertEquals(lines.filter(({ type }) => type === "disk_loss"), [], "a replica lost its directory");
     // The judge must find a violation if a written key is missing on all replicas, or if a get returns an old
     // value.

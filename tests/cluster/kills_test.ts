@@ -26,8 +26,9 @@ clusterTest(`No acknowledged write is lost or missed by a get under ${KILLS} kil
 const SLOW_KEYS = 200;
 const HINTS_PER_SECOND = 25;
 
-// Why slowly: otherwise, a replica receives the missed writes within milliseconds of its return, and a get
-// that asks too few replicas is rarely noticed. Here, the copies stay stale for a second or two.
+// Hints are delivered slowly. Why: otherwise, a replica receives the missed writes within milliseconds of its
+// return, and a get that asks too few replicas is rarely noticed. Here, the copies stay stale for a second or
+// two.
 clusterTest("The same if missed writes arrive slowly", {
   keyspace: { read_repair: "off" },
   settings: { hints_per_second: HINTS_PER_SECOND },

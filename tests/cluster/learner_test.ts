@@ -58,7 +58,7 @@ Deno.test(`H17: a wiped follower gets ${KEYS} keys in a snapshot and has a vote 
   assert(partCount > 1, "the follower needed no snapshot");
   await cluster.assertConverged({ withinMs: WITHIN_MS });
   let verdict: Verdict | undefined;
-  // Why several attempts: a busy replica may be late with one of hundreds of pages of its versions.
+  // Makes several attempts. Why: a busy replica may be late with one of hundreds of pages of its versions.
   await cluster.until(async () => (verdict = await cluster.verdict("linearizable")) !== undefined, {
     withinMs: WITHIN_MS,
     what: "all replicas list their versions",

@@ -54,7 +54,7 @@ clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`
       count++;
     }
   };
-  // Why `allSettled`: if one client fails, the test must not end before the others have stopped.
+  // Uses `allSettled`. Why: if one client fails, the test must not end before the others have stopped.
   const applications = Promise.allSettled(Array.from({ length: CLIENTS }, (_, client) => work(client)));
   const beganMs = performance.now();
   const names = Object.keys(VALUES);

@@ -92,7 +92,8 @@ Deno.test({
       );
 
       await Promise.all(ids.map((id) => cluster.kill9(id)));
-      // Why one after another: each start reads all data of the replica, and has a time limit.
+      // The replicas start one after another. Why: each start reads all data of the replica, and has a time
+      // limit.
       for (const id of ids) await cluster.start(id);
       await cluster.waitUp();
       show("restarted;");

@@ -54,7 +54,7 @@ clusterTest(
     assertStringIncludes(two.stderr, "acked r1 r2 (TWO of 4)  owed r3 r4");
     assertEquals((await cluster.client("get", "8", "TWO")).stdout, "with two\n");
 
-    // Why not the command line: on a busy machine, the start of a command takes a second.
+    // The timed put bypasses the command line. Why: on a busy machine, a command takes a second to start.
     const beginMs = performance.now();
     const answer = await client.ask("r1", { op: "put", key: 7, value: "refused", level: "QUORUM" });
     const elapsedMs = performance.now() - beginMs;
@@ -142,7 +142,7 @@ clusterTest("With read repair alone, replicas that were down receive the keys th
     const got = await cluster.client("get", key, "ALL", "--coordinator", "r3");
     assertEquals(got.stdout, `${value}\n`, got.stderr);
   }
-  // Why measure from here: on a busy machine, the gets may take longer than the limit.
+  // The time is measured from here. Why: on a busy machine, the gets may take longer than the limit.
   await expectConverged(cluster, client, { sinceMs: performance.now(), values: MISSED });
 });
 

@@ -9,7 +9,7 @@ clusterTest("A paused replica does not block the others, and receives the missed
 }, async (cluster) => {
   using client = new ClusterClient(cluster, 1000);
   await client.expect("r1", { op: "put", key: 1, value: "before", level: "ALL" });
-  // Why connect before the pause: requests on an open connection are not refused, and must time out.
+  // Connects before the pause. Why: requests on an open connection are not refused, and must time out.
   await client.expect("r3", { op: "get", key: 1 });
   await cluster.pause("r3");
 

@@ -58,7 +58,7 @@ for (const differing of [1, DIFFERING]) {
       const before = await cluster.cableBytes();
       await cluster.heal();
       const beginMs = performance.now();
-      // Why ask only r1: requests to r2 would also use the cable.
+      // Asks only r1. Why: requests to r2 would also use the cable.
       await eventually(async () => {
         const agreedMs = (await client.status("r1")).peers[0]?.agreed_ms_ago ?? Infinity;
         return agreedMs < performance.now() - beginMs;

@@ -73,7 +73,8 @@ Deno.test("A secret file that is missing, too short, too long or readable by oth
   const path = join(cluster.directory, "secret");
   const refusal = async (text: string | undefined, mode?: number): Promise<string> => {
     if (text !== undefined) await writeSecret(cluster, text, mode);
-    // Why the client: a replica that is not refused would run forever. Both read the secret in the same way.
+    // Runs the client, not a replica. Why: a replica that is not refused would run forever. Both read the
+    // secret in the same way.
     const { code, stderr } = await cluster.client("status");
     assertEquals(code, 2, stderr);
     assert(!stderr.includes("hunter2"), stderr);

@@ -57,7 +57,7 @@ Deno.test("With four members and K = 3, the three members with copies coordinate
   for (const own of view) members.start({ VIEW: view.join(","), IPPORT: own, K: "3" });
   await met(view);
   const [first = "", , , proxy = ""] = view;
-  // Why ALL: every later get must find a value.
+  // Writes at ALL. Why: every later get must find a value.
   for (let key = 0; key < KEYS; key++) {
     await eventually(async () => {
       const path = `/v1/keyspaces/kv/keys/k${key}?level=ALL`;
@@ -95,7 +95,8 @@ clusterTest(
       const { peers } = await client.status("r4");
       return (peers.find(({ id }) => id === "r1")!.heard_ms_ago ?? 0) > 50;
     }, { withinMs: 2000, what: "r1 falls silent" });
-    // Why three requests: the replicas of the key take turns, so r1 would coordinate one of them.
+    // Sends each request three times. Why: the replicas of the key take turns, so r1 would coordinate one of
+    // the requests.
     for (const level of ["ONE", "TWO"] as const) {
       for (
         const request of [{ op: "put", key: 2, value: "after", level }, { op: "get", key: 1, level }] as const

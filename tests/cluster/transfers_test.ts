@@ -40,7 +40,7 @@ class Bank {
     this.#cluster = cluster;
   }
 
-  /** The text of a balance. Why a number after it: the judge needs values that differ. */
+  /** The text of a balance, followed by a serial number. Why: the judge needs values that differ. */
   textOf(balance: number): string {
     return `${balance} ${++this.#writeCount}`;
   }
@@ -103,7 +103,7 @@ class Bank {
       this.operations.push({
         ...access,
         ...(access.op === "get" && results !== undefined && { value: results[at]!.value }),
-        // Why a new client for each operation: in a history, a client has only one operation at a time.
+        // Each operation gets a new client. Why: in a history, a client has only one operation at a time.
         client: this.operations.length + 1,
         required: 2,
         coordinator: "",
@@ -149,7 +149,7 @@ Deno.test(`The sum of ${ACCOUNTS.length} accounts never changes in ${SECONDS} s 
       await pause(own.below(200));
     }
   };
-  // Why `allSettled`: a wrong sum must not end the test before the cluster can be stopped.
+  // Uses `allSettled`. Why: a wrong sum must not end the test before the cluster can be stopped.
   const working = Promise.allSettled(Array.from({ length: CLIENTS }, (_, index) => work(index)));
   let faultCount = 0;
   /** Waits until clients have made some more transfers, also while a replica is away. */
@@ -176,7 +176,7 @@ Deno.test(`The sum of ${ACCOUNTS.length} accounts never changes in ${SECONDS} s 
   assert(await bank.audit(clients[0]!), "the last audit failed");
   for (const kv of clients) kv.close();
   const { transferCount, auditCount, operations } = bank;
-  // Why several files: a long run has more operations than one file may have.
+  // Splits the history into several files. Why: a long run has more operations than one file may have.
   for (let at = 0; at < ACCOUNTS.length; at += ACCOUNTS_TOGETHER) {
     const accounts = ACCOUNTS.slice(at, at + ACCOUNTS_TOGETHER);
     const some = operations.filter(({ key }) => accounts.includes(key));

@@ -27,7 +27,7 @@ async function expectFilled(cluster: LocalCluster, client: ClusterClient, id: st
 }
 
 clusterTest("H7: a replica that lost its directory counts towards no level until it is filled", {
-  // Why without hints and anti-entropy: the wiped replica must get all data by filling.
+  // Hints and anti-entropy are off. Why: the wiped replica must get all data by filling.
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
 }, async (cluster) => {
   using client = new ClusterClient(cluster);

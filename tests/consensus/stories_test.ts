@@ -35,7 +35,7 @@ function fileOf(story: Story): URL {
 
 for (const [story, sentence] of Object.entries(STORIES) as [Story, string][]) {
   Deno.test(`${sentence} (${story}.txt)`, () => {
-    // Why several seeds: no transcript may depend on the election timeouts that are drawn.
+    // Plays the story with several seeds. Why: no transcript may depend on the random election timeouts.
     for (let seed = 0; seed < 5; seed++) {
       const group = new GroupByHand({ seed });
       playTranscript(fileOf(story), (command) => group.run(command));

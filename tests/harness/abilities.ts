@@ -13,10 +13,10 @@ export function unless(
   return { name: why === undefined ? name : `${name} (ignored: ${why})`, ignore: why !== undefined };
 }
 
-/** Why a test that needs Linux cannot run here; undefined if it can. */
+/** The reason why a test that needs Linux cannot run here; undefined if it can. */
 export const WHY_NOT_LINUX: string | undefined = Deno.build.os === "linux" ? undefined : "it needs Linux";
 
-/** Why a test that runs these programs cannot run here; undefined if it can. */
+/** The reason why a test that runs these programs cannot run here; undefined if it can. */
 export async function whyNoProgram(...names: readonly string[]): Promise<string | undefined> {
   for (const name of names) if (!await hasProgram(name)) return `there is no ${name} here`;
   return undefined;
@@ -27,7 +27,7 @@ export async function hasProgram(name: string): Promise<boolean> {
   return (await runCommand("sh", ["-c", `command -v ${name}`])).code === 0;
 }
 
-/** Why `strace` cannot attach to another process here; undefined if it can. */
+/** The reason why `strace` cannot attach to another process here; undefined if it can. */
 export async function whyNoStrace(): Promise<string | undefined> {
   if (!await hasProgram("strace")) return "there is no strace here";
   const child = new Deno.Command("sleep", { args: ["60"] }).spawn();
@@ -41,7 +41,7 @@ export async function whyNoStrace(): Promise<string | undefined> {
   }
 }
 
-/** Why this user cannot mount a small file system here; undefined if mounting works. */
+/** The reason why this user cannot mount a small file system here; undefined if mounting works. */
 export async function whyNoMount(): Promise<string | undefined> {
   if (Deno.build.os !== "linux") return "it needs Linux";
   try {

@@ -66,8 +66,8 @@ export function writeClusterToml(
 /**
  * Picks loopback addresses that are probably free.
  *
- * Why a separate loopback host on Linux: while a replica is down, another connection could take its port on
- * 127.0.0.1. Other systems may have only 127.0.0.1.
+ * Uses a separate loopback host on Linux. Why: while a replica is down, another connection could take its
+ * port on 127.0.0.1. Other systems may have only 127.0.0.1.
  */
 export function pickPlaces(count: number): Place[] {
   const ids = Array.from({ length: count }, (_, index) => `r${index + 1}`);

@@ -18,8 +18,8 @@ export interface Blow {
 }
 
 /**
- * The faults of each loop. Why `kill` twice: crashes are the most important test for acknowledged writes, so
- * they are twice as frequent.
+ * The faults of each loop. `kill` is listed twice, so it is twice as frequent. Why: crashes are the most
+ * important test for acknowledged writes.
  */
 export const HANDS = {
   processes: ["kill", "pause", "kill"],

@@ -108,7 +108,8 @@ export class KillRun {
         ? { op: "put", key, value, level: "TWO" }
         : { op: "get", key, level: "THREE" };
       const isOk = await this.#perform(client, { index, coordinator, request, key });
-      // Why change after a success too: a replica that has just restarted is the most likely to lack a write.
+      // A client sometimes changes its coordinator after a success too. Why: a replica that has just
+      // restarted is the most likely to lack a write.
       if (!isOk || random.chance(MOVES_PER_MILLE)) turn++;
       await pause(THINK_MS);
     }

@@ -64,7 +64,7 @@ exec ${words} "$@"
   }
 }
 
-/** Why this user cannot limit memory here; undefined if the limits work. */
+/** The reason why this user cannot limit memory here; undefined if the limits work. */
 export async function whyNoMemoryGroup(): Promise<string | undefined> {
   try {
     await using _groups = await MemoryGroups.make(1, 2 ** 30);

@@ -13,7 +13,7 @@ import { binaryUnderTest, type CommandResult, runCommand } from "./processes.ts"
 
 const UP_WITHIN = "30s";
 
-/** Why this user cannot create network namespaces here; undefined if the namespaces work. */
+/** The reason why this user cannot create network namespaces here; undefined if the namespaces work. */
 export async function whyNoNamespaces(): Promise<string | undefined> {
   if (Deno.build.os !== "linux") return "only Linux has network namespaces";
   const missing = await whyNoProgram("ip");
@@ -126,7 +126,8 @@ export class NamespaceCluster implements AsyncDisposable {
     for (const [index, { id, host }] of this.places.entries()) {
       const [namespace, port] = [this.#namespace(id), `${tag}p${index}`];
       await this.#add(["netns", "add", namespace], ["netns", "del", namespace]);
-      // Why remove the link by name: deleting a namespace may remove its end of the cable late, or never.
+      // The cleanup removes the link by name. Why: deleting a namespace may remove its end of the cable late,
+      // or never.
       await this.#add(["link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", namespace], [
         "link",
         "del",

@@ -64,7 +64,7 @@ export async function runCommand(
   const child = new Deno.Command(command, {
     args: [...args],
     cwd: ROOT,
-    // Why `npm_command`: the tests may have been started with npx, which some messages mention.
+    // Clears `npm_command`. Why: the tests may have been started with npx, which some messages mention.
     env: { NO_COLOR: "1", npm_command: "", ...env },
     stdin: "piped",
     stdout: "piped",

@@ -277,8 +277,8 @@ export class RealCluster implements AsyncDisposable {
     const member = this.#requireKnown(replica);
     const view = await askHoldings(this.#caller, [member], keyspace, []);
     const failure = view.failures.get(replica);
-    // Why throw: a replica without an answer would look empty, and if no replica answered, all copies would
-    // look equal.
+    // Throws if a running replica does not answer. Why: that replica would look empty, and if no replica
+    // answered, all copies would look equal.
     if (failure !== undefined && this.#processes.isRunning(replica)) {
       throw new Error(`${replica} does not list its versions: ${failure.message}`);
     }

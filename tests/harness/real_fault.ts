@@ -54,7 +54,7 @@ const FIELDS: Fields = {
  */
 export function planFault(planned: RealFault, memberIds: readonly string[]): FaultPlan {
   const { kind, replicas = [], peers = [], forMs = 0, delayMs = 0, skewMs = 0, perMille = 0 } = planned;
-  // Why a check at run time: tests run without type checks.
+  // The kind is checked at run time. Why: tests run without type checks.
   if (!REAL_FAULT_KINDS.includes(kind)) {
     throw new TypeError(`a real cluster has no fault "${kind}"; it has: ${REAL_FAULT_KINDS.join(", ")}`);
   }

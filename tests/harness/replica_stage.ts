@@ -120,7 +120,7 @@ export class ReplicaStage {
     const random = new Random(++this.#life * 1000 + Number(this.id.slice(1)));
     const { config, id, epoch } = this;
     const log: Log = { write: (level, text) => void this.said.push(`${level}: ${text}`) };
-    // Why no log: the message about the Merkle leaves of an empty disk is not from the replica.
+    // Discards the log. Why: the message about the Merkle leaves of an empty disk is not from the replica.
     const leaves = leavesOf(config, { write: () => {} });
     this.disk.recover(leaves, config);
     this.#replica = new Replica({

@@ -7,5 +7,5 @@ const wallMs = Date.now;
 const shiftMs = Number(Deno.env.get("QUARTET_TEST_SHIFT_MS"));
 Date.now = () => wallMs() + shiftMs;
 
-// Why a dynamic import: static imports are evaluated before the clock is shifted.
+// The import is dynamic. Why: static imports are evaluated before the clock is shifted.
 await import("../../main.ts");

@@ -21,8 +21,8 @@ export class SmallDisk implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // Why `--lazy`: a child process inherits all open files until it calls exec, and other tests start
-    // processes meanwhile.
+    // Unmounts lazily. Why: a child process inherits all open files until it calls exec, and other tests
+    // start processes meanwhile.
     await runCommand("umount", ["--lazy", this.directory]);
     await Deno.remove(this.directory);
   }

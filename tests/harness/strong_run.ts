@@ -116,8 +116,8 @@ export class StrongRun {
       const { outcome, value, code } = await this.#cluster.ask(request, { through: ids[turn % ids.length]! });
       this.#counts[outcome]++;
       if (outcome === "ok") this.#okMs.push(this.#cluster.nowMs);
-      // Why return to the first replica: otherwise all clients could end up at one replica, and a fault there
-      // would stop them all.
+      // A client returns to its first replica. Why: otherwise all clients could end up at one replica, and a
+      // fault there would stop them all.
       if (outcome === "ok" || code === "conflict") turn = index;
       else turn++;
       if (outcome === "ok" && value !== undefined) seen.set(key, value);

@@ -53,8 +53,8 @@ export class VirtualTime {
 }
 
 /**
- * Waits until all promises that can settle have settled. Why not a `MessageChannel`: its events may run
- * before a long chain of promises has settled.
+ * Waits until all promises that can settle have settled. Does not use a `MessageChannel`. Why: its events may
+ * run before a long chain of promises has settled.
  */
 function settle(): Promise<void> {
   return new Promise((resolve) => void setImmediate(() => resolve()));

@@ -56,7 +56,7 @@ export class RawHttp implements Disposable {
    * Reads the next response. `isHead`: it has no body; `pauseMs`: pause before each piece, to read slowly.
    */
   async answer({ isHead = false, pauseMs = 0 } = {}): Promise<RawAnswer> {
-    // Why not search after each piece: V8 would copy the growing text every time.
+    // The text is not searched after each piece. Why: V8 would copy the growing text every time.
     let needed = 0;
     while (true) {
       while (this.#text.length < needed && !this.#isEnded) await this.#read({ pauseMs });
@@ -171,7 +171,7 @@ export class EchoServer implements AsyncDisposable {
   }
 }
 
-/** Why a sleep: these tests are about slow clients. */
+/** Sleeps in real time. Why: these tests are about slow clients. */
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -25,7 +25,7 @@ Deno.test("etcd's syncs are those of its log, and two for each commit of its sto
   assertEquals(syncsIn(""), 0);
 });
 
-/** Why etcd cannot be measured here. */
+/** The reason why etcd cannot be measured here; undefined if it can. */
 const whyNoEtcd = WHY_NOT_LINUX ??
   await PEERS.etcd.version().then(() => undefined, () => "etcd or Go is not installed");
 

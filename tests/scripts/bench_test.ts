@@ -146,7 +146,7 @@ const hasRedis = await hasProgram("redis-server");
 Deno.test({
   ...unless(WHY_NOT_LINUX, `Bench measures a real cluster${hasRedis ? ", in turn with a real Redis" : ""}`),
   async fn(): Promise<void> {
-    // Why a mix: puts and gets in the time of one run.
+    // Uses a mixed load. Why: one run then covers both puts and gets.
     const shape = ["--clients", "4", "--keys", "100", "--seconds", "1", "--rounds", "1", "--generators", "2"];
     const options = parseBenchOptions(["--ops", "mix", ...shape]);
     await using quartet = await startQuartet(options);

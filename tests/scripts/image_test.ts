@@ -102,7 +102,7 @@ Deno.test({
   },
 });
 
-/** Why `buildah` cannot build images here; undefined if it can. */
+/** The reason why `buildah` cannot build images here; undefined if it can. */
 async function whyNoBuildah(): Promise<string | undefined> {
   if (!await hasProgram("buildah")) return "there is no buildah here";
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });

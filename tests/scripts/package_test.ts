@@ -34,7 +34,7 @@ console.log(await simulated.get(7), entry?.value);
 
 /** Runs a command, and returns its output. Throws if it fails. */
 async function run(cwd: string, command: string, ...args: readonly string[]): Promise<string> {
-  // Why a PATH with this Deno: the command of the package must find it.
+  // The PATH includes this Deno. Why: the command of the package must find Deno.
   const env = {
     PATH: `${cwd}/bin:${Deno.env.get("PATH")}`,
     NO_COLOR: "1",
@@ -64,7 +64,7 @@ Deno.test(
   async () => {
     const folder = await makeFolder();
     await makePackage(join(folder, "made"));
-    // Why without the optional package: it is Deno itself, which takes 100 MB.
+    // Omits the optional package. Why: that package is Deno itself, which takes 100 MB.
     await run(folder, "npm", "install", "--omit=optional", "--no-audit", "--no-fund", "./made.tgz");
     assertEquals(await run(folder, "npx", "quartet", "--version"), `quartet ${deno.version}\n`);
     assertStringIncludes(await run(folder, "npx", "quartet", "replica", "--help"), "USAGE");

@@ -4,7 +4,7 @@ import { CorruptionError } from "../../src/storage/corruption.ts";
 import { DirectoryError } from "../../src/storage/identity.ts";
 import { StoreUnderTest, write } from "./store_under_test.ts";
 
-/** Why an engine cannot be opened. */
+/** The error from opening the engine, or "opened" if there is none. */
 async function failureOf(store: StoreUnderTest): Promise<unknown> {
   store.disk.kill();
   return await store.time.finish(store.beginOpen().then(() => "opened", (cause: unknown) => cause));

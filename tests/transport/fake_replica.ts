@@ -40,8 +40,8 @@ export function configOf(
 /**
  * Ports on 127.0.0.1 on which nothing listens, by id.
  *
- * Why below 30000: the system gives higher ports to servers that ask for any, and to connections, so a test
- * that runs at the same time could get a port that was free a moment ago.
+ * The ports are below 30000. Why: the system assigns higher ports to connections and to servers that ask for
+ * any port, so a concurrent test could get a port that was free a moment ago.
  */
 export function freePorts<Id extends string>(...ids: Id[]): Record<Id, number> {
   const listeners = ids.map(listenLow);

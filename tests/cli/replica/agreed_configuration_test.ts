@@ -8,7 +8,7 @@ import { freePorts } from "../../transport/fake_replica.ts";
 
 Deno.test("H17: a vote on a change is on disk before it is answered, and is refused if it cannot be stored", async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "quartet-vote-" });
-  // Why a file: in a new directory the replica would ask other members for the configuration.
+  // Creates a file first. Why: in a new directory the replica would ask other members for the configuration.
   await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
   const config = configOf({ memberCount: 3 });
   const opened = await AgreedConfiguration.open({ id: "r1", dataDirectory, config }, {

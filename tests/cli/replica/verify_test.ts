@@ -169,7 +169,7 @@ function runInspection(path: string): Promise<CommandResult> {
 }
 
 Deno.test("A directory that another user owns is refused with the reason", () => {
-  // Why no real directory: the user of the test may be root, who can read all of them.
+  // Uses no real directory. Why: the test may run as root, who can read every directory.
   const denied = new Deno.errors.PermissionDenied("Permission denied (os error 13): readdir '/data/r1'");
   const refusal = refusalOf(Object.assign(denied, { code: "EACCES" }), "/data/r1");
   assert(refusal instanceof InspectionRefusedError);

@@ -87,7 +87,8 @@ Deno.test("H19 while replicas are killed, no write happens twice, and only unkno
   const counts = Array.from({ length: CLIENTS }, () => count(kv, endMs));
   const fills = Array.from({ length: CLIENTS }, (_, client) => fill(items, `${client}/`, endMs));
   while (performance.now() < endMs) {
-    // Why the leader: its log has writes that are committed after its death, and their answers are lost.
+    // Kills the leader. Why: its log has writes that are committed after its death, and their answers are
+    // lost.
     const status = await cluster.status("r1");
     const leader = status?.groups?.[0]?.leader ?? "r1";
     await cluster.kill(leader);

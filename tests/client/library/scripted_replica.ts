@@ -65,7 +65,7 @@ export class ScriptedReplica implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listener.close();
-    // Why not `close`: in Deno 2.8 it neither ends a pending read nor notifies the other side.
+    // Avoids `close`. Why: in Deno 2.8, `close` neither ends a pending read nor notifies the other side.
     await Promise.all([...this.#open].map((socket) => socket.closeWrite().catch(() => {})));
     await this.#serving;
   }

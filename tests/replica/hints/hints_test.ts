@@ -41,7 +41,7 @@ function r4Status(stage: ReplicaStage): { hints: number; hint_bytes: number } {
 
 /** A cluster in which `holder` has 1200 hints for r2, which is down. */
 function withManyHints(holder = "r1"): StagedCluster {
-  // Why the grace period: replicas refuse older hints, and wait for anti-entropy (H14).
+  // Sets the grace period. Why: replicas refuse older hints, and wait for anti-entropy (H14).
   const settings = { tombstone_grace_ms: 3_600_000 };
   const cluster = new StagedCluster({ memberCount: 3, main: { keys: "text", replication: 3 }, settings });
   cluster.tick(1500);

@@ -90,7 +90,7 @@ Deno.test("Answers to strong and eventual keyspaces are told apart when both for
   for (const keyspace of ["main", "spread"]) {
     assertMatch(answerOf(cluster, "r2", { op: "put", keyspace, key: "a", value: keyspace }), /^written/);
   }
-  // Why so many: only some are forwarded, and each kind has its own numbers.
+  // Sends many requests. Why: only some are forwarded, and each kind has its own numbers.
   const asked = Array.from({ length: 40 }, (_, index) => {
     const keyspace = index % 2 === 0 ? "main" : "spread";
     return { keyspace, id: stage.request({ op: "get", keyspace, key: "a" }) };

@@ -220,7 +220,7 @@ Deno.test("a delay affects both directions and keeps the order of lines", async 
 
 Deno.test("in both directions exactly the drawn lines are lost", async () => {
   await using pair = await Pair.met();
-  // Why one at a time: messages queued during a write share a line.
+  // Sends one message at a time. Why: messages queued during a write share a line.
   const lossesOf = async (from: "r1" | "r2", to: "r1" | "r2"): Promise<void> => {
     pair.draws = [0];
     pair.send(from, 1);
