@@ -21,6 +21,7 @@ const PHRASES: readonly (readonly [pattern: RegExp, wayOut: string])[] = [
   [/\bstands? (?:in|at|under|beside) (?:the|a|its) (?:file|page|table|list|log)\b/gi, "write `is in`"],
   [/\bnaturals\b/gi, "write `replicas of the key`"],
   [/\blosing patience\b/gi, "write `timing out`"],
+  [/\bWhy [^:\n]+:/g, "say what the code does, and give the reason after `Why:`"],
 ];
 
 /** Finds the rejected phrases in a file. */

@@ -207,3 +207,10 @@ Deno.test("Tidy rejects phrases that read like a translation, in comments and me
   ]);
   assertEquals(broken("src/base/a.ts", "// The link is dialled again."), []);
 });
+
+Deno.test("Tidy accepts only one word before a reason, so that a search finds all reasons", () => {
+  assertEquals(broken("src/base/a.ts", "// Why not a map: it is slow."), [
+    'src/base/a.ts:2: says "Why not a map:". Fix: say what the code does, and give the reason after `Why:`.',
+  ]);
+  assertEquals(broken("src/base/a.ts", "// Uses a list. Why: a map is slow."), []);
+});
