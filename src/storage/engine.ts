@@ -300,8 +300,7 @@ export class Engine implements Store {
     }
     if (appended === "torn") {
       mark("engine: commit left incomplete by a full disk");
-      // The log is synced before the writes are refused. Why: a crash must not bring back a frame whose
-      // writes were refused.
+      // The log is synced first. Why: a crash must not bring back a frame whose writes were refused.
       await this.#sync();
       return this.#refuse(batch);
     }

@@ -10,7 +10,7 @@ import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { CLIENTS_HELD_BYTES_MAX, CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX } from "../protocol/limits.ts";
+import { CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isAboutConfig, isWrite } from "../protocol/request.ts";
 import { type Envelope, isAnswer } from "../replica/core/envelope.ts";
@@ -87,7 +87,6 @@ export class TcpTransport {
   readonly #room: ConnectionRoom;
   /** Limit on the connections in `#beyond`. */
   readonly #beyondMax: number;
-  readonly #heldBytesMax: number;
   readonly #requests = new PassingMap<RequestId, PendingRequest>();
   readonly #heardMs = new Map<ReplicaId, number>();
   readonly #unflushed = new Set<InboundConnection | PeerLink>();
@@ -96,9 +95,6 @@ export class TcpTransport {
   /** Dials in progress, so that `stop` can abort them. */
   readonly #dials = new Dials();
   readonly #warningLog: WarningLog;
-  /** Memory held for all clients together. */
-  #heldBytes = 0;
-  #isEvicting = false;
   #nextRequestId = 1;
   #isStopping = false;
 
@@ -115,7 +111,6 @@ export class TcpTransport {
       warningLog: this.#warningLog,
     });
     this.#beyondMax = Math.min(CONNECTIONS_BEYOND_MAX, this.#room.max);
-    this.#heldBytesMax = Math.min(CLIENTS_HELD_BYTES_MAX, options.heldBytesMax ?? CLIENTS_HELD_BYTES_MAX);
     this.#sweepTimer = setInterval(() => this.#sweep(performance.now()), SWEEP_INTERVAL_MS);
     this.#claims = this.#newClaims();
     this.#context = this.#makeContext();
@@ -441,32 +436,10 @@ export class TcpTransport {
         this.counters.refused++;
         this.#warningLog.warn("hello refused", { code: failure.code, reason: failure.message });
       },
-      onHeld: (bytes) => {
-        this.#heldBytes += bytes;
-        if (this.#heldBytes > this.#heldBytesMax && !this.#isEvicting) this.#evict();
-      },
+      onHeld: (bytes) => this.#room.onHeld(bytes),
       warn: (text, fields) => options().log.write("warn", text, fields),
       halt: (cause) => this.#options.halt(cause),
     };
-  }
-
-  /** Closes the connections that hold the most memory, until the total for clients is within the limit. */
-  #evict(): void {
-    this.#isEvicting = true;
-    while (this.#heldBytes > this.#heldBytesMax) {
-      let worst: InboundConnection | undefined;
-      for (const connection of this.#connections) {
-        if (connection.heldBytes > (worst?.heldBytes ?? 0)) worst = connection;
-      }
-      if (worst === undefined) break;
-      this.counters.evicted++;
-      const reason =
-        `this replica holds more than ${this.#heldBytesMax} bytes for its clients and closes the ` +
-        "connection that holds the most; send complete lines, and read the answers";
-      this.#warningLog.warn("connection closed", { reason });
-      worst.evict({ code: "overloaded", message: reason });
-    }
-    this.#isEvicting = false;
   }
 
   #onPeer(id: ReplicaId, connection: InboundConnection): void {

@@ -1,7 +1,7 @@
 /** Failures for clients and peers, with messages that name the problem and usually the remedy. @module */
 import { counted } from "../../base/counted.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
@@ -38,25 +38,6 @@ export function keysUnavailable(
   const need = `${level} needs ${counted(required, "live replica")} of each key; some keys of ` +
     `"${keyspace.name}" are on ${replicas.join(" ")}, of which`;
   return tooFewLive(need, { copies: replicas.length, required, ...standing });
-}
-
-/** During a move, too few former replicas can answer a get or a scan. `able`: the replicas that can. */
-export function formerUnavailable(
-  keyspace: Keyspace,
-  level: Level,
-  { replicas, required }: Quorum,
-  able: readonly ReplicaId[],
-): Failure {
-  const missing = replicas.filter((id) => !able.includes(id));
-  return {
-    code: "unavailable",
-    message: `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their former ` +
-      `replicas (${replicas.join(" ")}); ${
-        missing.join(" ")
-      } cannot answer; try again, or ask for a lower level`,
-    required,
-    live: replicas.length - missing.length,
-  };
 }
 
 /** `need`: the part of the message before the number of live replicas. */

@@ -70,8 +70,7 @@ export class Frames {
     this.#versions = options.versions;
     this.#hints = options.hints;
     this.#complete = options.complete;
-    // A frame is also limited to the size of the largest record. Why: a batch of this size fits into a log
-    // segment with any settings.
+    // The largest record is a limit too. Why: a batch of this size fits into any log segment.
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
@@ -113,15 +112,13 @@ export class Frames {
     if (isStoredFirst) bytes += store.get(keyspace.storeKey(key))?.length ?? 0;
     const nowMs = queue.now.monotonicMs;
     const deadlineMs = nowMs + settings.requestTimeoutMs;
-    // A write may join only the newest frame. Why: an older frame may have room, but the versions of a key
-    // must stay in order.
+    // Only the newest frame takes writes. Why: the versions of a key must stay in order.
     let frame = this.#open.findLast((open) =>
       open.replicas === replicas && open.isStoredFirst === isStoredFirst && open.hasHints === hasHints
     );
     if (
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
-      // With siblings, a frame takes only one write for each key. Why: each write is sent with all siblings
-      // of its key, so the frame would grow quadratically.
+      // A frame has one write per key with siblings. Why: each write is sent with all its siblings.
       isStoredFirst &&
         frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX
@@ -155,8 +152,7 @@ export class Frames {
     for (const { request: { keyspace }, version } of frame.writes) {
       const sifted = this.#core.promises.sift(keyspace, [version], "put");
       if (sifted.kind !== "refused") continue;
-      // Refuses the frame. Why: anti-entropy passes may have proved that no further version up to the promise
-      // exists (HAZARD H14).
+      // Anti-entropy may have proved that no further version up to the promise exists (HAZARD H14).
       mark("frames: waited for the disk until the promise was later");
       return this.#abandon(frame, sifted.failure);
     }

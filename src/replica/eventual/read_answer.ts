@@ -2,7 +2,7 @@
 import type { ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
@@ -69,6 +69,25 @@ export function readAnswer(
     ...tokens,
   };
   return ok({ kind: "value", value: version.value, ...siblingsOf(held), receipt });
+}
+
+/** During a move, too few former replicas can answer a get or a scan. `able`: the replicas that can. */
+export function formerUnavailable(
+  keyspace: Keyspace,
+  level: Level,
+  { replicas, required }: Quorum,
+  able: readonly ReplicaId[],
+): Failure {
+  const missing = replicas.filter((id) => !able.includes(id));
+  return {
+    code: "unavailable",
+    message: `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their former ` +
+      `replicas (${replicas.join(" ")}); ${
+        missing.join(" ")
+      } cannot answer; try again, or ask for a lower level`,
+    required,
+    live: replicas.length - missing.length,
+  };
 }
 
 /** Says why a key has no value. `version`: its latest version, if any. */

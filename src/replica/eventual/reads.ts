@@ -28,7 +28,7 @@ import {
   type PendingRead as Pending,
   type ReadRequest,
 } from "./pending_read.ts";
-import { readAnswer, type ReadOutcome } from "./read_answer.ts";
+import { formerUnavailable, readAnswer, type ReadOutcome } from "./read_answer.ts";
 import { ReadRepair } from "./read_repair.ts";
 import { ReadRound } from "./read_round.ts";
 
@@ -363,7 +363,7 @@ export class Reads {
     const able = round.able(former?.replicas ?? []);
     if (former !== undefined && able.length < former.required) {
       mark("reads: too few former replicas answer");
-      return this.#core.queue.refuse(id, failures.formerUnavailable(keyspace, level, former, able));
+      return this.#core.queue.refuse(id, formerUnavailable(keyspace, level, former, able));
     }
     this.#core.queue.refuse(
       id,

@@ -28,6 +28,7 @@ import {
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
 import type { ScanMessage, ScannedMessage } from "../messages/copies.ts";
+import { formerUnavailable } from "./read_answer.ts";
 import { ScanRound } from "./scan_round.ts";
 
 interface Scan {
@@ -250,7 +251,7 @@ export class Scans {
       const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
       this.#fail(running, timedOut(selfId, { ...verdict, level, required, refusal, timeoutMs }));
     } else if (verdict.kind === "former failed") {
-      this.#fail(running, failures.formerUnavailable(keyspace, level, verdict.former, verdict.able));
+      this.#fail(running, formerUnavailable(keyspace, level, verdict.former, verdict.able));
     } else if (verdict.kind === "answered") this.#answer(running);
   }
 

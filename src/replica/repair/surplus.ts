@@ -110,9 +110,7 @@ export class Surplus {
       if (leaves.isBlank) continue;
       for (; place.next < cells.length; place.next++) {
         if (writes.length >= BATCH_COUNT) return writes;
-        const cell = cells[place.next]!;
-        if (!leaves.hasKeys(cell)) continue;
-        for (const key of leaves.keysOf(cell)) {
+        for (const key of leaves.keysOf(cells[place.next]!)) {
           writes.push({ key: keyspace.storeKey(key), value: DROP });
         }
       }

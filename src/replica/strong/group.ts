@@ -125,9 +125,7 @@ export class Group {
     return this.#applied.isIncomplete ? 0 : this.#applied.index;
   }
 
-  /**
-   * Whether this replica can answer reads from its own state. False for a learner, which may lag far behind.
-   */
+  /** Whether this replica can answer reads from its own state. False for a learner, which may lag. */
   get hasState(): boolean {
     return this.#raft?.log.membership.voters.includes(this.#self) === true && !this.#applied.isIncomplete &&
       !this.#identity.isDamaged;
@@ -150,8 +148,7 @@ export class Group {
   /** Reads the state that earlier runs stored. */
   recover(): void {
     const found = this.#applied.recover();
-    // The forced recovery is decided at the start. Why: a copy that this replica later gets from the others
-    // must not replace their copies.
+    // The start decides this. Why: a copy that arrives from the others later must not replace theirs.
     this.#isRecoveryDue = this.#options.acceptsLoss && hasCopy(found);
     if (this.#options.acceptsLoss && !this.#isRecoveryDue) this.#logger.onRecoveryRefused();
     if (found !== undefined) this.#join(found);
@@ -188,8 +185,7 @@ export class Group {
     const { from: name, to, body } = message;
     if (replicaOf(name) !== from) return mark("group: a message with a wrong sender ignored");
     if (this.#identity.isRecoveredLater(message)) this.#isRecoveryDue = false;
-    // Messages are ignored until the forced recovery. Why: this copy must stay unchanged, and a full disk may
-    // delay the recovery.
+    // This copy must stay unchanged until the forced recovery, which a full disk may delay.
     if (this.#isRecoveryDue) return mark("group: a message before a forced recovery ignored");
     const life = this.#raft && this.#identity.newLife(message);
     if (life !== undefined) return this.#rejoin(message, life);
@@ -225,8 +221,7 @@ export class Group {
         if (this.#isReplacing) return;
         if (this.#applied.isIncomplete) {
           this.#receiver.want(name, this.#applied.record);
-          // The append is handled without its entries. Why: this member cannot apply the entries, but can
-          // confirm reads of the leader.
+          // This member cannot apply the entries, but can still confirm the reads of the leader.
           return this.#act((raft) => raft.receive(this.#core.queue.now.monotonicMs, name, signOfLife(body)));
         }
         if (isTooLarge(this.#core.config.settings, body.entries)) {
@@ -313,8 +308,7 @@ export class Group {
     const entries = [{ term: 0, membership: firstMembership(this.#self, next.names, this.#replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     this.#founding.isUnderWay = true;
-    // The group is stored before it starts. Why: if this replica forgot the group, the others would wait for
-    // it forever.
+    // The group is stored first. Why: if this replica forgot the group, the others would wait forever.
     this.#store.saveLog({ member, log, first: 1, entries }, (isStored) => {
       this.#founding.isUnderWay = false;
       if (!isStored) return;

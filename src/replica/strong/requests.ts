@@ -112,8 +112,7 @@ export class StrongRequests {
         continue;
       }
       if (pending.asked.request.op === "transfer" && (pending.isLocal || pending.sent !== undefined)) {
-        // A transfer is not simply sent to the next leader. Why: that leader would transfer the leadership
-        // again.
+        // A transfer is not repeated at the next leader. Why: the leadership would move again.
         this.#checkTransfer(pending);
         continue;
       }
@@ -465,8 +464,7 @@ export class StrongRequests {
     const failure = mayHaveHappened || pending.isLocal
       ? failures.strongTimeout(handler, request, why)
       : failures.noLeader(keyspace, {
-        // The list uses `isAlive` and not `counted`. Why: a replica that still copies eventual keyspaces may
-        // have a vote.
+        // The list uses `isAlive`. Why: a replica that still copies eventual keyspaces may have a vote.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
         lost: group?.lostVoters ?? [],
         timeoutMs,

@@ -1,6 +1,6 @@
-/** Limits the number of open connections, and makes room for new ones. @module */
+/** Limits the number and the memory of open connections, and makes room for new ones. @module */
 import type { Failure } from "../../protocol/failure.ts";
-import { CONNECTIONS_MAX } from "../../protocol/limits.ts";
+import { CLIENTS_HELD_BYTES_MAX, CONNECTIONS_MAX } from "../../protocol/limits.ts";
 import type { TransportCounters, TransportOptions } from "../transport_options.ts";
 import type { WarningLog } from "../warning_log.ts";
 import type { InboundConnection } from "./inbound_connection.ts";
@@ -8,7 +8,7 @@ import type { InboundConnection } from "./inbound_connection.ts";
 /** Pause before more connections are closed to free file descriptors. */
 const SHORTAGE_MS = 1000;
 
-/** Closes connections when there are too many. */
+/** Closes connections when there are too many, or when they hold too much memory. */
 export class ConnectionRoom {
   readonly #options: () => TransportOptions;
   readonly #connections: Set<InboundConnection>;
@@ -18,6 +18,10 @@ export class ConnectionRoom {
   /** The current limit on connections. */
   max: number;
   #shortageMs = -Infinity;
+  readonly #heldBytesMax: number;
+  /** Memory held for all clients together. */
+  #heldBytes = 0;
+  #isEvicting = false;
 
   constructor(parts: {
     readonly options: () => TransportOptions;
@@ -33,6 +37,35 @@ export class ConnectionRoom {
     this.#counters = parts.counters;
     this.#warningLog = parts.warningLog;
     this.max = this.usualMax;
+    this.#heldBytesMax = Math.min(
+      CLIENTS_HELD_BYTES_MAX,
+      parts.options().heldBytesMax ?? CLIENTS_HELD_BYTES_MAX,
+    );
+  }
+
+  /** Records a change in the memory that is held for a client. */
+  onHeld(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (this.#heldBytes > this.#heldBytesMax && !this.#isEvicting) this.#evict();
+  }
+
+  /** Closes the connections that hold the most memory, until the total for clients is within the limit. */
+  #evict(): void {
+    this.#isEvicting = true;
+    while (this.#heldBytes > this.#heldBytesMax) {
+      let worst: InboundConnection | undefined;
+      for (const connection of this.#connections) {
+        if (connection.heldBytes > (worst?.heldBytes ?? 0)) worst = connection;
+      }
+      if (worst === undefined) break;
+      this.#counters.evicted++;
+      const reason =
+        `this replica holds more than ${this.#heldBytesMax} bytes for its clients and closes the ` +
+        "connection that holds the most; send complete lines, and read the answers";
+      this.#warningLog.warn("connection closed", { reason });
+      worst.evict({ code: "overloaded", message: reason });
+    }
+    this.#isEvicting = false;
   }
 
   /** The limit on connections while file descriptors are available. */

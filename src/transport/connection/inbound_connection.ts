@@ -172,8 +172,7 @@ export class InboundConnection {
       const { lines, state } = await this.#channel.read();
       if (state === "lost") return;
       if (this.#role !== "peer") this.#account();
-      // The end of input is no sign of life. Why: the operating system also closes the connections of a
-      // crashed peer.
+      // The end of input is no sign of life. Why: the kernel also closes the sockets of a crashed peer.
       else if (state === "open" || lines.length > 0) this.#context.onHeard(this.#peerId);
       for (let i = 0; i < lines.length; i++) {
         const line = lines[i]!;
@@ -311,10 +310,7 @@ export class InboundConnection {
     return this.#requests.isWaiting || this.#parkedChars > PARKED_CHARS_MAX || this.#requests.isFull;
   }
 
-  /**
-   * Waits until `next` may be handled. Only this line counts as memory held: the read buffer limits later
-   * lines.
-   */
+  /** Waits until `next` may be handled. Only this line counts as held; the read buffer limits the rest. */
   async #unblocked(next: Line): Promise<void> {
     this.#unseenChars = next?.length ?? 0;
     this.#account();
