@@ -8,11 +8,11 @@ import { UsageError } from "../text/arguments.ts";
 /** The name of the file. */
 export const CONFIGURATION_FILE = "configuration.json";
 
-/** The content of the file. Disk format: only append. */
+/** The content of the file. Disk format: fields may only be added. */
 export interface StoredConfiguration {
   /** The vote of this replica, and the newest agreed configuration that it knows. */
   readonly vote: VoterState<Agreed>;
-  /** The content of the cluster file that was last taken into account; see `isEdited`. */
+  /** The content of the cluster file when it was last processed; see `isEdited`. */
   readonly file: ClusterTable;
   /** Hashes of the latest agreed contents. A cluster file with such a hash does not count as edited. */
   readonly past?: readonly string[];
@@ -21,15 +21,15 @@ export interface StoredConfiguration {
 const PAST_MAX = 1000;
 
 /**
- * Whether the cluster file was edited, and so overrides the agreed configuration. Always false while keys
- * move. Why: the other replicas could refuse this replica, and the move would wait for it.
+ * Whether the cluster file was edited, and so overrides the agreed configuration. Always false while keys are
+ * being moved. Why: the other replicas could reject this replica, and the move would then stall.
  */
 export function isEdited({ vote, file, past = [] }: StoredConfiguration, content: ClusterTable): boolean {
   return vote.chosen.value.step === undefined && !isSameContent(file, content) &&
     !past.includes(contentHash(content));
 }
 
-/** The stored configuration with another vote. */
+/** Returns a copy of the stored configuration with the given vote. */
 export function withVote(
   { file, past = [] }: Omit<StoredConfiguration, "vote">,
   vote: VoterState<Agreed>,
@@ -45,7 +45,7 @@ export async function readConfiguration(directory: string): Promise<StoredConfig
   try {
     text = await Deno.readTextFile(path);
   } catch (cause) {
-    // An error of the operating system has a code. If the directory is unreadable, the start reports it.
+    // Operating system errors have a code. An unreadable directory is reported later during startup.
     if ((cause as { readonly code?: string }).code !== undefined) return undefined;
     throw cause;
   }
@@ -53,7 +53,7 @@ export async function readConfiguration(directory: string): Promise<StoredConfig
     const stored = JSON.parse(text) as StoredConfiguration;
     if (typeof stored.vote.chosen.number === "number" && typeof stored.file === "object") return stored;
   } catch {
-    // Not JSON, or without these fields.
+    // The file is not valid JSON, or lacks the required fields.
   }
   // The file must not be removed during a change. Why: the file holds this replica's vote, which the other
   // voters may rely on.

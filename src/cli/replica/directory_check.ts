@@ -19,7 +19,7 @@ import { isOpenToOthers, modeText } from "../cluster/secret.ts";
 import { bytesText } from "../view/machines.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, type Topic, warning } from "./finding.ts";
 
-/** Log segments that a replica needs space for: the current one and the next. */
+/** The number of log segments that a replica needs space for: the current one and the next. */
 const SEGMENTS_NEEDED = 2;
 
 const OTHER_DIRECTORY = "or choose another directory with --data DIR";
@@ -70,7 +70,7 @@ export async function checkDirectory(
         FAIL_EXIT.passes,
       ));
     } else {
-      // Why: a start opens these files for writing. An error is reported below.
+      // Why: the replica opens these files for writing at startup. The `catch` below reports any error.
       for (const name of [LOCK_FILE, ...IDENTITY_FILES].filter((each) => names.includes(each))) {
         (await Deno.open(join(directory, name), { read: true, write: true })).close();
       }
@@ -94,7 +94,7 @@ export async function checkDirectory(
   }
 }
 
-/** Checks whether a file can be created, written and synced in a directory, and removes it. */
+/** Checks that a directory is writable by creating, writing, syncing and removing a temporary file. */
 export async function writeFinding(topic: Topic, directory: string): Promise<Finding> {
   const path = join(directory, `quartet-check-${Deno.pid}.tmp`);
   const begin = performance.now();
@@ -118,7 +118,7 @@ export async function writeFinding(topic: Topic, directory: string): Promise<Fin
   }
 }
 
-/** Checks whether a start could create the directory. */
+/** Checks whether the replica could create the directory at startup. */
 async function checkParent(directory: string, segmentBytes: number): Promise<Finding[]> {
   let parent = dirname(directory);
   let found = await statOf(parent);
@@ -163,8 +163,8 @@ async function ownerFinding(
 }
 
 /**
- * Reads the data as a start does, but writes nothing. Finds the damage that a start would find, and keyspaces
- * whose kind has changed. Requires: no other process writes to the directory.
+ * Reads the data as the replica does at startup, but writes nothing. Reports damage that would prevent
+ * startup, and keyspaces whose kind has changed. Requires: no other process writes to the directory.
  */
 async function contentFindings(directory: string, config: ClusterConfig): Promise<Finding[]> {
   try {

@@ -9,7 +9,7 @@ import type { ConfigStatus } from "../../protocol/reply.ts";
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
 
-/** Timeout for asking the other members for the configuration before the replica starts. */
+/** Timeout for a configuration request to another member before the replica starts. */
 const JOIN_MS = 1000;
 
 /** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
@@ -19,10 +19,10 @@ const ADDED_WITHIN_MS = 10_000;
 export type Known = Chosen<Agreed>;
 
 /**
- * Asks the members in the cluster file for the newest changed configuration that contains this replica. If
- * the cluster does not seem to contain this replica, waits for `member add` for a limited time, and returns
- * `left out` if the replica is not added. Undefined if no member answers, or if the file contains this
- * replica and the configuration has never changed.
+ * Asks the members listed in the cluster file for the newest configuration that contains this replica,
+ * ignoring the initial configuration. If this replica does not seem to be a member, waits a limited time for
+ * `member add`, and returns `left out` if the replica is not added. Returns undefined if no member answers,
+ * or if the file lists this replica and the configuration has never changed.
  */
 export async function findCluster(
   id: ReplicaId,
@@ -57,7 +57,7 @@ export async function findCluster(
   return isLeftOut ? "left out" : newest;
 }
 
-/** The configuration in a reply. */
+/** Extracts the agreed configuration from a reply. */
 export function knownIn({ number, content, former, step, gone, moved, dropped }: ConfigStatus): Known {
   const value = { content, former, step, gone, moved, dropped };
   return { number, value: JSON.parse(JSON.stringify(value)) };
@@ -68,7 +68,7 @@ export async function hasFiles(directory: string): Promise<boolean> {
   try {
     for await (const _entry of Deno.readDir(directory)) return true;
   } catch {
-    // There is no directory, or the start reports its problem.
+    // The directory does not exist or cannot be read. A read error is reported during startup.
   }
   return false;
 }

@@ -10,7 +10,7 @@ export type Topic =
 
 /** Result of one check. */
 export interface Finding {
-  /** `fail`: usually must be fixed before a start. `warn`: a start usually works without the fix. */
+  /** A `fail` must usually be fixed before the replica starts. A `warn` usually does not prevent startup. */
   readonly level: "ok" | "warn" | "fail";
   readonly topic: Topic;
   readonly text: string;
@@ -23,24 +23,24 @@ export interface Finding {
   readonly offset?: number;
 }
 
-/** Exit codes of failures: the same command may work later, something must be changed, or data is damaged. */
+/** Exit codes for a temporary failure, a failure that requires a change, and damaged data. */
 export const FAIL_EXIT = {
   passes: ERRORS.unavailable.exit,
   change: EXIT_MISUSE,
   damaged: ERRORS.corrupt.exit,
 };
 
-/** A check that passed. */
+/** Creates the finding for a check that passed. */
 export function fine(topic: Topic, text: string): Finding {
   return { level: "ok", topic, text };
 }
 
-/** A check with a warning. */
+/** Creates the finding for a check that produced a warning. */
 export function warning(topic: Topic, text: string, mend: string): Finding {
   return { level: "warn", topic, text, mend };
 }
 
-/** A check that failed. */
+/** Creates the finding for a check that failed. */
 export function failing(topic: Topic, text: string, mend: string, exit: number): Finding {
   return { level: "fail", topic, text, mend, exit };
 }
@@ -55,7 +55,7 @@ export function splitWayOut(sentence: string, otherwise: string): [text: string,
   return [sentence.slice(0, at), isSentence ? mend[0]!.toLowerCase() + mend.slice(1) : mend];
 }
 
-/** Exit code of the whole check: 0 if nothing failed, else the most serious one. */
+/** The overall exit code: 0 if no check failed, otherwise the code of the most serious failure. */
 export function exitOf(findings: readonly Finding[]): number {
   const exits = new Set(findings.map(({ exit }) => exit));
   return [FAIL_EXIT.damaged, FAIL_EXIT.change, FAIL_EXIT.passes].find((exit) => exits.has(exit)) ?? 0;
@@ -68,7 +68,7 @@ function onlyPeersAreDown(findings: readonly Finding[]): boolean {
   );
 }
 
-/** The line of a finding. `topicWidth` aligns the texts. */
+/** Formats a finding as one line. `topicWidth` is the width of the topic column. */
 export function findingLine({ level, topic, text, mend }: Finding, paint: Paint, topicWidth: number): string {
   const marks = { ok: paint.green("ok  "), warn: paint.yellow("warn"), fail: paint.red("FAIL") };
   const fix = mend === undefined ? "" : `; ${mend}`;
@@ -90,7 +90,7 @@ export function findingLines(findings: readonly Finding[], who: string, paint: P
   ];
 }
 
-/** The JSON object of `--check --json` and `verify --json`. */
+/** The JSON object that `--check --json` and `verify --json` print. */
 export function findingsObject(
   findings: readonly Finding[],
   who: string | undefined,

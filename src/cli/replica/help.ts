@@ -1,4 +1,4 @@
-/** The page of `quartet replica --help`. @module */
+/** The help page that `quartet replica --help` prints. @module */
 import { LOCAL_FILE } from "../cluster/default_file.ts";
 import { CLUSTER_VERBS } from "../local/cluster_command.ts";
 import type { Flags } from "../text/arguments.ts";
@@ -9,7 +9,7 @@ import { VIEW_ENVIRONMENT } from "./view_start.ts";
 
 /** Flags of `quartet replica`. */
 export const REPLICA_FLAGS: Flags = {
-  config: { value: "FILE", help: "cluster file (default: cluster.toml, or that of --local)" },
+  config: { value: "FILE", help: "cluster file (default: cluster.toml, or the file of --local)" },
   id: { value: "ID", help: "id of this replica in the cluster file" },
   data: { value: "DIR", help: "data directory (default: data/ID beside the cluster file)" },
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
@@ -27,13 +27,13 @@ export const REPLICA_FLAGS: Flags = {
   help: { help: "show this text", short: "h" },
 };
 
-/** Environment variables for the secret, for the help pages. */
+/** The environment variables that supply the secret, as listed on the help pages. */
 export const SECRET_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] = [
   ["QUARTET_SECRET", "the cluster's secret; overrides the one in the cluster file"],
   ["QUARTET_SECRET_FILE", "path of a file with the secret; only its owner may have access to it"],
 ];
 
-/** The page of `quartet replica --help`. */
+/** Returns the help page that `quartet replica --help` prints. */
 export function replicaPage(): string {
   return `quartet replica – runs one replica of a cluster
 
@@ -68,13 +68,13 @@ Members can be added and removed over HTTP while the others serve clients: see q
 
 --check tests the cluster file, the secret, the data directory, its disk, the addresses, the other
 replicas and the clocks. Each line is ok, warn or FAIL, with the fix. It changes nothing and does not
-disturb a running replica. It exits with 0 if no check fails, with the code that a start would have if
-the start would fail, and otherwise with 5: a peer is down, as at the first start of a cluster, or the clocks
+disturb a running replica. It exits with 0 if no check fails, with the replica's own exit code if
+startup would fail, and otherwise with 5: a peer is down, as at the first start of a cluster, or the clocks
 differ too much.
 
 A strong keyspace (mode = "strong") needs a majority of its replicas, with their data. If a majority is
 lost permanently, no leader can be elected. Then start one replica with --accept-loss KEYSPACE, preferably
-the one with the longest log: the greatest "last" of the keyspace in quartet client status --json. It continues with its data, and the other replicas copy it.
+the one with the longest log: the greatest "last" of the keyspace in quartet client status --json. That replica keeps its data, and the other replicas copy the data.
 Writes that only the lost replicas had are lost. Use the flag for one start only.
 
 --local N starts N replicas on this machine and shows their logs. Ctrl-C stops them. If there is no cluster.toml in the

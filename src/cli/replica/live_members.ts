@@ -1,10 +1,10 @@
 /**
- * Changes the members of a cluster that was started without a cluster file, while clients use it.
+ * Changes the members of a cluster that was started without a cluster file, while the cluster serves clients.
  *
- * Usually the live member with the lowest id makes the changes, one at a time. If a change moves copies to
- * other members, an intermediate view comes first, in which both the old and the new holders have copies,
- * unless the change removes a dead member. For each new list of members or holders, every process restarts
- * its replica, and the replica fetches the data that it lacks.
+ * Usually the live member with the lowest id makes the changes, one at a time. The members that store data
+ * are called holders. If a change moves data to other members, it first installs an intermediate view that
+ * includes both the old and the new holders, unless the change removes a dead member. Whenever the members or
+ * holders change, every process restarts its replica, and the replica fetches the data that it lacks.
  *
  * After a change, each member stores the new view in its data directory. Members that are not connected to
  * each other compare their views over HTTP, and the later view wins. A server that joins starts without its
@@ -35,22 +35,22 @@ const FILL_PARTLY_MS = 5000;
 /** Time limit for a new member to connect to the member that adds it. */
 const MEET_MS = 5000;
 
-/** Time limit for retries of `add`, and the time from joining to `#quietUntilMs`. */
+/** How long `add` retries, and how long a new member waits before it sends its view to other members. */
 const JOIN_MS = 10_000;
 const RETRY_MS = 200;
 
-/** The file in a data directory that keeps the members. */
+/** The file in a data directory that stores the member list. */
 export const VIEW_FILE = "view.json";
 /** Prefix of the subdirectory that keeps the old content of a data directory. */
 const OLD = "old-";
-/** The name of this subdirectory until it has all of the old content. */
+/** The temporary name of that subdirectory while the old content is being moved into it. */
 const INCOMPLETE = `${OLD}incomplete`;
 
 /** The content of `view.json`. */
 interface Stored {
-  /** `VIEW` and `K` of the last start. If they have changed, the stored view is ignored. */
+  /** The values of `VIEW` and `K` at the last startup. If they have changed, the stored view is ignored. */
   readonly configured: string;
-  /** Views up to this time are ignored, except when the member joins a cluster. */
+  /** Views with this timestamp or an earlier one are ignored, except when the member joins a cluster. */
   readonly since_ms: number;
   readonly view: View;
 }
@@ -72,7 +72,7 @@ export class LiveMembers implements LiveView {
   #taken: Promise<void> = Promise.resolve();
   /** Resolves when the last change that this member makes has ended. */
   #changed: Promise<unknown> = Promise.resolve();
-  /** The number of changes that this member is making, including those that wait. */
+  /** The number of changes that this member is making, including queued changes. */
   #makingCount = 0;
   #lookCount = 0;
   /** The number of calls of `prepare`. */
@@ -104,7 +104,7 @@ export class LiveMembers implements LiveView {
     return problem === undefined ? ok(live) : fail(problem);
   }
 
-  /** The options of the replica with the current members. */
+  /** The startup options of the replica for the current member list. */
   get start(): ViewStart {
     const { config } = this.#start;
     const secret = this.#secret;
@@ -184,7 +184,7 @@ export class LiveMembers implements LiveView {
     return fail({ code: "not_found", message });
   }
 
-  /** Lets the live member with the lowest id, other than `address`, make a change after its earlier ones. */
+  /** Forwards a change to the live member with the lowest id, other than `address`, which queues it. */
   async #order(type: "add" | "remove", address: string): Promise<Result<ChangedView, Failure>> {
     const live = [this.#self, ...this.#alive].filter((member) => member !== address);
     for (const maker of viewOf(0, live, undefined).members) {
@@ -245,15 +245,15 @@ export class LiveMembers implements LiveView {
       : await this.#missing(after, leaving);
     if (problem !== undefined) {
       await this.#spread({ ...before, at_ms: this.#nextMs }, bridge.members);
-      return { code: "unavailable", message: `${problem}; the members are the same as before` };
+      return { code: "unavailable", message: `${problem}; the membership is unchanged` };
     }
     if (!isSameView(bridge, after)) await this.#spread({ ...after, at_ms: this.#nextMs }, leaving);
     return undefined;
   }
 
   /**
-   * The reason why the live holders of a view may lack data, such as that of leaving members; undefined if
-   * none is known.
+   * Waits for the live holders of a view to fetch their data, including the data of leaving members. Returns
+   * the reason why data may still be missing, or undefined on success.
    */
   async #missing(after: View, leaving: readonly string[]): Promise<string | undefined> {
     const live = holdersOf(after).filter((member) => member === this.#self || this.#alive.includes(member));
@@ -278,10 +278,10 @@ export class LiveMembers implements LiveView {
     return isSafe ? undefined : `${keeper} could not copy all data of ${leaving.join(" and ")}`;
   }
 
-  /** Sends a view to all live members, including those that it removes, and to `others`. */
+  /** Sends a view to all live members, including members that the view removes, and to `others`. */
   async #spread(view: View, others: readonly string[] = []): Promise<void> {
     const told = [...new Set([...this.#alive, ...others])].filter((member) => member !== this.#self);
-    // All members hold their requests first. Why: a request forwarded to another replica could fail when that
+    // First, all members pause new requests. Why: a request forwarded to another replica could fail when that
     // replica restarts.
     const answers = await Promise.all([
       ...told.map((member) => this.#requests.prepare(member)),
@@ -300,7 +300,7 @@ export class LiveMembers implements LiveView {
     return this.#view.members.filter((address) => alive.includes(idOfAddress(address)));
   }
 
-  /** The time of the next view: later than the current one, even if another member's clock was ahead. */
+  /** The next view's timestamp: later than the current view's, even if another member's clock was ahead. */
   get #nextMs(): number {
     return Math.max(Date.now(), this.#view.at_ms + 1);
   }
@@ -322,13 +322,13 @@ export class LiveMembers implements LiveView {
     const holdCount = this.#holdCount;
     const turn = this.#taken.then(async () => {
       const { replace } = this.#process!;
-      // A known view may arrive again, and must not end the wait for the next change.
+      // A duplicate of a known view must not resume requests that were paused for the next change.
       const release = (): void => {
         if (holdCount === this.#holdCount) this.#process!.release();
       };
       const isLater = isNew || given.at_ms > Math.max(this.#view.at_ms, this.#sinceMs);
       const isMember = given.members.includes(this.#self);
-      // A removed member continues as a cluster of its own.
+      // A removed member continues as a single-member cluster.
       const view = isMember ? given : viewOf(given.at_ms, [this.#self], this.#configured.copies);
       const isLeaving = !isMember && this.#view.members.length > 1;
       if (!isLater || !isMember && !isLeaving) return release();
@@ -339,14 +339,15 @@ export class LiveMembers implements LiveView {
         await this.#store(view);
       };
       if (isSame) await between();
-      // A new member does not send the view to the others yet. Why: the member that makes the change first
-      // tells the others to hold requests. If that member dies, the new member sends the view later.
+      // A new member does not send the view to the others yet. Why: the member that coordinates the change
+      // must first tell the others to pause requests. If the coordinator dies, the new member sends the view
+      // later.
       if (isNew) this.#quietUntilMs = performance.now() + JOIN_MS;
       this.#view = view;
       this.#start = await this.#startNow();
       if (isSame) return release();
       const { met } = await replace(this.start, between);
-      // A new member does not wait. Why: the others apply the view only after this member has answered.
+      // A new member does not wait for its peers. Why: they apply the view only after this member answers.
       if (!isNew) await met;
     });
     this.#taken = turn.catch(() => {});
@@ -421,7 +422,7 @@ function parseStored(text: string): Stored | undefined {
     const isStored = typeof configured === "string" && typeof since_ms === "number" && view !== undefined;
     return isStored ? { configured, since_ms, view } : undefined;
   } catch {
-    // Not JSON, or `null`.
+    // The text is not valid JSON, or is `null`.
     return undefined;
   }
 }

@@ -23,7 +23,7 @@ export interface PeerCheck {
 }
 
 /**
- * Connects to a replica as a client. In the handshake, both sides prove that they know the secret, if any.
+ * Connects to a replica as a client. If a secret is set, both sides prove in the handshake that they know it.
  *
  * Does not connect as a peer. Why: the local replica, if it is running, could lose its connection to this
  * peer.
@@ -45,7 +45,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;
     if (cause.kind === "rejected") {
-      return fails(...splitWayOut(cause.message, `look at the log of ${id}`), FAIL_EXIT.change);
+      return fails(...splitWayOut(cause.message, `check the log of ${id}`), FAIL_EXIT.change);
     }
     return fails(
       connectProblem(cause),
@@ -70,7 +70,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
     const { value } = await statusOf(connection);
     const midpointMs = (sentMs + Date.now()) / 2;
     if (typeof value === "string") {
-      return fails(value, `look at the log of ${id}`, FAIL_EXIT.passes);
+      return fails(value, `check the log of ${id}`, FAIL_EXIT.passes);
     }
     const problem = value.digest && digestProblem({ ...config, digest: digestOf(config) }, value.digest, id);
     if (problem) {

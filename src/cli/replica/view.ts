@@ -7,7 +7,7 @@ import { idOf } from "./view_start.ts";
 
 /** The members of a cluster. */
 export interface View {
-  /** The timestamp of the change that created the view; 0 if there was none. The latest view wins. */
+  /** The timestamp of the change that created the view, or 0 for the initial view. The latest view wins. */
   readonly at_ms: number;
   /** The HTTP addresses of the members, in the order of their ids. */
   readonly members: readonly string[];
@@ -18,7 +18,7 @@ export interface View {
 /** Maximum number of members that `parseView` accepts. */
 const MEMBERS_MAX = 1024;
 
-/** A view with these members. */
+/** Creates a view, with the members deduplicated and sorted by id. */
 export function viewOf(atMs: number, members: readonly string[], copies: number | undefined): View {
   const sorted = [...new Set(members)].sort((a, b) => idOfAddress(a) < idOfAddress(b) ? -1 : 1);
   return { at_ms: atMs, members: sorted, ...(copies !== undefined && { copies }) };
@@ -30,8 +30,8 @@ export function holdersOf({ members, copies = members.length }: View): readonly 
 }
 
 /**
- * The intermediate view of a change, in which at least the holders of both views have copies. Why: the new
- * holders copy the data while the old ones still answer.
+ * The intermediate view of a change, in which the holders of both the old and the new view store data. Why:
+ * the new holders copy the data while the old holders still serve requests.
  */
 export function bridgeBetween(before: View, after: View): View {
   const { members } = viewOf(0, [...before.members, ...after.members], undefined);
@@ -40,7 +40,7 @@ export function bridgeBetween(before: View, after: View): View {
   return viewOf(after.at_ms, members, after.copies === undefined ? undefined : copies);
 }
 
-/** Whether both views have the same members and the same number of copies. */
+/** Whether both views have the same members and the same replication factor. */
 export function isSameView(one: View, other: View): boolean {
   return one.members.join() === other.members.join() && holdersOf(one).length === holdersOf(other).length;
 }

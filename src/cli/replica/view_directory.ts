@@ -27,7 +27,10 @@ export async function findView(
   return ok({ ...typed.value, dataDirectory });
 }
 
-/** The directory with this name, else one whose name differs only in case, else the given path. */
+/**
+ * Returns the path of an existing directory whose name matches ignoring case, preferring an exact match.
+ * Returns `path` if there is no such directory.
+ */
 export async function directoryLike(path: string): Promise<string> {
   const name = basename(path);
   const names = (await namesIn(dirname(path))).filter((each) => each.toLowerCase() === name.toLowerCase());

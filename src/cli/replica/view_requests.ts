@@ -1,4 +1,4 @@
-/** HTTP requests between members, to read and change the members of their cluster. @module */
+/** HTTP requests that members send each other to read and change the cluster membership. @module */
 import { utf8ByteString } from "../../base/bytes.ts";
 import { fail, type Result } from "../../base/failure.ts";
 import { UPDATE_PATH, VIEW_PATH } from "../../http/routes/members.ts";
@@ -42,7 +42,7 @@ export class ViewRequests {
     this.#headers = { "Content-Type": "application/json", ...proof };
   }
 
-  /** Requests the state of a server. In messages, the text of a failure follows the address. */
+  /** Requests the state of a server. A failure is a phrase that callers append to the server's address. */
   async look(address: string): Promise<Result<SeenServer, string>> {
     const answer = await this.#ask(address, "GET", VIEW_PATH, LOOK_MS);
     if (answer?.status === 401) return fail("has a different secret");
@@ -65,8 +65,8 @@ export class ViewRequests {
   }
 
   /**
-   * Asks a member to finish its requests, and to hold new ones for a limited time. Returns false if it does
-   * not answer.
+   * Asks a member to finish its pending requests, and to pause new requests for a limited time. Returns false
+   * if the member does not answer.
    */
   async prepare(address: string): Promise<boolean> {
     return await this.#ask(address, "POST", VIEW_PATH, PREPARE_MS) !== undefined;
@@ -90,12 +90,12 @@ export class ViewRequests {
       return { ok: true, value: { changed: String(node_id), aliveCount: Number(number_of_nodes) } };
     }
     const message = answer === undefined
-      ? `${through}, which makes the changes, does not answer`
+      ? `${through}, which coordinates membership changes, does not answer`
       : String(msg);
     return fail({ code: answer?.status === 409 ? "conflict" : "unavailable", message });
   }
 
-  /** The status and the JSON of an answer; undefined if there is none. */
+  /** Sends a request. Returns the status and JSON body, or undefined if no valid response arrives. */
   async #ask(
     address: string,
     method: string,

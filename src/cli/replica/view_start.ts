@@ -1,6 +1,6 @@
 /**
  * Configures a replica from environment variables instead of a cluster file. `VIEW` lists the members,
- * `IPPORT` is the address of this member, and `K` is the number of copies; `PORT` alone starts a single
+ * `IPPORT` is the address of this member, and `K` is the replication factor; `PORT` alone starts a single
  * replica.
  * @module
  */
@@ -26,14 +26,14 @@ const WIRE_PORT_OFFSET = 10_000;
 const KEYSPACE = "kv";
 const CLUSTER = "view";
 
-/** The options of a start without a cluster file. */
+/** The startup options of a replica that has no cluster file. */
 export interface ViewStart {
   readonly config: ClusterConfig;
   readonly id: string;
   readonly dataDirectory: string;
 }
 
-/** Whether the environment asks for a start without a cluster file. */
+/** Whether the environment configures a replica without a cluster file. */
 export function hasView(env: ReadonlyMap<string, string>): boolean {
   return ["VIEW", "IPPORT", "PORT"].some((name) => wordOf(env, name) !== "");
 }
@@ -85,7 +85,7 @@ export function parseView(
   return ok({ config, id, dataDirectory: resolve(join("data", `${self.host}_${self.port}`)) });
 }
 
-/** The value of a variable, without the blanks and the carriage return that an env file may add. */
+/** The value of a variable, without the spaces and the carriage return that an env file may add. */
 function wordOf(env: ReadonlyMap<string, string>, name: string): string {
   return (env.get(name) ?? "").trim();
 }
@@ -157,7 +157,7 @@ function parsePlace(name: string, text: string): Result<Place, string> {
   return placeAt(name, text, host.replace(/^\[|\]$/g, ""), port);
 }
 
-/** Whether a host stands for all addresses of a machine, so that other members cannot connect to it. */
+/** Whether a host is a wildcard address such as `0.0.0.0`, which other members cannot connect to. */
 export function isAnyAddress(host: string): boolean {
   return /^(0(\.0){0,3}|\[?[0:]*:[0:]*\]?)$/.test(host);
 }

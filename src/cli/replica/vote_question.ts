@@ -21,7 +21,7 @@ export function questionIn(given: Readonly<Record<string, unknown>>): Question<A
   return undefined;
 }
 
-/** Whether a value from a message is a configuration with which replicas can run. */
+/** Whether a value from a message is a valid agreed configuration. */
 export function isAgreed(value: unknown): value is Agreed {
   if (!isFields(value)) return false;
   const { former, step, gone = [], moved = [], dropped = {} } = value;

@@ -7,14 +7,14 @@ import { parseArgs } from "node:util";
 import { parseSpan } from "../../base/span_text.ts";
 import { plainWord, ungrouped } from "../../base/typed_text.ts";
 
-/** An error that the user can correct, for example in the command line or in a file that it names. */
+/** An error that the user can correct, for example in the command line or in an input file. */
 export class UsageError extends TypeError {
   override readonly name = "UsageError";
 }
 
 /** A flag of a command. */
 export interface Flag {
-  /** Placeholder for the value, such as `FILE`. Also selects how values are read. Absent for a switch. */
+  /** Placeholder for the value, such as `FILE`; it also determines normalization. Absent for a switch. */
   readonly value?: string;
   /** Description of the flag for `--help`, in one line. */
   readonly help: string;
@@ -101,7 +101,7 @@ function normalizeValue(kind: string | undefined, value: string, rawName: string
   }
 }
 
-/** The error for a wrong number of arguments after a verb that takes `allowed`, such as `KEY [LEVEL]`. */
+/** The error for a wrong number of arguments. `allowed` is the verb's syntax, such as `KEY [LEVEL]`. */
 export function wordCountError(
   { name, words: allowed }: { readonly name: string; readonly words: string },
   words: readonly string[],
@@ -181,7 +181,7 @@ export function parseDurationMs(text: string, flag: string, minMs = 1): number {
   throw new UsageError(`--${flag} ${text}: ${wrong}; allowed: ${minMs}ms to 24h, such as 500ms, 2s, 1m`);
 }
 
-/** Parses the value of `--limit`; `Infinity` without one. Throws `UsageError`. */
+/** Parses the value of `--limit`. Returns `Infinity` if the flag is absent. Throws `UsageError`. */
 export function parseLimit(text: string | undefined): number {
   if (text === undefined) return Infinity;
   const limit = /^[0-9]{1,15}$/.test(text) ? Number(text) : 0;

@@ -11,7 +11,7 @@ import { EXIT_STOPPED } from "./stop_signal.ts";
 /** Exit code if the result or a history could not be written, for example because the disk is full. */
 export const EXIT_OUTPUT_LOST = 74;
 
-/** Exit code of `get --require-fresh` if the answer may miss writes that the session has seen. */
+/** Exit code of `get --require-fresh` if the answer may lack writes that the session has seen. */
 export const EXIT_STALE = 7;
 
 /** Exit code if the condition of a write does not hold. */
@@ -20,7 +20,7 @@ export const EXIT_CONFLICT = ERRORS.conflict.exit;
 /** An exit code and its meaning. */
 export interface ExitMeaning {
   readonly exit: number;
-  /** Error codes with this exit code, as messages and `--json` name them. */
+  /** The error codes that map to this exit code, as they appear in messages and `--json` output. */
   readonly codes: readonly ErrorCode[];
   readonly meaning: string;
 }

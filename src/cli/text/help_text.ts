@@ -83,12 +83,12 @@ function wrap(text: string, indent: string, width: number): string[] {
   return [...lines, line];
 }
 
-/** Lines of a page for terms and their meanings. */
+/** Formats terms and their meanings as lines of a help page. */
 export function rowLines(rows: readonly (readonly [term: string, meaning: string])[]): string[] {
   return formatTable(rows).map((line) => INDENT + line);
 }
 
-/** Lines of a page for flags. */
+/** Formats flags as lines of a help page. */
 export function flagLines(flags: Flags): string[] {
   return rowLines(
     Object.entries(flags).map(([name, { value, short, help }]) => [

@@ -13,7 +13,7 @@ export interface OutputOptions {
   readonly isJson: boolean;
   /** Line number of the command in a script; each JSON object contains it. */
   readonly line?: number;
-  /** Wraps each write, so that a console can move the line being typed out of the way. */
+  /** Wraps each write, so that an interactive console can hide and redraw its input line. */
   readonly aside?: (write: () => void) => void;
 }
 
@@ -41,12 +41,12 @@ export class Output {
     this.widthErr = widthOfTerminal(Deno.stderr);
   }
 
-  /** Returns this output in `--json` mode. */
+  /** Returns an `Output` with the same options in `--json` mode. */
   asJson(): Output {
     return this.isJson ? this : new Output({ ...this.#options, isJson: true });
   }
 
-  /** Discards all further output, because the user stopped waiting for it. */
+  /** Discards all further output. Called when the user stops waiting for a command. */
   silence(): void {
     this.#isSilenced = true;
   }
@@ -113,7 +113,7 @@ function hasColour(stream: { isTerminal(): boolean }): boolean {
   return !Deno.env.get("NO_COLOR") && Deno.env.get("TERM") !== "dumb" && stream.isTerminal();
 }
 
-/** Columns if the width of the terminal is unknown. */
+/** The number of columns to assume if the width of the terminal is unknown. */
 export const WIDTH_DEFAULT = 80;
 
 /** Columns of a stream's terminal; undefined for a pipe or a file. */
@@ -127,7 +127,7 @@ export function widthOfTerminal(stream: { isTerminal(): boolean }): number | und
   }
 }
 
-/** Thrown if output cannot be written, for example because the disk of `> file` is full. */
+/** Thrown if output cannot be written, for example because it is redirected to a file on a full disk. */
 export class OutputLostError extends Error {
   override readonly name = "OutputLostError";
 }

@@ -13,13 +13,13 @@ import { InspectionRefusedError, refusalOf, StoppedDirectory } from "./stopped_d
 import { damageFinding, entriesText } from "./verification.ts";
 import { dataOf } from "./verify.ts";
 
-/** Lines are collected up to about this many characters, and then printed together. */
+/** Output is buffered up to about this many characters before it is printed. */
 const PART_LENGTH = 64 * 1024;
 
 /** Width of the column with the kind of an entry. */
 const KIND_WIDTH = "tombstone".length;
 
-/** `dump` */
+/** The `dump` subcommand. */
 export const DUMP: LocalVerb = {
   name: "dump",
   words: "",
@@ -39,7 +39,7 @@ the kind of the entry:
   state      the clock, and other state of this replica
   member     the known directory epochs of another replica
   merkle     hashes for the comparison with other replicas
-  index      a key by its Merkle cell, by the age of its tombstone, or by its expiry
+  index      an index of keys by Merkle cell, tombstone age or expiry time
 
 With --json an entry is one object on a line.
 
@@ -53,7 +53,7 @@ EXAMPLES
     entries: { help: "show all entries" },
     keyspace: { value: "KEYSPACE", help: "show the entries of this keyspace" },
     table: { value: "N", help: "show the entries of table-N, including outdated ones" },
-    limit: { value: "COUNT", help: "at most this many entries; default: all" },
+    limit: { value: "COUNT", help: "show at most this many entries (default: all)" },
     json: { help: "print JSON objects" },
     help: { help: "show this text", short: "h" },
   },
@@ -128,7 +128,7 @@ function jsonOf({ kind, fields }: EntryView): string {
   return printable(JSON.stringify({ ok: true, kind, ...fields }));
 }
 
-/** The entries that the flags select; undefined without such a flag. Throws `UsageError`. */
+/** The entries that the flags select; undefined if no flag selects entries. Throws `UsageError`. */
 function choiceOf({ flags }: Arguments): EntryChoice | undefined {
   const [keyspace, table] = [flags.get("keyspace"), flags.get("table")];
   if (keyspace === undefined && table === undefined && !flags.has("entries")) {
@@ -140,7 +140,7 @@ function choiceOf({ flags }: Arguments): EntryChoice | undefined {
   return { keyspace, table: table === undefined ? undefined : Number(number) };
 }
 
-/** The finding for an error of the operating system, or a refusal. Throws all other errors. */
+/** Converts an operating system error or `InspectionRefusedError` to a finding. Rethrows other errors. */
 function findingOf(cause: unknown, path: string): Finding {
   const refusal = refusalOf(cause, path);
   if (refusal instanceof InspectionRefusedError) return refusal.finding;

@@ -33,7 +33,7 @@ export async function readKinds({ disk }: StoppedDirectory): Promise<Kinds> {
 
 /**
  * Reads entries one by one. Throws `CorruptionError`. Throws `UsageError` if the table does not exist, or if
- * no table is given and the store has only other keyspaces.
+ * no table is given and the keyspace is not among the stored keyspaces.
  */
 export async function* readEntries(
   directory: StoppedDirectory,
@@ -99,7 +99,7 @@ class CurrentCursor implements Cursor {
   }
 }
 
-/** The entries of a range; if `keyspace` is set, only those of this keyspace. */
+/** Yields the entries in a range. If `keyspace` is set, skips entries outside that keyspace. */
 function* viewsOf(
   cursor: Cursor,
   { end }: KeyRange,

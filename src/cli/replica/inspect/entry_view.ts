@@ -1,4 +1,4 @@
-/** Decodes the entries of a store into text for people and fields for programs. @module */
+/** Decodes the entries of a store into human-readable text and machine-readable fields. @module */
 import { type ByteString, decodeText, textOfByteString } from "../../../base/bytes.ts";
 import {
   decodeStamp,
@@ -36,9 +36,9 @@ export interface KeyView {
   readonly fields: Fields;
 }
 
-/** An entry. If all versions of a `value` are deletes, its kind is `tombstone` instead. */
+/** A decoded entry. If all versions of a `value` entry are deletes, its kind is `tombstone` instead. */
 export interface EntryView extends KeyView {
-  /** Descriptions of the value for people, such as one for each version. */
+  /** Human-readable lines that describe the value, for example one line per version. */
   readonly texts: readonly string[];
 }
 
@@ -108,8 +108,8 @@ export function entryView(storeKey: ByteString, value: Uint8Array, kinds: Kinds,
   try {
     return decodeEntry(storeKey, value, kinds, nowMs);
   } catch {
-    // The checksum of the entry is valid, so probably another version of quartet wrote it. Show the other
-    // entries.
+    // The checksum is valid, so another version of quartet probably wrote this entry. Report the entry as
+    // unknown, so that the remaining entries are still shown.
     const fields = { store_key: storeKey, bytes: value.length };
     const text = `${value.length} bytes that this version of quartet cannot decode`;
     return { kind: "unknown", place: storeKey, fields, texts: [text] };
@@ -265,7 +265,7 @@ function numberIn(bytes: ByteString): number {
   return view.getFloat64(0);
 }
 
-/** The value of a JSON text, or the text itself if it is not JSON. */
+/** Parses text as JSON. Returns the text unchanged if it is not valid JSON. */
 function contentOf(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -113,7 +113,7 @@ export function overviewLines(
   return [...lines, "", ...formatTable([head, ...rows], options)];
 }
 
-/** The overview as the object of `--json`. */
+/** The overview as the object that `--json` prints. */
 export function overviewObject(
   { owner, kinds, manifest, log, files, tables, damages }: Overview,
 ): Record<string, unknown> {

@@ -1,9 +1,9 @@
-/** A progress line on stderr for long work. Printed only on a terminal. @module */
+/** A progress line on stderr for long-running checks. The line is printed only on a terminal. @module */
 import { widthOfTerminal, writeAll } from "../../text/output.ts";
 import { cut } from "../../text/table.ts";
 import { bytesText } from "../../view/machines.ts";
 
-/** Minimum number of bytes between two reads of the clock. */
+/** Minimum number of bytes to process before the clock is checked again. */
 const STEP_BYTES = 256 * 1024;
 
 const INTERVAL_MS = 200;
@@ -14,7 +14,7 @@ export class Progress implements Disposable {
   readonly #width = widthOfTerminal(Deno.stderr);
   #doneBytes = 0;
   #lookedBytes = 0;
-  /** When the line was last drawn. Initially in the future, so that short work shows no progress line. */
+  /** When the line was last drawn. Initially in the future, so that a quick check shows no progress line. */
   #drawnMs = performance.now() + INTERVAL_MS;
   #isShown = false;
 

@@ -4,7 +4,7 @@ import { codeOf, reasonOf } from "../../../host/disk_error.ts";
 import type { Disk, DiskFile } from "../../../ports.ts";
 import { CorruptionError } from "../../../storage/corruption.ts";
 
-/** One directory, opened for reading. Errors of the operating system pass through, except those of `read`. */
+/** A directory opened for reading. Operating system errors propagate unchanged, except in `read`. */
 export class ReadOnlyDisk implements Disk {
   readonly directory: string;
 
@@ -44,7 +44,7 @@ class ReadOnlyFile implements DiskFile {
     return (await this.#file.stat()).size;
   }
 
-  /** Throws `CorruptionError` if the disk cannot read this part, so that other files are still checked. */
+  /** Converts a read error to `CorruptionError`, so that the other files are still checked. */
   read(buffer: Uint8Array, offset: number): number {
     try {
       this.#file.seekSync(offset, Deno.SeekMode.Start);

@@ -14,10 +14,10 @@ import { logNumbers } from "../../../storage/log/wal.ts";
 import { FAIL_EXIT, failing, type Finding } from "../finding.ts";
 import { ReadOnlyDisk } from "./read_only_disk.ts";
 
-/** Largest number of file names in a message. */
+/** Maximum number of file names listed in a message. */
 const NAMES_SHOWN = 3;
 
-/** The directory cannot be inspected. */
+/** Thrown if a directory cannot be inspected. */
 export class InspectionRefusedError extends Error {
   override readonly name = "InspectionRefusedError";
   readonly finding: Finding;
@@ -69,9 +69,9 @@ export class StoppedDirectory implements Disposable {
   }
 }
 
-/** The refusal for an error of the operating system; other errors are returned unchanged. */
+/** Converts an operating system error to `InspectionRefusedError`. Returns other errors unchanged. */
 export function refusalOf(cause: unknown, path: string): unknown {
-  const another = "name the data directory of a replica with --data DIR";
+  const another = "specify the data directory of a replica with --data DIR";
   if (cause instanceof Deno.errors.NotFound) {
     return new InspectionRefusedError(`${path} does not exist`, another, FAIL_EXIT.change);
   }
@@ -85,7 +85,7 @@ export function refusalOf(cause: unknown, path: string): unknown {
   return new InspectionRefusedError(`${path} cannot be read: ${reasonOf(cause)}`, mend, FAIL_EXIT.change);
 }
 
-/** Throws if the directory has no files of a replica. Ignores `LOCK`, which other databases have too. */
+/** Throws if the directory contains no replica files. Ignores `LOCK`, which other databases also create. */
 function requireStore(path: string, names: readonly string[]): void {
   const own = [MANIFEST, ...IDENTITY_FILES];
   const numbered = [logNumbers, tableNumbers, checkpointNumbers];
@@ -98,12 +98,12 @@ function requireStore(path: string, names: readonly string[]): void {
     : `${path} is not the data directory of a replica: it has ${others}${
       names.length > NAMES_SHOWN ? ", …" : ""
     }`;
-  throw new InspectionRefusedError(text, "name another directory with --data DIR", FAIL_EXIT.change);
+  throw new InspectionRefusedError(text, "specify another directory with --data DIR", FAIL_EXIT.change);
 }
 
 /**
- * Locks the directory while the returned file is open. Undefined if there is no lock file: then no replica
- * uses the directory, and no lock is taken.
+ * Locks the directory until the returned file is closed. If there is no lock file, no replica is using the
+ * directory; the function then takes no lock and returns undefined.
  */
 async function lock(path: string, names: readonly string[]): Promise<Deno.FsFile | undefined> {
   if (!names.includes(LOCK_FILE)) return undefined;
@@ -134,7 +134,7 @@ async function holderOf(file: Deno.FsFile): Promise<number | undefined> {
     const { dev, ino } = await file.stat();
     return lockHolder(await Deno.readTextFile("/proc/locks"), { dev, ino });
   } catch {
-    // Only Linux has this file, and a container may hide it.
+    // Only Linux has `/proc/locks`, and a container may hide it.
     return undefined;
   }
 }

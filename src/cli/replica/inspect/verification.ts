@@ -32,13 +32,13 @@ export class Verification {
   /** The owner of the directory, once it is known. */
   owner: Owner | undefined;
 
-  /** `onRead` gets the number of bytes that were read. */
+  /** `onRead` is called with the number of bytes after each read. */
   constructor(directory: StoppedDirectory, onRead: (bytes: number) => void) {
     this.#directory = directory;
     this.#onRead = onRead;
   }
 
-  /** Yields the result of each check as soon as it is known. Ends early without an intact manifest. */
+  /** Yields the result of each check as soon as it is known. Stops if the manifest is missing or damaged. */
   async *run(): AsyncGenerator<Finding> {
     const { disk, names } = this.#directory;
     yield* this.#identity();
@@ -172,13 +172,13 @@ export function damageFinding(topic: Topic, { file, offset, expected, found }: D
   return { ...failing(topic, text, DAMAGE_MEND, FAIL_EXIT.damaged), file, offset };
 }
 
-/** The damage of a `CorruptionError`. Throws all other errors. */
+/** Returns the damage that a `CorruptionError` describes. Rethrows all other errors. */
 function damageIn(cause: unknown): Damage {
   if (cause instanceof CorruptionError) return cause;
   throw cause;
 }
 
-/** A number of entries. */
+/** Formats an entry count, such as `1 entry` or `5 entries`. */
 export function entriesText(count: number): string {
   return count === 1 ? "1 entry" : `${count} entries`;
 }

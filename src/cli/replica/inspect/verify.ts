@@ -13,7 +13,7 @@ import { DAMAGE_MEND, Verification } from "./verification.ts";
 /** Width of the longest topic. */
 const TOPIC_WIDTH = "identity".length;
 
-/** `verify` */
+/** The `verify` subcommand. */
 export const VERIFY: LocalVerb = {
   name: "verify",
   words: "",
@@ -23,7 +23,7 @@ export const VERIFY: LocalVerb = {
 checks that the tables of each level except 0 are sorted and share no keys. It needs no cluster file, and
 changes nothing. While it runs, the replica cannot start.
 
-Each line is ok, warn or FAIL. A damaged file is named with the offset of its first damage.
+Each line is ok, warn or FAIL. For a damaged file, the line gives the name and the offset of the first error.
 
 Exits with 0 if all data is intact, 5 if a replica uses the directory, 9 if data is damaged, and 64 if
 DIR is not a data directory or cannot be read.
@@ -80,7 +80,7 @@ export function dataOf({ flags, words }: Arguments, name: string): string {
   );
 }
 
-/** Prints a finding. The fix for damage is left to the summary. */
+/** Prints a finding. The fix for damaged data is printed only in the summary. */
 function show(finding: Finding, output: Output): void {
   if (output.isJson) return;
   const shown = finding.exit === FAIL_EXIT.damaged ? { ...finding, mend: undefined } : finding;
