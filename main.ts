@@ -1,4 +1,4 @@
-/** The command `quartet`. @module */
+/** The entry point of the `quartet` command. @module */
 
 // The listener is added before the import. Why: log rotation sends SIGHUP, which would kill a replica that is
 // starting.

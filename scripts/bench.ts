@@ -17,7 +17,7 @@ import { print, printError } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
 import { runTask } from "./task.ts";
 
-/** Measures, or prints saved results or the help. Resolves to the exit code. */
+/** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, peer, tableName, compareName, saveName, binary } = options;
   if (mode === "engine") {
@@ -30,7 +30,8 @@ async function bench(options: BenchOptions): Promise<number> {
     print(mode === "help" ? HELP : markdownLines(loadResults(tableName!)).join("\n"));
     return 0;
   }
-  // These steps come first. Why: a wrong name or a missing program must be reported before the measurement.
+  // Loads the saved results and checks the programs first. Why: a wrong name or a missing program must be
+  // reported before the measurement.
   const before = compareName === undefined ? undefined : loadResults(compareName);
   const peerVersion = peer && await PEERS[peer].version();
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
@@ -58,7 +59,7 @@ async function bench(options: BenchOptions): Promise<number> {
   return show({ fields: results, lines: [...resultLines(results), ...comparison] });
 }
 
-/** Measures the time until a replica without data is ready. The other replicas do not run. */
+/** Measures how long a replica with an empty data directory takes to become ready. No other replica runs. */
 async function measureStart(binary: string | undefined): Promise<Report> {
   const cluster = await LocalCluster.create({ launcher: binary });
   await using _ending = disposable(() => cluster[Symbol.asyncDispose]());

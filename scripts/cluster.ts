@@ -16,7 +16,7 @@ import { ROOT } from "./repository.ts";
 const DEFAULT_CONFIG = "cluster.toml";
 const FLAGS: Flags = {
   config: { value: "FILE", help: "the configuration; default: cluster.toml" },
-  data: { value: "DIR", help: "the data of all replicas; default: data, next to the configuration" },
+  data: { value: "DIR", help: "data directory for all replicas; default: data, next to the configuration" },
   binary: { value: "FILE", help: "run this compiled quartet instead of the sources" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },

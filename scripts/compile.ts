@@ -1,6 +1,6 @@
 /**
- * `deno task compile`: makes the binary `dist/quartet`. With `--all` or `--target`, makes binaries for the
- * chosen systems and their checksums.
+ * `deno task compile`: builds the binary `dist/quartet`. With `--all` or `--target`, builds binaries for the
+ * chosen platforms and writes their checksums.
  * @module
  */
 import { dirname, join, resolve } from "@std/path";
@@ -23,7 +23,7 @@ const HELP = `Compiles quartet to one binary, which runs without Deno.
 When a download fails, the exit code is 1 and the other binaries are still made. DENORT_BIN is the path of a runtime for
 this machine; it is not used for other systems.`;
 
-/** The binaries to compile, or the request for help. */
+/** The parsed command line: which binaries to compile, or a request for help. */
 export type Order =
   | { readonly kind: "help" }
   | { readonly kind: "here"; readonly output: string | undefined }

@@ -1,4 +1,7 @@
-/** `deno task fuzz`: attacks a local cluster, and checks that other clients are not affected. @module */
+/**
+ * `deno task fuzz`: attacks a local cluster, and checks that well-behaved clients are not affected.
+ * @module
+ */
 import { resolve } from "@std/path";
 import { type Flags, parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
@@ -19,7 +22,7 @@ const FLAGS: Flags = {
     value: "WHICH",
     help: "whether clients may inject faults: yes, no, or both in turn (the default)",
   },
-  rate: { value: "N", help: "limit on the attacks per second; default: 20" },
+  rate: { value: "N", help: "maximum number of attacks per second; default: 20" },
   polite: { value: "N", help: "number of polite clients, which send only valid requests; default: 4" },
   binary: { value: "FILE", help: "run this compiled quartet instead of the sources" },
   data: {
@@ -37,7 +40,7 @@ ${flagLines(FLAGS).join("\n")}
 A run fails in these cases, among others:
   - A replica dies or does not answer.
   - A polite request fails or returns a wrong value.
-  - An acknowledged write of a polite client is lost, or the copies of a key do not become equal.
+  - An acknowledged write of a polite client is lost, or the replicas of a key do not converge.
   - The memory of a replica grows to more than 1.2 times its size after the warm-up.
   - Under attack, the p99 latency of polite requests is more than 3 ms, and more than 3 times as high as without an attack.
 
@@ -45,7 +48,7 @@ If a cluster runs for less than 30 s, latency is not checked, memory may grow to
 requests may fail, or half of them if the fuzzer got too little processor time. The heap reaches its final size after some
 minutes: if a short run reports growth, try a longer one.
 
-Timeouts that a stall of the disk explains do not fail the run. If the disk stalls for more than 1 % of the time, the run
+Timeouts caused by a disk stall do not fail the run. If the disk stalls for more than 1 % of the time, the run
 proves nothing about latency; choose another disk with --data.
 
 Attackers send at most 1 MiB per second, because without a limit they would use all processors.
@@ -111,7 +114,7 @@ async function main(args: readonly string[]): Promise<number> {
   if (Deno.build.os !== "linux") throw new UsageError("fuzz reads /proc, which only Linux has");
   if (data !== undefined) {
     const { isDirectory } = await Deno.stat(data).catch(() => ({ isDirectory: false }));
-    if (!isDirectory) throw new UsageError(`--data ${data}: no such directory; make it first`);
+    if (!isDirectory) throw new UsageError(`--data ${data}: no such directory; create it first`);
     Deno.env.set("TMPDIR", resolve(data));
   }
   printError(

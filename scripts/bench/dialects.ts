@@ -1,7 +1,7 @@
 /** Defines the measured operations, and their requests and answers as ASCII text. @module */
 import type { Level } from "../../src/protocol/level.ts";
 
-/** One kind of load. `mix` contains, on average, nine gets at ONE for each put at TWO. */
+/** One kind of load. On average, `mix` sends nine gets at ONE for each put at TWO. */
 export interface Operation {
   readonly op: "put" | "get" | "mix";
   /** The consistency level. Without a level, the operation is linearizable. */
@@ -14,7 +14,7 @@ export interface Run extends Operation {
   readonly valueBytes: number;
 }
 
-/** A complete answer, which ends before the index `end`. */
+/** A complete answer. `end` is the index of the first character after the answer. */
 export interface Answer {
   readonly end: number;
   /** The index of the client on its connection; undefined for a line without an id, such as a hello. */
@@ -33,17 +33,17 @@ export interface Dialect {
   readAnswer(text: string, begin: number, isPut: boolean): Answer | undefined;
 }
 
-/** The keyspace with a copy of each key on every replica. */
+/** The keyspace in which every replica stores every key. */
 export const KEYSPACE = "bench";
-/** The strong keyspace, which operations without a level use. */
+/** The strong keyspace, used by operations that have no consistency level. */
 export const LEDGER = "ledger";
 
 /** The beginning of a successful answer from a replica. */
 const SUCCESS = /\{"id":(\d+),"ok":true/y;
 
 /**
- * The number of Redis replicas that a put waits for. The value is then on at least as many disks as in
- * quartet.
+ * The number of Redis replicas that a put waits for, by consistency level. Redis then stores the value on at
+ * least as many disks as quartet does.
  */
 const WAIT_COUNTS: Readonly<Record<string, number>> = { ONE: 0, TWO: 1, THREE: 2, QUORUM: 1 };
 
@@ -52,7 +52,7 @@ export function operationName({ op, level }: Operation): string {
   return op === "mix" || level === undefined ? op : `${op}-${level}`;
 }
 
-/** The name of a key in every store, such as `k0000042`. */
+/** Formats a key number as a key, such as `k0000042`. All stores use the same keys. */
 export function keyName(key: number): string {
   return `k${String(key).padStart(7, "0")}`;
 }
@@ -86,7 +86,8 @@ export function redisDialect({ op, level }: Operation): Dialect {
     `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
   const waitCount = WAIT_COUNTS[op === "mix" ? "TWO" : level ?? ""] ?? 0;
   const wait = waitCount === 0 ? "" : command("WAIT", String(waitCount), "0");
-  // In both patterns, the first alternative is a success, and the group is any other complete answer.
+  // In both patterns, the first alternative matches a success, and the capture group matches any other
+  // complete answer.
   const putAnswer = waitCount === 0
     ? /\+OK\r\n|(.*)\r\n/y
     : new RegExp(`\\+OK\r\n:[${waitCount}-9]\r\n|(.*\r\n.*)\r\n`, "y");

@@ -1,7 +1,4 @@
-/**
- * Writes many values to a few keys, and checks the size of files and memory and the time of restarts.
- * @module
- */
+/** Writes many values to a few keys, and checks disk usage, memory usage and restart time. @module */
 import { join } from "@std/path";
 import { printError } from "../print.ts";
 import { usageOf } from "../../src/cli/local/os_process.ts";
@@ -11,11 +8,11 @@ import type { Report } from "./report.ts";
 import type { Quartet } from "./stores.ts";
 
 /**
- * The sizes are first measured after about this many puts, or after a fifth of the puts if the run has no
- * more than this many.
+ * Disk and memory usage are first measured after about this many puts. A run that has no more than this many
+ * puts is first measured after a fifth of its puts.
  */
 const EARLY_COUNT = 1_000_000;
-/** The usual number of puts between two reports of the progress. */
+/** The usual number of puts between two progress reports. */
 const STEP_COUNT = 50_000;
 /** The maximum number of requests in flight over all connections. */
 const CLIENT_COUNT = 256;
@@ -61,7 +58,7 @@ export async function fillCluster(quartet: Quartet, options: BenchOptions): Prom
   const growths = final.rssBytes.map((bytes, index) => bytes / early.rssBytes[index]!);
   const limits = [
     { name: "bytes on disk", values: final.dataBytes, max: 200_000_000 },
-    { name: `growth of memory since ${early.putCount} puts`, values: growths, max: 1.1 },
+    { name: `memory growth after the first ${early.putCount} puts`, values: growths, max: 1.1 },
     { name: "milliseconds until ready", values: restartsMs, max: 2000 },
   ];
   const complaints = limits.flatMap(({ name, values, max }) =>

@@ -1,10 +1,10 @@
 /** Counts latencies in whole microseconds. @module */
 
-/** A histogram of latencies. Iterating it gives each latency in microseconds with its count. */
+/** A histogram of latencies. Its iterator yields each latency in microseconds together with its count. */
 export class Histogram {
   readonly #counts = new Map<number, number>();
 
-  /** Creates a histogram of these latencies and their counts. */
+  /** Creates a histogram from pairs of latency and count. */
   constructor(counts: Iterable<readonly [us: number, count: number]> = []) {
     for (const [us, count] of counts) this.add(us, count);
   }

@@ -1,6 +1,6 @@
 /**
- * Compares puts at ONE over HTTP with puts over the wire protocol. In each round, the load generator of the
- * bench alternates with `wrk` and `ab`, if installed, all on persistent connections to the same replica.
+ * Compares puts at ONE over HTTP with puts over the wire protocol. In each round, the built-in load generator
+ * alternates with `wrk` and `ab`, if installed, all on persistent connections to the same replica.
  * @module
  */
 import { join } from "@std/path";
@@ -18,7 +18,7 @@ import type { Quartet } from "./stores.ts";
 /** The result of one program in one round. */
 type Sample = Pick<LoadResult, "perSecond" | "errorCount">;
 
-/** The numbers of failed requests and connections in the output of `wrk` and `ab`. */
+/** Matches the counts of failed requests and connections in the output of `wrk` and `ab`. */
 const FAILURES = /(?:Failed requests:|Non-2xx.* responses:| connect| read| write| timeout) +(\d+)/g;
 
 /** Measures the rate of puts. Throws `UsageError` if neither `wrk` nor `ab` is installed. */
@@ -89,7 +89,7 @@ end`;
   return { fields: { rows }, lines };
 }
 
-/** Parses the output of `wrk` or `ab`. Throws if it contains no rate above 0. */
+/** Parses the output of `wrk` or `ab`. Throws if the output contains no request rate above 0. */
 export function readSample(text: string): Sample {
   const perSecond = Number(/^Requests(?:\/sec| per second): +([\d.]+)/m.exec(text)?.[1] ?? 0);
   if (perSecond === 0) throw new Error(`the output contains no rate: ${text.slice(-500)}`);

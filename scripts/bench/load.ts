@@ -1,6 +1,6 @@
 /**
- * A process that generates load. For each command, which is a line of stdin, the process prints an empty line
- * when the measurement begins, and then the result.
+ * A load generator process. For each command (one per line on stdin), the process prints an empty line when
+ * the measurement begins, and the result when the measurement ends.
  * @module
  */
 import { linesOf } from "../../src/cli/console/script.ts";
@@ -16,13 +16,12 @@ export interface LoadCommand extends Run {
   readonly keyCount: number;
   /** The clients share the connections as evenly as possible. */
   readonly connectionCount: number;
-  /** The servers. The connections of each process go to the servers in turn. */
+  /** The servers. Each process assigns its connections to the servers round-robin. */
   readonly places: readonly Pick<Place, "host" | "port">[];
   /** The duration of the run after the warm-up. Clients use random keys. */
   readonly durationMs: number;
   /**
-   * The number of operations of each process. If set, it replaces the duration, and clients use the keys in
-   * order.
+   * The number of operations per process. If set, `durationMs` is ignored, and clients use the keys in order.
    */
   readonly operationCount?: number;
 }
@@ -44,13 +43,13 @@ const VALUE_COUNT = 64;
 /** The maximum time to wait for data, so that the run ends on time. */
 const WAIT_MS_MAX = 20;
 /**
- * The process fails if requests are in flight and no connection becomes readable or writable for this time.
+ * The process fails if requests are in flight and no connection becomes readable or writable for this long.
  */
 const SILENCE_MS_MAX = 10_000;
 
 interface Connection {
   readonly socket: number;
-  /** For each client, the time at which its request in flight began; 0 if there is none. */
+  /** For each client, the start time of its pending request; 0 if the client has no pending request. */
   readonly beganMs: number[];
   /** Whether the last request was a put. */
   isPut: boolean;
@@ -116,7 +115,7 @@ function run(command: LoadCommand): void {
     return [socket, { socket, beganMs, isPut: false, received: "", unsent: "" }];
   }));
 
-  /** Handles answers until this time has passed, or no operation is in flight. */
+  /** Handles answers until `forMs` has elapsed or no operation is in flight. */
   const handleAnswers = (forMs: number): void => {
     const endMs = performance.now() + forMs;
     while (waitingCount > 0 && performance.now() < endMs) {
@@ -146,7 +145,7 @@ function draw(count: number): number {
   return Math.floor(Math.random() * count);
 }
 
-/** A random text of this length. */
+/** Returns a random string of the given length. */
 function drawText(length: number): string {
   let text = "";
   while (text.length < length) text += Math.random().toString(36).slice(2);

@@ -7,7 +7,7 @@ import type { LoadCommand, LoadResult } from "./load.ts";
 
 const LOAD = fromFileUrl(new URL("load.ts", import.meta.url));
 
-/** The processes that generate load and share the clients of each run. */
+/** The load generator processes. The clients of each run are divided among these processes. */
 export class LoadProcesses implements AsyncDisposable {
   readonly pids: readonly number[];
   readonly #children: readonly Deno.ChildProcess[];
@@ -24,16 +24,16 @@ export class LoadProcesses implements AsyncDisposable {
   }
 
   /**
-   * Runs a command on all processes, or on as many as there are connections. Each process gets about the same
-   * number of clients and connections. `onMeasuring` is called when the measurement has begun in all
-   * processes.
+   * Runs a command on all processes, or on one process per connection if there are fewer connections than
+   * processes. Each process gets about the same number of clients and connections. `onMeasuring` is called
+   * when all processes have begun to measure.
    */
   async run(command: LoadCommand, onMeasuring?: () => Promise<void>): Promise<LoadResult> {
     const used = this.#lines.slice(0, command.connectionCount);
     const next = (): Promise<string[]> =>
       Promise.all(used.map(async (lines) => {
         const { value, done } = await lines.next();
-        if (done) throw new Error("a process that generates load has ended; see its error above");
+        if (done) throw new Error("a load generator has exited; see its error above");
         return value;
       }));
     for (const index of used.keys()) {

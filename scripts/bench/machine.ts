@@ -1,4 +1,4 @@
-/** Describes the machine of a measurement, with the time of a small durable write. @module */
+/** Describes the machine that runs the benchmark, including the latency of a small durable write. @module */
 import { cpus } from "node:os";
 import { commitName } from "../repository.ts";
 import { spreadOf } from "./rounds.ts";
@@ -8,7 +8,7 @@ export interface Machine {
   readonly kernel: string;
   readonly deno: string;
   readonly peer?: string;
-  /** The commit, in the form of `commitName`. */
+  /** The commit, as formatted by `commitName`. */
   readonly commit: string;
   readonly cpu: string;
   readonly cpuCount: number;

@@ -1,4 +1,7 @@
-/** Measures quartet and a peer alternately, so that other programs affect both similarly. @module */
+/**
+ * Measures quartet and another store alternately, so that background load affects both stores similarly.
+ * @module
+ */
 import type { Place } from "../../tests/harness/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
 import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
@@ -21,13 +24,13 @@ export interface System extends AsyncDisposable {
   leader?(): Promise<string>;
   /** The processes that generate load on this store. */
   readonly load: LoadProcesses;
-  /** The number of syncs of all servers so far. Absent if the store does not count them. */
+  /** The total number of syncs on all servers so far. Absent if the store does not count syncs. */
   syncCount?(): Promise<number>;
 }
 
 /**
- * The results of a run: usually medians of the rounds, but the greatest latency and memory, and the sum of
- * the errors.
+ * The results of a run. Most fields are medians over all rounds; `maxUs` and `rssBytes` are maximums, and
+ * `errorCount` is a sum.
  */
 export interface Measured {
   readonly perSecond: Spread;
@@ -54,11 +57,11 @@ export interface Measured {
 export interface Row {
   readonly run: Run;
   readonly ours: Measured;
-  /** The results of the peer; undefined if there is no peer, or if it has no comparable operation. */
+  /** The results of the other store; undefined if no other store ran a comparable operation. */
   readonly peer?: Measured;
-  /** The operations per second of quartet divided by those of the peer in the same round. */
+  /** The throughput of quartet divided by the throughput of the other store in the same round. */
   readonly ratio?: Spread;
-  /** The p99 latency of quartet divided by that of the peer in the same round. */
+  /** The p99 latency of quartet divided by the p99 latency of the other store in the same round. */
   readonly p99Ratio?: Spread;
 }
 
@@ -69,7 +72,7 @@ type Sample =
 
 const SYNC_CALLS = ["fsync", "fdatasync", "sync_file_range", "msync"];
 
-/** Measures every run in `options` with each system that supports it. */
+/** Measures every run in `options` on each system that supports the run's operation. */
 export async function measure(systems: readonly System[], options: BenchOptions): Promise<Row[]> {
   const rows: Row[] = [];
   // Measures one value size after another. Why: a get must find a value of this size under every key.
@@ -100,12 +103,12 @@ export async function measure(systems: readonly System[], options: BenchOptions)
   return rows;
 }
 
-/** The name of a run for the user. */
+/** The display name of a run. */
 export function runName(run: Run): string {
   return `${operationName(run)} at ${run.clientCount} clients, ${run.valueBytes} bytes`;
 }
 
-/** Writes a value to every key, and then does one run of each operation without recording it. */
+/** Writes a value to every key, and then runs each operation once and discards the results. */
 async function warmUp(system: System, options: BenchOptions, valueBytes: number): Promise<void> {
   const clients = { clientCount: 64, valueBytes };
   const operations = options.operations.filter((each) => system.operations.includes(operationName(each)));

@@ -11,7 +11,7 @@ export type BenchOptions = Readonly<ReturnType<typeof parseBenchOptions>>;
 const FLAGS: Flags = {
   peer: { value: "NAME", help: "compare with three servers of redis or etcd" },
   ops: { value: "OP,OP", help: "put or get, with or without a level, or mix; default: put-TWO,get-ONE,mix" },
-  clients: { value: "N,N", help: "clients, one run for each number; default: 1,16,64,256 (--http: 64)" },
+  clients: { value: "N,N", help: "number of clients, one run per number; default: 1,16,64,256 (--http: 64)" },
   "value-bytes": { value: "N,N", help: "length of the values; default: 128" },
   keys: { value: "N", help: "number of keys, chosen at random; default: 10000" },
   connections: { value: "M", help: "connections that the clients share; default: one per client" },
@@ -20,17 +20,17 @@ const FLAGS: Flags = {
     help:
       "send requests to this replica, or to `all` in turn; default: the leader if there is no level, otherwise `all`",
   },
-  seconds: { value: "S", help: "length of one run; default: 3" },
-  rounds: { value: "N", help: "number of rounds, each with all runs; default: 5" },
+  seconds: { value: "S", help: "duration of one run; default: 3" },
+  rounds: { value: "N", help: "number of times to repeat each run; default: 5" },
   generators: { value: "N", help: "processes that generate load; default: 1" },
   binary: { value: "FILE", help: "run this compiled quartet, such as dist/quartet, instead of the sources" },
   syncs: { help: "also count syncs with strace, in short runs after the rounds" },
   save: { value: "NAME", help: "save the results in scripts/bench/results/NAME.json" },
   compare: { value: "NAME", help: "compare with saved results; the name latest selects the newest results" },
   table: { value: "NAME", help: "only print saved results as a Markdown table" },
-  fill: { value: "COUNT", help: "only make COUNT puts, and check sizes, memory and restarts" },
+  fill: { value: "COUNT", help: "only send COUNT puts, and check disk usage, memory and restart time" },
   start: { help: "only measure how long a replica takes to start on an empty directory" },
-  http: { help: "only compare puts at ONE over HTTP, by wrk and ab, with the wire protocol" },
+  http: { help: "only compare puts at ONE over HTTP (using wrk and ab) with the wire protocol" },
   engine: { help: "only compare the storage engine with LevelDB; default: 200000 entries of 100 bytes" },
   json: { help: "print one JSON object" },
   help: { help: "show this text", short: "h" },
@@ -95,7 +95,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     valueSizes: integers("value-bytes", mode === "engine" ? "100" : "128", 1024 * 1024),
     keyCount: integer("keys", mode === "engine" ? 200_000 : 10_000, 1_000_000),
     generatorCount: integer("generators", 1, 64),
-    /** The id of a replica, or `all` for each in turn. If undefined, `coordinatorOf` chooses. */
+    /** A replica id, or `all` for round-robin. If undefined, `coordinatorOf` chooses the coordinator. */
     coordinator: choice("coordinator", [...replicaIds, "all"]),
     binary: flags.get("binary") ?? binaryUnderTest(),
     fillCount: integer("fill", 5_000_000, 1_000_000_000),
@@ -124,7 +124,7 @@ With --peer there are three replicas instead of four, both stores run in each ro
 etcd the defaults are --ops put,get and one connection per 64 clients, and the last lines compare the results with the
 goals.
 
-ops/s and ratio are medians of the rounds, with the smallest and the greatest value in brackets. scripts/bench/README.md
+ops/s and ratio are medians of the rounds, with the minimum and maximum in brackets. scripts/bench/README.md
 explains the columns. Progress goes to stderr.
 
   deno task bench --ops put-TWO --clients 64

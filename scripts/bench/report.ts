@@ -39,10 +39,10 @@ const TITLES = [
   ...["op", "clients", "bytes", "ops/s then", "now", "change", "ratio then", "now", "change"],
   ...["CPU µs/op then", "now", "change", "p99 ms then", "now", "max then", "now"],
 ];
-/** Fields that the list of differences omits: these fields are always shown, or usually differ. */
+/** Fields that are omitted from the list of differences, because they are always shown or usually differ. */
 const SHOWN = ["commit", "rounds", "seconds", "fdatasyncUs", "loadAverage"];
 
-/** The minimum rate of quartet as a multiple of the rate of etcd, by the number of clients. */
+/** The minimum target for quartet's throughput as a multiple of etcd's, by number of clients. */
 const RATE_RATIO_MIN: Readonly<Record<number, number>> = { 1: 1.3, 16: 2, 64: 2.5, 256: 3 };
 
 /** The lines before the results: the versions and the machine. */
@@ -62,7 +62,10 @@ function loadLine({ rounds, seconds, connections, coordinator, generatorCount }:
   return `${plural(rounds, "round")} of ${seconds} s, ${target}, ${processes}`;
 }
 
-/** The load and a table of the results, followed by remarks on goals, errors and busy load processes. */
+/**
+ * Formats the load parameters and the results table, followed by notes on goals, errors and busy load
+ * generators.
+ */
 export function resultLines({ rows, load }: Results): string[] {
   const titles = ["op", "clients", "bytes", "store", "ops/s (min–max)", "ratio (min–max)"];
   const cells = [[...titles, ...Object.keys(COLUMNS)]];
@@ -91,8 +94,8 @@ export function resultLines({ rows, load }: Results): string[] {
 }
 
 /**
- * A line for each missed goal, or one line if all goals are met. Only linearizable operations have goals. The
- * result is empty if no such operation was compared with a peer.
+ * Returns a line for each missed goal, or one line if all goals are met. Only linearizable operations have
+ * goals. The result is empty if no such operation was compared with another store.
  */
 export function goalLines(rows: readonly Row[]): string[] {
   const judged = rows.filter(({ run, ratio }) => run.level === undefined && ratio !== undefined);
@@ -132,7 +135,10 @@ export function markdownLines({ machine, load, rows }: Results): string[] {
   return [...remarks.map((text) => `- ${text}`), "", ...table(titles, cells)];
 }
 
-/** Compares results with saved ones: lists different settings, and makes a table of old and new values. */
+/**
+ * Compares new results with saved results: lists the settings that differ, then a table of old and new
+ * values.
+ */
 export function comparisonLines(then: SavedResults, now: Results): string[] {
   const rows = now.rows.map((row) => {
     const run = runCells(row.run);
@@ -162,8 +168,8 @@ export function comparisonLines(then: SavedResults, now: Results): string[] {
 }
 
 /**
- * The old median, the new one, and the change, such as `+12 %`, with a mark if it is greater than the noise.
- * A dash replaces a missing value.
+ * Formats the old median, the new median and the change, such as `+12 %`. A change that exceeds the noise
+ * gets an asterisk. A dash replaces a missing value.
  */
 export function changeCells(
   then: Spread | undefined,

@@ -58,8 +58,8 @@ export function saveResults(name: string, { rows, ...head }: Results, directory 
 }
 
 /**
- * Loads the results with this name, or the newest ones for `latest`. Throws `UsageError` if there are none,
- * or if their format is old.
+ * Loads the results saved under `name`, or the newest results if `name` is `latest`. Throws `UsageError` if
+ * the results are missing or have an old format.
  */
 export function loadResults(name: string, directory = DIRECTORY): SavedResults {
   const files = [...Deno.readDirSync(directory)].filter((file) => file.name.endsWith(SUFFIX));

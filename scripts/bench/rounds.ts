@@ -1,7 +1,7 @@
 /** Repeats measurements in rounds, and computes the median and the range of the results. @module */
 import { printError } from "../print.ts";
 
-/** The median, the smallest and the greatest of several measurements. */
+/** The median, minimum and maximum of several measurements. */
 export interface Spread {
   readonly median: number;
   readonly min: number;
@@ -9,9 +9,9 @@ export interface Spread {
 }
 
 /**
- * Takes a sample of each run from each of its contenders in every round. The next round reverses the order of
- * the contenders, because each contender changes the state of the disk for the following one. Resolves to the
- * samples by run, contender and round. The samples of round 0, the warm-up, are discarded.
+ * In every round, samples each contender of each run once. The order of the contenders is reversed from round
+ * to round, because each contender changes the state of the disk for the next contender. Resolves to the
+ * samples, indexed by run, contender and round. The samples of round 0, the warm-up, are discarded.
  */
 export async function takeTurns<Sample extends { readonly perSecond: number }>(
   rounds: number,
@@ -41,7 +41,7 @@ export function spreadOf(values: readonly number[]): Spread {
   return { median, min: sorted[0]!, max: sorted.at(-1)! };
 }
 
-/** The spread of our values divided by those of the peer in the same round. */
+/** The spread of the per-round ratios of `ours` to `peer`. */
 export function ratioOf(ours: readonly number[], peer: readonly number[]): Spread {
   return spreadOf(ours.map((value, round) => value / peer[round]!));
 }

@@ -1,8 +1,8 @@
 /**
- * TCP connections for ASCII text that use epoll instead of the sockets of Deno.
+ * TCP connections that carry ASCII text and use epoll directly instead of Deno's sockets.
  *
- * Why: the load generator must use little CPU time, and the sockets of Deno use several times as much. If
- * more than 128 of these sockets are busy in one process, some starve, which would look like server latency.
+ * Why: the load generator must use little CPU time, and Deno's sockets use several times as much as epoll. If
+ * more than 128 Deno sockets are busy in one process, some starve, which would look like server latency.
  * @module
  */
 
@@ -13,7 +13,7 @@ const TCP_NODELAY = 1;
 const MSG_DONTWAIT = 0x40;
 const MSG_NOSIGNAL = 0x4000;
 const EPOLL_CTL_ADD = 1;
-/** The server has closed the connection. */
+/** The epoll event that reports that the server has closed the connection. */
 const EPOLLRDHUP = 0x2000;
 /**
  * EPOLLIN, EPOLLOUT and EPOLLET: one event when new data arrives, and one when the socket becomes writable

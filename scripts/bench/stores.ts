@@ -15,7 +15,10 @@ import { LoadProcesses } from "./load_process.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
 
-/** The peers by name. `version` throws `UsageError` if a package is missing. */
+/**
+ * The stores that quartet can be compared with, by name. `version` throws `UsageError` if a package is
+ * missing.
+ */
 export const PEERS = {
   redis: { version: redisVersion, start: startRedis },
   etcd: { version: etcdVersion, start: startEtcd },
@@ -25,12 +28,12 @@ const ETCD_PACKAGES = "etcd-server golang-go golang-etcd-server-dev";
 /** The directory in which Debian packages install Go sources. */
 const GO_PATH = "/usr/share/gocode";
 /**
- * The size limit of etcd, above the default of 2 GB. Why: etcd keeps all versions, so ten million puts would
- * reach the default limit.
+ * The storage quota of etcd, raised from the default of 2 GB. Why: etcd keeps all versions, so ten million
+ * puts would reach the default quota.
  */
 const STORED_BYTES_MAX = 8 * 1024 ** 3;
 
-/** A running quartet cluster. The bench can kill and restart its replicas. */
+/** A running quartet cluster whose replicas the benchmark can kill and restart. */
 export interface Quartet extends System {
   readonly cluster: LocalCluster;
 }
@@ -86,7 +89,7 @@ async function startRedis(generatorCount: number): Promise<System> {
   const servers = await startServers("redis-server", load, ({ host, port }, [primary], directory) => [
     ...["--port", `${port}`, "--bind", host, "--dir", directory, "--logfile", join(directory, "log")],
     ...["--daemonize", "no", "--appendonly", "yes", "--appendfsync", "always", "--save", ""],
-    // This setting only makes the start faster.
+    // This setting only speeds up startup.
     ...["--repl-diskless-sync-delay", "0"],
     ...(port === primary!.port ? [] : ["--replicaof", host, `${primary!.port}`]),
   ], async ([primary]) => {
@@ -107,7 +110,7 @@ async function etcdVersion(): Promise<string> {
   return `etcd ${etcd} (client: Go ${go})`;
 }
 
-/** Starts three members. All tuning settings except the size limit keep their defaults. */
+/** Starts three etcd members. All tuning settings except the storage quota keep their defaults. */
 async function startEtcd(generatorCount: number): Promise<System> {
   const load = await startEtcdLoad(generatorCount);
   const servers = await startServers("etcd", load, ({ id, host, port, httpPort }, places, directory) => [
@@ -149,12 +152,12 @@ async function startEtcdLoad(count: number): Promise<LoadProcesses> {
   return new LoadProcesses(count, file, []);
 }
 
-/** The number of syncs of one member of etcd, from its metrics. Includes the log and the store. */
+/** Reads the number of syncs from the metrics of one etcd member. Counts both the WAL and the backend. */
 export function syncsIn(metrics: string): number {
   const count = (name: string): number =>
     Number(new RegExp(`^etcd_disk_${name}_duration_seconds_count (\\S+)$`, "m").exec(metrics)?.[1] ?? 0);
-  // Each commit of the store counts as two syncs. Why: etcd syncs the changed pages, and then the page that
-  // refers to them.
+  // Each backend commit counts as two syncs. Why: etcd syncs the changed pages, and then the page that refers
+  // to them.
   return count("wal_fsync") + 2 * count("backend_commit");
 }
 
@@ -186,7 +189,7 @@ async function startServers(
     const own = join(directory, place.id);
     Deno.mkdirSync(own);
     const args = argumentsOf(place, places, own);
-    // The servers run detached. Why: Ctrl-C must reach only the bench, which then ends the servers and
+    // The servers run detached. Why: Ctrl-C must reach only the benchmark, which then stops the servers and
     // removes their data.
     const options = { args, stdin: "null", stdout: "null", stderr: "inherit", detached: true } as const;
     return new Deno.Command(program, options).spawn();
@@ -209,7 +212,8 @@ async function startServers(
 }
 
 /**
- * The output of a program. If it is not installed, throws `UsageError` with the Debian packages to install.
+ * Runs a program and returns its output. If the program is not installed, throws a `UsageError` that names
+ * the Debian packages to install.
  */
 export async function outputOf(program: string, args: readonly string[], packages: string): Promise<string> {
   if (!await hasProgram(program)) {

@@ -1,6 +1,6 @@
 /**
- * Makes binaries, each with the Deno runtime for its system and a bundle of the sources and the packages that
- * they use. Why: without the bundle, Deno would embed every locked package.
+ * Builds binaries, each of which contains the Deno runtime for its platform and a bundle of the sources and
+ * their dependencies. Why: without the bundle, Deno would embed every package in the lock file.
  * @module
  */
 import { join } from "@std/path";
@@ -38,7 +38,7 @@ export class Bundle implements AsyncDisposable {
     return join(this.#directory, "quartet.js");
   }
 
-  /** Makes `output` for this machine, with the runtime in `DENORT_BIN` if set. Throws `CompileError`. */
+  /** Builds `output` for this machine, using the runtime in `DENORT_BIN` if set. Throws `CompileError`. */
   async compile(output: string): Promise<void> {
     const problem = await keepingUnlessMade(output, () => this.#compile(output, [], Deno.env.toObject()));
     if (problem === undefined) return;
@@ -57,10 +57,10 @@ export class Bundle implements AsyncDisposable {
     );
   }
 
-  /** Makes `output` for any system. Throws `CompileError`. */
+  /** Builds `output` for the given platform. Throws `CompileError`. */
   async compileFor(target: Target, output: string): Promise<void> {
     if (target.triple === Deno.build.target) return await this.compile(output);
-    // Why: DENORT_BIN is for this machine, and Deno would use it for any system without a warning.
+    // Why: DENORT_BIN is the runtime for this machine, but Deno would silently use it for every platform.
     const { DENORT_BIN: _, ...env } = Deno.env.toObject();
     const problem = await this.#compile(output, ["--target", target.triple], env);
     if (problem !== undefined) {
@@ -97,7 +97,7 @@ export class Bundle implements AsyncDisposable {
   }
 }
 
-/** Runs Deno. Resolves to undefined after success, otherwise to the output. */
+/** Runs Deno. Resolves to undefined on success, and to Deno's output on failure. */
 export async function runDeno(
   args: string[],
   cwd: string,
@@ -113,8 +113,8 @@ export async function runDeno(
 }
 
 /**
- * Makes a file with `make`. If `make` resolves to an error, restores the old file, if there was one. Why:
- * Deno removes the old file before it compiles.
+ * Calls `make` to build a file. If `make` resolves to an error, restores the previous file, if any. Why: Deno
+ * removes the previous file before compiling.
  */
 export async function keepingUnlessMade(
   path: string,

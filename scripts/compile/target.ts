@@ -1,14 +1,17 @@
-/** The systems that binaries can be made for: their names, and the first bytes of their binaries. @module */
+/**
+ * The platforms that quartet can be compiled for: their names, and the headers of their executables.
+ * @module
+ */
 
-/** One system that a binary can be made for. */
+/** A platform that quartet can be compiled for. */
 export interface Target {
-  /** The name of the system in Deno. */
+  /** The target triple, as passed to `deno compile --target`. */
   readonly triple: string;
   readonly os: "linux" | "macos" | "windows";
   readonly arch: "x64" | "arm64";
 }
 
-/** All systems that binaries can be made for. */
+/** All platforms that quartet can be compiled for. */
 export const TARGETS: readonly Target[] = [
   { triple: "x86_64-unknown-linux-gnu", os: "linux", arch: "x64" },
   { triple: "aarch64-unknown-linux-gnu", os: "linux", arch: "arm64" },
@@ -17,7 +20,7 @@ export const TARGETS: readonly Target[] = [
   { triple: "x86_64-pc-windows-msvc", os: "windows", arch: "x64" },
 ];
 
-/** The name of the system in flags and file names, such as `linux-x64`. */
+/** The name of the platform in flags and file names, such as `linux-x64`. */
 export function targetName({ os, arch }: Target): string {
   return `${os}-${arch}`;
 }
@@ -35,7 +38,7 @@ export function binaryName(version: string, target: Target): string {
 /** The number of bytes from the beginning of a binary that `systemOf` needs. */
 export const HEAD_BYTES = 4096;
 
-/** The name of the system whose binaries begin with these bytes; undefined for other files. */
+/** Detects the platform of a binary from its first bytes. Returns undefined for an unknown format. */
 export function systemOf(head: Uint8Array): string | undefined {
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
   const word = (at: number): number | undefined =>

@@ -1,6 +1,6 @@
 /**
- * Checks the cluster after the attacks: all faults have ended, no acknowledged write is lost, and all copies
- * become equal.
+ * Checks the cluster after the attacks: all faults have ended, no acknowledged write is lost, and all
+ * replicas converge.
  * @module
  */
 import { askHoldings } from "../../src/cli/view/cluster.ts";
@@ -12,10 +12,10 @@ import type { PoliteClient } from "./polite_client.ts";
 import { LARGE_KEY_FIRST, SMALL_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from "./wire.ts";
 
 const FILLED_WITHIN_MS = 20_000;
-/** The time limit for the end of all faults, longer than any fault that an attacker may request. */
+/** How long to wait for all faults to end. Longer than any fault that an attacker may request. */
 const FAULTS_END_WITHIN_MS = 5000;
 /**
- * The time limit for all copies to become equal. The limit is longer than the documented 10 s. Why: the
+ * How long to wait for the replicas to converge. The timeout is longer than the documented 10 s. Why: the
  * machine may still be busy with the attacks.
  */
 const EQUAL_WITHIN_MS = 20_000;
@@ -23,8 +23,8 @@ const SHOWN_MAX = 5;
 const GETS_AT_A_TIME = 32;
 
 /**
- * Stores the largest values that attackers may store under byte keys, so that their size does not count as
- * growth later.
+ * Fills each key from 0 to 255 with the largest value that attackers may store under that key, so that their
+ * writes do not count as memory growth later.
  */
 export async function fillKeys(caller: Caller): Promise<void> {
   for (let key = 0; key <= 255; key++) {
@@ -37,7 +37,7 @@ export async function fillKeys(caller: Caller): Promise<void> {
   }
 }
 
-/** The problems that remain after the attacks. */
+/** Returns the problems that remain after the attacks. */
 export async function findDamage(
   caller: Caller,
   { faults, keyspaces }: ClusterConfig,
@@ -77,7 +77,7 @@ export async function findDamage(
     }
     const silent = Array.from(
       failures,
-      ([id, { message }]) => `${id} does not list its keys: ${message}`,
+      ([id, { message }]) => `${id} failed to list its keys: ${message}`,
     );
     const shown = unequal.slice(0, SHOWN_MAX).map(({ key }) => JSON.stringify(key)).join(", ");
     const counted = `${unequal.length} keys of ${keyspace} differ between replicas: ${shown}`;

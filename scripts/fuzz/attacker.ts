@@ -1,6 +1,6 @@
 /**
- * Runs the attacks in a separate thread, so that they do not slow down the polite clients. The thread pauses
- * and resumes on request, logs each attack before it begins, and reports its counts every second.
+ * Runs the attacks in a separate thread, so that they do not slow down the well-behaved clients. The thread
+ * pauses and resumes on request, logs each attack before starting it, and reports its counters every second.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";
@@ -13,7 +13,7 @@ import { Budget, sleep } from "./budget.ts";
 import { helloAs } from "./hellos.ts";
 import { HostileConnection } from "./hostile_connection.ts";
 
-/** The input of the thread. */
+/** The parameters of the attacker thread. */
 export interface AttackerOrder {
   readonly config: ClusterConfig;
   /** The replicas to attack. */

@@ -1,8 +1,8 @@
 /**
  * The table of attacks: how each attacker connects, what it sends, and which answers are wrong.
  *
- * A peer that knows the secret is trusted: such a peer could replace the values of the polite clients, or
- * advance the clocks until all puts fail. The attacks do neither.
+ * A peer that knows the secret is trusted: such a peer could overwrite the values of the well-behaved
+ * clients, or advance the clocks until all puts fail. The attacks do neither.
  * @module
  */
 import type { Random } from "../../src/base/random.ts";
@@ -16,7 +16,7 @@ import { helloAs, wrongHello } from "./hellos.ts";
 import { costly, drawHttp, GUARDED, halfBody, HEALTH, largeGet, OPEN, proofOf, SMUGGLED } from "./http.ts";
 import { drawBytes, HOSTILE_TEXT, mutateBytes, mutateJson } from "./mutation.ts";
 
-/** The input of one connection of an attack. */
+/** The context in which one connection of an attack runs. */
 export interface Scene {
   readonly random: Random;
   readonly config: ClusterConfig;
@@ -43,13 +43,15 @@ export interface Attack {
   readonly as: "client" | "peer" | "guest" | "stranger" | "http";
   /** The steps of each connection. */
   readonly steps: Steps;
-  /** Returns the error in one line of the answers; undefined if it finds none. */
+  /**
+   * Checks one response line. Returns a description of the problem, or undefined if the line is acceptable.
+   */
   readonly check?: (line: string, scene: Scene) => string | undefined;
   /** The number of connections that the attack opens at the same time; default: 1. */
   readonly connections?: number;
   /**
-   * Set if no connection reads its answers during the steps. Otherwise, most connections do, or all if there
-   * is a `check`.
+   * If set, the connections do not read responses while they run their steps. Otherwise most connections read
+   * responses, and all do if the attack has a `check`.
    */
   readonly neverReads?: boolean;
 }
@@ -86,7 +88,7 @@ const changed = (pattern: Pattern): Content<string> => ({ random }) =>
 const damaged = (content: Content<string>): Content => (scene) => mutateBytes(scene.random, content(scene));
 const either = <Kind>(...contents: Content<Kind>[]): Content<Kind> => (scene) =>
   scene.random.pick(contents)(scene);
-/** A first line, then a request. */
+/** Prepends the line `first` to a valid request. */
 const enter = (first: Content<string>): Content<string> => (scene) => first(scene) + request(scene);
 
 const request = line(REQUEST);
@@ -108,15 +110,15 @@ const proved = (pattern: (proof: string) => Pattern): Content<string> => ({ rand
 
 function damagedMessages(scene: Scene): string | Uint8Array {
   const bytes = mutateBytes(scene.random, messages(scene));
-  // Why: a changed digit may produce a stamp in the far future, after which all puts could fail.
+  // Why: a changed digit may produce a timestamp in the far future, after which all puts could fail.
   return /[4-9]\d{15}/.test(new TextDecoder().decode(bytes)) ? "[]\n" : bytes;
 }
 
 const fault = line(oneOf(faultThatIs("correct"), faultThatIs("wrong")));
 const anyChangedFault = either(changed(faultThatIs("changed")), damaged(line(faultThatIs("changed"))));
 /**
- * Mutated requests for faults. The requests are not mutated if faults are enabled. Why: a changed digit may
- * request a fault that lasts for minutes.
+ * Mutated fault injection requests. If fault injection is enabled, the requests are sent unchanged. Why: a
+ * changed digit may request a fault that lasts for minutes.
  */
 const changedFault: Content = (scene) => (scene.config.faults ? fault : anyChangedFault)(scene);
 
@@ -147,7 +149,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   slow_pieces: { weight: 4, as: "client", steps: saySlowly(request) },
   slow_reader: { weight: 2, as: "client", steps: say(12, largeGets, 8000), neverReads: true },
   large_puts: { weight: 1, as: "client", steps: say(1, line(largePut)) },
-  // The replica must not wait for the end of a line over the limit.
+  // The replica must not wait for the end of a line that exceeds the length limit.
   long_line: { weight: 1, as: "client", steps: say(1, () => "l".repeat(lineBytesMin(VALUE_BYTES_MAX) + 1)) },
   faults: { weight: 8, as: "client", steps: say(20, fault, 1000), check: checkFault },
   mutated_faults: { weight: 4, as: "client", steps: say(20, changedFault, 500), check: checkFault },

@@ -1,6 +1,6 @@
 /**
- * Limits the load that attackers cause. Why: without limits, attackers would use the processor time of the
- * replicas and the polite clients.
+ * Limits the load that attackers cause. Why: without limits, attackers would starve the replicas and the
+ * well-behaved clients of CPU time.
  * @module
  */
 
@@ -29,11 +29,11 @@ export class Budget {
   openCount = 0;
   /** Pending while the attackers are paused. */
   resumed = Promise.resolve();
-  /** The time at which the bytes sent so far no longer exceed the limit. */
+  /** The time at which the rate limit will have allowed all bytes counted so far. */
   #paidUntilMs = 0;
   #resume = (): void => {};
 
-  /** Counts an attack of this kind. Returns false without counting if it would open too many connections. */
+  /** Counts an attack of this kind. Returns false instead if the attack would open too many connections. */
   takes(kind: string, connections: number): boolean {
     if (this.openCount + connections > OPEN_MAX) return false;
     this.spent.attacks[kind] = (this.spent.attacks[kind] ?? 0) + 1;
@@ -51,7 +51,8 @@ export class Budget {
     const nowMs = performance.now();
     this.#paidUntilMs = Math.max(nowMs, this.#paidUntilMs) + 1000 * bytes / BYTES_PER_SECOND;
     const waitMs = this.#paidUntilMs - nowMs;
-    // Short waits are skipped. Why: a timer for each short line would cost more time than the line.
+    // Short waits are skipped. Why: setting a timer for each short line would take longer than sending the
+    // line.
     if (waitMs > 50) await sleep(waitMs);
   }
 

@@ -6,13 +6,13 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { sleep } from "./budget.ts";
 
-/** A period on the wall clock. The fields have the same names in the output of `--json`. */
+/** An interval of wall-clock time. The fields have the same names in the output of `--json`. */
 export interface Span {
   readonly began_ms: number;
   readonly ended_ms: number;
 }
 
-/** The measurements of the thread. */
+/** The disk latencies that the probe thread has measured. */
 export interface DiskRecord {
   readonly stalls: readonly Span[];
   /** The duration of the measurement. */
@@ -26,14 +26,14 @@ export function nowMs(): number {
   return performance.timeOrigin + performance.now();
 }
 
-/** A sync that takes at least this long is a stall. The time limit of a request is 2 s. */
+/** A sync that takes at least this long counts as a stall. For comparison, requests time out after 2 s. */
 const STALL_MS_MIN = 250;
 const EVERY_MS = 100;
 const TICK_MS = 20;
 
 if (parentPort !== null) {
-  // The lost time is subtracted from the duration of a sync. Why: a sync also takes long if this thread gets
-  // no processor time, and then the disk is not the cause.
+  // `lostMs` is the time during which this thread got no CPU time, and is subtracted from the duration of a
+  // sync. Why: such a delay is not caused by the disk.
   let lostMs = 0;
   let lastMs = nowMs();
   setInterval(() => {
@@ -52,7 +52,7 @@ if (parentPort !== null) {
     await file.write(new TextEncoder().encode("a few bytes, again and again\n"));
     await file.syncData();
     const ended_ms = nowMs();
-    // Waits before it computes the duration. Why: the timer must run once more, so that `lostMs` includes all
+    // Waits before computing the duration. Why: the timer must run once more, so that `lostMs` includes all
     // time lost during the sync.
     await sleep(EVERY_MS);
     const waitedMs = ended_ms - began_ms - (lostMs - lostBeforeMs);

@@ -21,7 +21,7 @@ interface ClassicLevel {
   getProperty(name: string): string;
 }
 
-/** The number of tables in level 0 at which LevelDB compacts them. */
+/** LevelDB starts a compaction when level 0 has this many SSTables. */
 const NEWEST_TABLES_MAX = 4;
 
 /** Loads LevelDB. Throws `UsageError` if the addon cannot be loaded. */

@@ -5,23 +5,23 @@ import { ratioOf, type Spread, spreadOf, spreadText, takeTurns } from "../rounds
 import type { BenchEngine, BenchStore } from "./store.ts";
 import { type Sample, TestData, WORK, type Work } from "./work.ts";
 
-/** If the tables do not change for this time, probably no compaction is running. */
+/** If the SSTables stay unchanged for this long, compaction has probably finished. */
 const SETTLED_MS = 200;
 
-/** The size of a measurement. */
+/** The parameters of a measurement. */
 export interface EngineLoad {
   readonly keyCount: number;
   readonly valueBytes: number;
   readonly rounds: number;
 }
 
-/** The results of one workload. `ours` and `peer` are medians of the rounds. */
+/** The results of one workload. `ours` (quartet) and `peer` (LevelDB) are medians over all rounds. */
 export interface EngineRow {
   readonly work: string;
   readonly goal: number;
   readonly ours: Sample;
   readonly peer: Sample;
-  /** The rate of quartet divided by the rate of the peer in the same round. */
+  /** The throughput of quartet divided by the throughput of LevelDB in the same round. */
   readonly ratio: Spread;
 }
 

@@ -8,7 +8,7 @@ import { type BenchEngine, type BenchStore, BITS_PER_KEY, MEMORY_BYTES, TICK_MS 
 
 /** The default of `segment_bytes`. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
-/** The end of all scans, greater than any key of the benchmark. */
+/** The upper bound of every scan, greater than any key that the benchmark uses. */
 const END = "\xff" as ByteString;
 
 /** The storage engine of quartet. */

@@ -1,16 +1,16 @@
-/** The workloads of the comparison of storage engines. @module */
+/** The workloads that are used to compare storage engines. @module */
 import { type ByteString, byteString, encodeShortText } from "../../../src/base/bytes.ts";
 import type { StoreWrite } from "../../../src/ports.ts";
 import type { BenchStore } from "./store.ts";
 
-/** The number of entries in a group of writes, and the number of groups in flight. */
+/** The number of entries in a write batch, and the number of batches in flight. */
 const FILL = { size: 1000, atOnce: 2, isDurable: false };
 const DURABLE_FILL = { size: 100, atOnce: 1, isDurable: true };
-/** The durable fill writes only one in this many entries, because it is slower. */
+/** The durable fill writes only one in this many entries, because durable writes are slower. */
 const DURABLE_SHARE = 5;
 /** The maximum number of measured gets in a run. */
 const GETS_MAX = 200_000;
-/** The maximum number of different keys that hot gets read. */
+/** The maximum number of distinct keys that the "hot gets" workload reads. */
 const HOT_KEYS = 10_000;
 /**
  * The maximum number of entries in a scan, and the number of scans in flight. Why: with two scans in flight,
@@ -28,14 +28,14 @@ const KEY_BYTES = 16;
 export interface Sample {
   /** The number of entries, gets or scans per second. */
   readonly perSecond: number;
-  /** The p99 latency of a group of writes, a get or a scan. */
+  /** The p99 latency of a write batch, a get or a scan. */
   readonly p99Us: number;
 }
 
 /** A workload. */
 export interface Work {
   readonly name: string;
-  /** The rate of quartet should be at least this multiple of the peer's. */
+  /** The minimum target for quartet's throughput, as a multiple of LevelDB's throughput. */
   readonly goal: number;
   /** Whether the workload begins with an empty store. */
   readonly isFill: boolean;
@@ -43,8 +43,10 @@ export interface Work {
 }
 
 /**
- * The entries of the stores. The keys are new strings for each run, as in a replica, where they come from
- * messages: V8 compares a string with itself faster than with an equal one.
+ * The entries that the workloads write and read. Each run gets new key strings, just as a replica decodes new
+ * strings from each message.
+ *
+ * Why: V8 compares a string with itself faster than with an equal copy.
  */
 export class TestData {
   readonly #values: readonly Uint8Array[];
@@ -69,24 +71,24 @@ export class TestData {
     return this.#values.map((value, index) => ({ key: keyOf(2 * index), value }));
   }
 
-  /** The first `count` entries of the random order. */
+  /** The first `count` entries in shuffled order. */
   shuffled(count = this.count): StoreWrite[] {
     const indexes = this.#shuffled.subarray(0, count);
     return Array.from(indexes, (index) => ({ key: keyOf(2 * index), value: this.#values[index]! }));
   }
 
-  /** `count` keys in the random order, of which at most `distinctCount` are different. */
+  /** Returns `count` keys in shuffled order, at most `distinctCount` of them distinct. */
   keys(count: number, distinctCount = this.count): ByteString[] {
     return Array.from({ length: count }, (_, i) => keyOf(2 * this.#shuffled[i % distinctCount]!));
   }
 
-  /** Up to `count` keys without an entry, each directly after a key that has one. */
+  /** Returns up to `count` absent keys. Each absent key sorts directly after an existing key. */
   absentKeys(count: number): ByteString[] {
     return Array.from(this.#shuffled.subarray(0, count), (index) => keyOf(2 * index + 1));
   }
 }
 
-/** All workloads, in the order of a round. The reads use the store of the last fill. */
+/** All workloads, in the order in which they run. The read workloads use the data of the last fill. */
 export const WORK: readonly Work[] = [
   {
     name: "sequential fill",
@@ -113,7 +115,7 @@ export const WORK: readonly Work[] = [
     run: (store, data) => {
       const hotCount = Math.min(HOT_KEYS, data.count);
       const count = Math.min(GETS_MAX, data.count);
-      // The first gets of these keys only fill the caches.
+      // Reads each hot key once before the measurement, to warm the caches.
       for (const key of data.keys(hotCount)) store.get(key);
       return get(store, data.keys(count, hotCount), count);
     },
@@ -195,12 +197,12 @@ class Clock {
   /** `count`: the number of entries, gets or scans of the run. */
   constructor(count: number) {
     this.#count = count;
-    // Why: the garbage of the other engine and of the preparation must not be collected during this run.
+    // Why: garbage left by the other engine or by the setup must not be collected during this run.
     (globalThis as { gc?(): void }).gc?.();
     this.#beganMs = performance.now();
   }
 
-  /** Records the duration of a part that began at `beganMs` and ends now. */
+  /** Records the latency of an operation that began at `beganMs` and has just ended. */
   add(beganMs: number): void {
     this.#durationsMs.push(performance.now() - beganMs);
   }
