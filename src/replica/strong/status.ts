@@ -1,4 +1,4 @@
-/** The status of a strong keyspace's group, as one of its replicas sees it. @module */
+/** The status of a strong keyspace's Raft group, as seen by one replica. @module */
 import type { MemberName } from "../../consensus/messages.ts";
 import type { ElectionCause } from "../../consensus/election_timer.ts";
 import type { Raft } from "../../consensus/raft.ts";

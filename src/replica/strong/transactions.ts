@@ -1,4 +1,4 @@
-/** Checks the transactions of clients, and converts writes to proposals for the log. @module */
+/** Validates client transactions, and converts writes into proposals for the Raft log. @module */
 import { utf8Length } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -58,7 +58,7 @@ export function proposalOf(
   { once, valueBytesMax, agreedWallMs }: {
     readonly once: Once | undefined;
     readonly valueBytesMax: number;
-    /** Returns the time from which `ttl_ms` counts. */
+    /** Returns the wall-clock time from which `ttl_ms` is measured. */
     readonly agreedWallMs: () => number;
   },
 ): Exclude<Proposal, RegisterCommand | ExpireCommand> {
@@ -71,7 +71,8 @@ export function proposalOf(
         const { ttl_ms, ...put } = operation;
         return { ...put, expires: agreedWallMs() + ttl_ms };
       };
-      // The transaction and its results share one size limit. Why: together they must fit where a value fits.
+      // The transaction and its results share one size limit. Why: together they must fit into the space that
+      // is allowed for one value.
       const room = Math.max(0, valueBytesMax - bytesOf(request));
       const { if: conditions, then, else: otherwise } = request;
       return {
@@ -115,7 +116,7 @@ export function needsLog(name: string, op: "increment" | "txn"): Failure {
   };
 }
 
-/** The failure of a transaction that wrote nothing because one of its operations was impossible. */
+/** The failure of a transaction that wrote nothing because one of its operations could not be applied. */
 export function obstructed(
   selfId: ReplicaId,
   { obstacle, key }: Extract<Outcome, { kind: "obstructed" }>,

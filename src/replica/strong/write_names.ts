@@ -1,22 +1,25 @@
-/** The identities of the writes that a replica forwards, so that a repeated write is applied once. @module */
+/**
+ * Assigns ids to the writes that a replica forwards, so that a repeated write is applied only once.
+ * @module
+ */
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 
-/** The identity of one write, which includes its window. Why: the next window uses the same numbers. */
+/** The id of one write. The id includes the window. Why: the next window reuses the sequence numbers. */
 export interface WriteName {
   readonly window: OnceWindow;
   readonly sequence: number;
 }
 
 interface WriteNamesOptions {
-  /** A new name under which this replica registers. */
+  /** Returns a new client name under which this replica registers. */
   nameClient(): string;
-  /** Registers a name, and then calls `onRegistered`. */
+  /** Registers a client name, and then calls `onRegistered`. */
   register(keyspace: Keyspace, client: string): void;
 }
 
-/** One window of identities for each strong keyspace. */
+/** Keeps one window of sequence numbers for each strong keyspace. */
 export class WriteNames {
   readonly #windows = new Map<string, OnceWindow>();
   readonly #options: WriteNamesOptions;
@@ -25,7 +28,7 @@ export class WriteNames {
     this.#options = options;
   }
 
-  /** The identity of a new write. Undefined while none is available. The write must then wait. */
+  /** Returns the id for a new write, or undefined if no id is available and the write must wait. */
   next(keyspace: Keyspace): WriteName | undefined {
     let window = this.#windows.get(keyspace.name);
     if (window === undefined) {
@@ -43,7 +46,7 @@ export class WriteNames {
     return undefined;
   }
 
-  /** Handles the end of a registration. */
+  /** Records the result of a registration. */
   onRegistered(keyspace: Keyspace, isRegistered: boolean): void {
     const window = this.#windows.get(keyspace.name);
     if (window === undefined) return;
@@ -51,7 +54,7 @@ export class WriteNames {
     window.isRegistered = isRegistered;
   }
 
-  /** Drops a window that the group has forgotten. */
+  /** Drops a window whose client the Raft group has forgotten. */
   forget(keyspace: Keyspace, window: OnceWindow): void {
     if (this.#windows.get(keyspace.name) === window) this.#windows.delete(keyspace.name);
   }

@@ -14,7 +14,7 @@ import { withoutTombstones } from "../../versions/tombstones.ts";
 
 const COLLECT = 2;
 
-/** Encodes a record that removes the tombstones that are removable at a stamp. */
+/** Encodes a collect record, which removes the tombstones that are removable at `stamp`. */
 export function encodeCollect(stamp: Stamp): Uint8Array {
   const bytes = new Uint8Array(9);
   bytes[0] = COLLECT;

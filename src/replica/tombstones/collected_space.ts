@@ -1,5 +1,5 @@
 /**
- * One keyspace with tombstone collection: the pairs of replicas to compare, and the removal of tombstones.
+ * Tombstone collection in one keyspace: lists the pairs of replicas to compare, and removes tombstones.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -24,17 +24,17 @@ const WRITE_BYTES = 32;
 export class CollectedSpace implements ComparedSpace {
   readonly keyspace: Keyspace;
   readonly pairs: ComparedSpace["pairs"];
-  /** Whether this replica has copies. */
+  /** Whether this replica stores a part of the keyspace. */
   readonly isHeld: boolean;
-  /** The other replicas with copies. */
+  /** The other replicas that store a part of the keyspace. */
   readonly holders: readonly ReplicaId[];
-  /** The greatest stamp up to which all replicas have all writes, as proved since the start. */
+  /** The greatest stamp up to which all replicas have all writes, as proved since startup. */
   proven: Stamp = 0;
-  /** The number of keys from which tombstones were removed since the start. */
+  /** The number of keys from which tombstones were removed since startup. */
   collectedCount = 0;
   readonly #leaves: KeyspaceLeaves;
   readonly #foreignCells: Uint32Array;
-  /** A sweep up to this stamp found no tombstones. */
+  /** The last floor up to which a sweep found no tombstones. */
   #swept: Stamp = 0;
   #isSweeping = false;
 
@@ -63,7 +63,7 @@ export class CollectedSpace implements ComparedSpace {
     return this.#leaves.tombstoneCount;
   }
 
-  /** Whether there is a tombstone that is removable at this stamp. */
+  /** Whether any tombstone is removable at `stamp`. */
   hasTombstone(stamp: Stamp): boolean {
     return (this.#leaves.oldestTombstone() ?? Infinity) <= stamp;
   }
@@ -76,7 +76,7 @@ export class CollectedSpace implements ComparedSpace {
     return this.#leaves.hasKeysIn(this.#foreignCells);
   }
 
-  /** Removes a batch of tombstones up to this floor. Requires: the floor is on disk. */
+  /** Removes a batch of tombstones up to `floor`. Requires: the floor is on disk. */
   sweep(queue: EffectQueue, floor: Stamp, onRemoved: (count: number) => void): void {
     if (this.#isSweeping || floor <= this.#swept || queue.isDiskFull) return;
     const keys: ByteString[] = [];
@@ -103,7 +103,7 @@ export class CollectedSpace implements ComparedSpace {
   }
 }
 
-/** A hash that identifies the members, and the placement and anti-entropy of each keyspace. */
+/** A hash that identifies the members, and each keyspace's placement and anti-entropy setting. */
 export function layoutNameOf({ members, keyspaces }: ClusterConfig): string {
   const hash = new TraceHash();
   hash.add(members.map(({ id }) => id).join());

@@ -1,14 +1,15 @@
 /**
- * Tombstone collection on one replica: makes promises while all members are live, receives the promises of
- * the others, computes the floor of each keyspace (`replica/tombstones/proof.ts`) and removes the tombstones
- * up to it.
+ * Runs tombstone collection on one replica: makes promises while all members are live, receives the promises
+ * of its peers, computes the floor of each keyspace, and removes the tombstones up to that floor.
+ * `replica/tombstones/proof.ts` defines promises and floors.
  *
- * A new data directory may replace one that took part in a proof. Unless the cluster is new, the directory
- * accepts no writes to keyspaces with tombstone collection until it knows the promises of all other replicas
- * of these keyspaces, since an old hint could bring back a deleted value. Then the directory adopts the
- * greatest promise that it knows. Its answers count towards levels only after that. A replica that was not a
- * member while others collected tombstones is *left out*: its promise is below a floor, so its answers do not
- * count towards any level, and no other replica compares copies with it.
+ * A new data directory may replace a directory that took part in a proof. Unless the cluster is new, the
+ * replica then rejects writes to keyspaces with tombstone collection until it knows the promises of all other
+ * replicas of these keyspaces. Why: an old hint could bring back a deleted value. The replica then adopts the
+ * greatest known promise, and only afterwards do its answers count towards consistency levels.
+ *
+ * A replica that was not a member while others collected tombstones is *left out*: its promise is below a
+ * floor, so its answers do not count towards any consistency level, and no peer runs anti-entropy with it.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -37,7 +38,7 @@ interface Heard {
   readonly wants: boolean;
   /** Whether the peer knows its own promise. */
   readonly isKnowing: boolean;
-  /** Whether the peer knows this replica's current directory, so that its report is recent enough. */
+  /** Whether the peer has seen this replica's current epoch, which shows that its report is recent enough. */
   readonly hasMetUs: boolean;
   readonly wallMs: number;
   readonly heardMs: number;
@@ -82,12 +83,14 @@ export class Collecting {
     this.#findForeign();
   }
 
-  /** Whether this directory missed a collection, so that its answers do not count towards any level. */
+  /**
+   * Whether this replica missed a collection, so that its answers do not count towards any consistency level.
+   */
   get isLeftOut(): boolean {
     return this.#isLeftOut;
   }
 
-  /** Whether a peer's directory missed a collection, or may have. */
+  /** Whether a peer may have missed a tombstone collection. */
   isPeerLeftOut(peer: ReplicaId): boolean {
     const heard = this.#heard.get(peer);
     if (heard?.isKnowing === false) return false;
@@ -96,32 +99,32 @@ export class Collecting {
     );
   }
 
-  /** Whether all replicas provably have all writes of a keyspace up to this stamp. */
+  /** Whether all replicas provably have all writes to a keyspace up to `stamp`. */
   isProven(keyspace: string, stamp: Stamp): boolean {
     return stamp <= (this.#spaces.find(({ name }) => name === keyspace)?.proven ?? 0);
   }
 
-  /** Whether a peer no longer stores a version with this stamp from a hint. */
+  /** Whether a peer's promise covers `stamp`, so that the peer no longer stores hints with that stamp. */
   isPromisedBy(peer: ReplicaId, keyspace: string, stamp: Stamp): boolean {
     return stamp <= (this.#heard.get(peer)?.promise ?? 0) &&
       this.#spaces.some(({ name }) => name === keyspace);
   }
 
   /**
-   * The stamp up to which all versions of keys without a local copy were deleted, even if other replicas
-   * still have them (HAZARD H30).
+   * If this replica has no copy of a key, all versions of the key up to the returned stamp were deleted, even
+   * if other replicas still have them (HAZARD H30).
    */
   deletedUntil({ name, config }: Keyspace): Stamp {
     const { isRecovering, promises } = this.#options;
     return isRecovering() || !collectsTombstones(config) ? 0 : promises.keptFloorOf(name);
   }
 
-  /** This replica's promise for a pass that starts now. */
+  /** This replica's promise for an anti-entropy pass that starts now. */
   get promise(): Stamp {
     return this.#options.isRecovering() ? 0 : this.#options.promises.kept;
   }
 
-  /** Records an agreement: the result of a pass that this replica started with a peer. */
+  /** Records an agreement: the result of an anti-entropy pass that this replica started with a peer. */
   onAgreed(peer: ReplicaId, agreement: Agreement): void {
     this.#hasNews = true;
     const before = this.#agreed.get(peer);
@@ -173,9 +176,9 @@ export class Collecting {
   }
 
   /**
-   * Adopts a promise if this directory has none yet. The directory's answers count towards levels only after
-   * that. If the directory was filled, it must first know the promises of all other replicas of its
-   * keyspaces.
+   * Adopts a promise if this data directory has none yet. Only then do the replica's answers count towards
+   * consistency levels. If the directory was filled from peers, the replica must first know the promises of
+   * all other replicas of its keyspaces.
    */
   settle({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
     if (this.#spaces.length === 0 || this.#options.promises.isKnown) return done("kept");
@@ -186,7 +189,7 @@ export class Collecting {
     this.#begin(done);
   }
 
-  /** In a new directory: adopts the greatest promise of the peers. */
+  /** Adopts the greatest promise of the peers for a new data directory. */
   #begin(done: (begun: Begun) => void): void {
     const { promises } = this.#options;
     if (this.#isBeginning) return done("open");
@@ -229,7 +232,7 @@ export class Collecting {
     if (this.#isPromiseDue()) this.#makePromise();
     if (this.#hasNews || peerIds.length === 0) {
       this.#hasNews = false;
-      // After a move the keys of other replicas are deleted (`replica/repair/surplus.ts`).
+      // After a move, keys that now belong to other replicas are deleted (`replica/repair/surplus.ts`).
       if (this.#foreign.length > 0) this.#findForeign();
       this.#tellOurselves();
       for (const space of this.#spaces) this.#prove(space);
@@ -317,7 +320,7 @@ export class Collecting {
     });
   }
 
-  /** Promises a stamp that is older than the slowest clock by the grace period. */
+  /** Promises a stamp that lies one grace period before the time on the slowest clock. */
   #makePromise(): void {
     const { config, queue, promises } = this.#options;
     let wallMs = queue.now.wallMs;

@@ -7,7 +7,8 @@
  *           "proven": stamp?, "layout": hash?}}}
  * ```
  * `floor` is valid for the keys that `holding` describes, and `proven` for the members and placement that
- * `layout` identifies. Each is ignored once these have changed. `most` is the greatest floor so far.
+ * `layout` identifies. `floor` is ignored once `holding` changes, and `proven` once `layout` changes. `most`
+ * is the greatest floor so far.
  * @module
  */
 import { decodeText, encodeText } from "../../base/bytes.ts";

@@ -28,7 +28,7 @@ export type Sifted =
   | { readonly kind: "known" }
   | { readonly kind: "refused"; readonly failure: Failure };
 
-/** Whether an adopted promise is on disk (`kept`), or the adoption must be tried again (`open`). */
+/** Whether the promise is on disk (`kept`), or the attempt must be repeated (`open`). */
 export type Begun = "kept" | "open";
 
 /** The promise and the floors of one data directory. */
@@ -41,10 +41,10 @@ export class Promises {
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /**
    * The current promise, which may not be on disk yet. Invariant: in keyspaces that collect tombstones,
-   * `sift` stores no versions up to it.
+   * `sift` stores no versions up to this stamp.
    */
   #promise: Stamp = 0;
-  /** The promise on disk. Invariant: all versions that were accepted before it are on disk too. */
+  /** The promise on disk. Invariant: all versions accepted before the promise was made are on disk too. */
   #kept: Stamp = 0;
   /** Whether this is a new directory that does not know the promises of its peers yet. */
   #isNew = false;
@@ -86,8 +86,8 @@ export class Promises {
   }
 
   /**
-   * Raises the promise if `stamp` is greater. Then new stamps are greater too, and `onKept` runs when the
-   * promise and all writes that were accepted before are on disk.
+   * Raises the promise to `stamp`, if `stamp` is greater. New stamps then exceed the promise, and `onKept`
+   * runs when the promise and all previously accepted writes are on disk.
    */
   make(stamp: Stamp, onKept: () => void): void {
     if (stamp <= this.#promise) return;
@@ -98,7 +98,7 @@ export class Promises {
     });
   }
 
-  /** In a new directory: adopts `stamp`, the greatest promise of the peers. */
+  /** Adopts `stamp`, the greatest promise of the peers, for a new data directory. */
   begin(stamp: Stamp, done: (begun: Begun) => void): void {
     if (this.isKnown) return done("kept");
     this.#promise = Math.max(this.#promise, stamp);
@@ -127,7 +127,7 @@ export class Promises {
     return this.#floors[keyspace]?.most ?? 0;
   }
 
-  /** The stamp up to which all replicas have all versions, or later ones. */
+  /** The stamp up to which all replicas have every version, or a version that replaced it. */
   provenOf(keyspace: string): Stamp {
     return this.#floors[keyspace]?.proven ?? 0;
   }
@@ -141,8 +141,8 @@ export class Promises {
   }
 
   /**
-   * Remembers that all replicas have all versions up to this stamp. The floor is not raised. Why: a higher
-   * floor would exclude replicas that were not members meanwhile.
+   * Records that all replicas have all versions up to `proven`, without raising the floor. Why: a higher
+   * floor would exclude replicas that were not members at the time.
    */
   keepProven(keyspace: Keyspace, proven: Stamp): void {
     const { name } = keyspace;
@@ -151,7 +151,7 @@ export class Promises {
 
   /**
    * Whether all received versions may be stored. The check is separate from `sift`. Why: the check runs for
-   * every copy, and is nearly always true.
+   * every replicated write, and nearly always succeeds.
    */
   mayStore(keyspace: Keyspace, versions: readonly Version[]): boolean {
     const limit = this.#limitOf(keyspace);
@@ -176,14 +176,14 @@ export class Promises {
       mark("promises: late version already known");
       return { kind: "known" };
     }
-    // The write is refused, and gets no new stamp. Why: some replicas may have stored the write with the old
-    // stamp, and the write would happen twice.
+    // The write is refused instead of getting a new stamp. Why: some replicas may have stored the write with
+    // the old stamp, so it would be applied twice.
     mark("promises: old write refused");
     const oldest = Math.min(...versions.map(({ stamp }) => stamp));
     return { kind: "refused", failure: failures.promised(this.#selfId, oldest, limit) };
   }
 
-  /** Removes the versions up to the floor from the versions of an anti-entropy pass. */
+  /** Filters the versions received in an anti-entropy pass, keeping only those above the floor. */
   siftPassed(keyspace: Keyspace, versions: readonly Version[]): readonly Version[] {
     const floor = this.floorOf(keyspace.name);
     if (floor === 0 || versions.every(({ stamp }) => stamp > floor)) return versions;
@@ -228,8 +228,8 @@ export class Promises {
       const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
       const isSame = holding === kept.holding;
       isMoved ||= !isSame;
-      // The floor is reset to 0 if the placement has changed. Why: for keys that are new here, the old floor
-      // would refuse versions that only other replicas have.
+      // The floor is reset to 0 if the placement has changed. Why: for keys that are new to this replica, the
+      // old floor would reject versions that only other replicas have.
       const floor = isSame ? kept.floor : 0;
       floors[name] = { ...kept, holding, floor, proven: this.#layout === kept.layout ? kept.proven : 0 };
     }

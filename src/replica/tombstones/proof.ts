@@ -1,6 +1,6 @@
 /**
- * Decides when a tombstone may be removed: when every replica provably has it and all earlier versions
- * (HAZARD H14).
+ * Decides when a tombstone may be removed: when every replica provably has the tombstone and all earlier
+ * versions (HAZARD H14).
  *
  * **Idea.** A member *promises* a stamp P: from then on the member assigns no stamp up to P, and accepts no
  * version up to P from a put, a hint or a read repair. Such old versions reach it only through anti-entropy
@@ -27,10 +27,10 @@
  * a replica sends its floor with the answer: any version up to the floor on another replica was deleted.
  *
  * **Pitfalls.**
- * - A promise must survive a crash, and so is on disk before it is reported, and after all versions that were
- *   accepted before it (the write-ahead log keeps the order).
+ * - A promise must survive a crash, so it is stored before it is reported. All versions accepted earlier
+ *   reach the disk first (the write-ahead log keeps the order).
  * - All members must promise, not only the replicas of one key: the floor applies to the whole keyspace, and
- *   the others may coordinate writes of its other keys.
+ *   the other members may coordinate writes to other keys.
  * - The directory that replaces a wiped one has no promises and no agreements, because all of them are
  *   recorded with the old epoch. The replica usually accepts no writes until it knows the promises of its
  *   peers (`replica/tombstones/collecting.ts`).
@@ -44,12 +44,12 @@
  * @module
  */
 
-/** A stamp as in `versions/stamp.ts`; 0 is less than all of them. */
+/** A stamp as in `versions/stamp.ts`; 0 is less than every real stamp. */
 type Stamp = number;
 
 /**
- * A pass that ended in agreement: the epoch of the peer's directory, and the smaller of both promises when
- * the pass began.
+ * The result of an anti-entropy pass that ended in agreement: the epoch of the peer's directory, and the
+ * smaller of the two promises when the pass began.
  */
 export interface Agreement {
   readonly epoch: string;
@@ -59,7 +59,7 @@ export interface Agreement {
 /** The report of one member. */
 export interface Account {
   readonly epoch: string;
-  /** The promise of the member, which is on its disk. */
+  /** The promise that the member has stored on disk. */
   readonly promise: Stamp;
   /** Whether the member's directory may lack writes. */
   readonly isRecovering: boolean;
@@ -85,8 +85,8 @@ export class CollectionProof {
   }
 
   /**
-   * Records the report of a member. `account`: undefined if the member has another configuration, or does not
-   * know its promise yet.
+   * Records the report of a member. `account` is undefined if the member has a different configuration, or
+   * does not know its promise yet.
    */
   onTold(member: string, account: Account | undefined): void {
     if (account === undefined) this.#accounts.delete(member);
@@ -98,7 +98,7 @@ export class CollectionProof {
     return this.#accounts.get(member);
   }
 
-  /** The stamp up to which all replicas provably have all versions of the keyspace, or later ones. */
+  /** The stamp up to which all replicas provably have every version, or a version that replaced it. */
   floor(space: ComparedSpace): Stamp {
     let floor = Infinity;
     for (const member of this.#members) {
@@ -110,8 +110,8 @@ export class CollectionProof {
   }
 
   /**
-   * The members that keep the floor at 0, because they have no valid report, are recovering, or have keys of
-   * other replicas.
+   * The members that keep the floor at 0, because they have no valid report, are recovering, or hold keys
+   * that belong to other replicas.
    */
   heldBackBy(space: ComparedSpace): readonly string[] {
     return this.#members.filter((member) => this.#holdsBack(member, space));
@@ -139,7 +139,7 @@ export class CollectionProof {
   #agreedBy(asker: string, asked: string): Stamp {
     const agreed = this.#accounts.get(asker)?.agreed ?? {};
     const agreement = Object.hasOwn(agreed, asked) ? agreed[asked] : undefined;
-    // An agreement with an earlier directory is void.
+    // An agreement is invalid once the peer's data directory has been replaced.
     return agreement !== undefined && agreement.epoch === this.#accounts.get(asked)?.epoch
       ? agreement.stamp
       : 0;

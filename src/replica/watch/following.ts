@@ -1,8 +1,8 @@
 /**
- * Gets the changes of the keys of which this replica has no copy. Picks a few other replicas that together
+ * Receives the changes to keys that this replica does not store. Picks a few other replicas that together
  * have all these keys, and watches each of them.
  *
- * Invariant: only one replica reports the changes of a key. Why: a second replica may still have an older
+ * Invariant: only one replica reports the changes to a key. Why: a second replica may still have an older
  * version, and if that replica reported last, the watchers would keep that version.
  * @module
  */
@@ -23,9 +23,9 @@ const WAIT_MS = 2000;
 /** A followed replica. */
 interface Followed {
   readonly replica: ReplicaId;
-  /** The cursor after its last answer; undefined before the first one. */
+  /** The cursor from the replica's last answer; undefined until it has answered. */
   next: string | undefined;
-  /** The number of the open request. */
+  /** The number that identifies the pending request. */
   round: number;
 }
 
@@ -36,18 +36,16 @@ export class Following {
   readonly #onChange: (storeKey: ByteString, state: ChangedState) => void;
   readonly #onReady: () => void;
   readonly #onLost: () => void;
-  /**
-   * For each list of replicas, the replica that reports the changes of the keys that are placed on this list.
-   */
+  /** Maps each replica list to the replica that reports changes to the keys placed on that list. */
   readonly #reporters = new Map<readonly ReplicaId[], ReplicaId>();
   readonly #followed: Followed[] = [];
   #problem: Failure | undefined;
 
   constructor(core: Core, keyspace: Keyspace, options: {
     readonly onChange: (storeKey: ByteString, state: ChangedState) => void;
-    /** Called when all followed replicas have answered for the first time, or one did not answer in time. */
+    /** Called when every followed replica has sent its first answer, or when a first answer times out. */
     readonly onReady: () => void;
-    /** Called when changes may have been missed. Nothing is followed any longer. */
+    /** Called when changes may have been missed. Following has then stopped. */
     readonly onLost: () => void;
   }) {
     this.#core = core;
@@ -57,7 +55,7 @@ export class Following {
     this.#onLost = options.onLost;
   }
 
-  /** Whether the changes of all keys arrive. */
+  /** Whether changes are being received for all keys. */
   get isReady(): boolean {
     return this.#problem === undefined && this.#followed.every(({ next }) => next !== undefined);
   }

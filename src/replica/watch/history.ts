@@ -15,11 +15,11 @@ export interface KeptChange {
   readonly revision: number;
   /** The key, in the form of `dataKey`. */
   readonly storeKey: ByteString;
-  /** The state after the change; undefined if the store has it. */
+  /** The state after the change; undefined if the state must be read from the store. */
   readonly state: ChangedState | undefined;
 }
 
-/** The share of one keyspace in the memory for changes. */
+/** The memory that the history of one keyspace may use, in bytes. */
 export function historyBytesMax(keyspaceCount: number): number {
   return Math.floor(WATCH_BYTES_MAX / Math.max(1, keyspaceCount));
 }
@@ -29,7 +29,7 @@ const CHANGE_BYTES = 200;
 
 /** The changes that a replica keeps for the watches of one keyspace. */
 export class History {
-  /** Identifies the numbering of the revisions in cursors. */
+  /** Identifies this sequence of revisions in watch cursors. */
   name = "";
   /** Called for each change. */
   onChange: (change: KeptChange) => void = () => {};
@@ -57,7 +57,7 @@ export class History {
     return this.#since;
   }
 
-  /** Forgets all changes. The next ones come after `revision`. */
+  /** Discards all changes. Later changes have revisions after `revision`. */
   reset(revision: number): void {
     this.#changes = [];
     this.#begin = this.#bytes = 0;
@@ -94,7 +94,7 @@ export class History {
     this.#bytes -= bytesOf(oldest);
     this.#since = oldest.revision;
     // The array is compacted only after many drops. Why: removing the first element of an array moves all
-    // others.
+    // other elements.
     if (this.#begin <= WATCH_CHANGES_MAX) return;
     this.#changes = this.#changes.slice(this.#begin);
     this.#begin = 0;

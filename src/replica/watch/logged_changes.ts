@@ -1,6 +1,6 @@
 /**
- * The changes of a strong keyspace on one replica: all changes, in the order of the log. The group adds them
- * to its history when it applies an entry.
+ * The changes of a strong keyspace on one replica, in log order. The Raft group adds changes to its history
+ * when it applies an entry.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -8,9 +8,9 @@ import type { EffectQueue } from "../core/effect_queue.ts";
 import type { ChangedState, History, KeptChange } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
-/** The part of a Raft group that its watches need. */
+/** The part of a Raft group that watches need. */
 export interface WatchedGroup {
-  /** Whether this replica is a voter with a complete and correct copy. */
+  /** Whether this replica is a voter whose data is complete and undamaged. */
   readonly hasState: boolean;
   readonly leaderId: ReplicaId | undefined;
 }
@@ -28,8 +28,8 @@ export class LoggedChanges implements ChangeSource {
   readonly #group: WatchedGroup;
   readonly #queue: Pick<EffectQueue, "isDiskFull">;
   /**
-   * The last time at which this replica knew a leader, and had room on its disk for new entries; or else the
-   * time of the first check.
+   * The last time at which this replica knew a leader and had disk space for new entries. The initial value
+   * is the time of the first check.
    */
   #ledMs: number | undefined;
 
@@ -39,7 +39,7 @@ export class LoggedChanges implements ChangeSource {
     this.#queue = queue;
   }
 
-  /** See `ChangeSource`. All members use the same name. */
+  /** See `ChangeSource`. The history has the same name on all members. */
   nameFor(): string | undefined {
     return this.#group.hasState ? this.history.name : undefined;
   }

@@ -14,7 +14,7 @@ export interface PageLimits {
   readonly bytesMax: number;
 }
 
-/** The limits of one read from the store, besides bytes. */
+/** The limits of one store scan, apart from the byte limit. */
 const STORE_PAGE = { countMax: 512, passedMax: 2048 };
 
 type Entry = readonly [storeKey: ByteString, held: HeldValue | null];
@@ -79,7 +79,7 @@ export class FrozenValues {
     this.#stored.end();
   }
 
-  /** The next keys that were in the store. */
+  /** Reads the next page of entries from the store snapshot. */
   #readStored(bytesMax: number): Entry[] {
     const { end } = this.#range;
     // The scan reads twice the bytes of a page. Why: the store also counts stamps and origins.
@@ -90,7 +90,7 @@ export class FrozenValues {
     );
   }
 
-  /** Some of the keys that were not in the store. */
+  /** Takes the next batch of entries that were only in memory. */
   #others(): Entry[] {
     return [...this.#unstored.keys().take(STORE_PAGE.countMax)].map((key) => this.#take(key));
   }

@@ -21,7 +21,7 @@ import type { GroupBody } from "../../messages/group.ts";
 
 const HEAD_BYTES = 8;
 
-/** The maximum size of one UTF-16 code unit in JSON, in bytes: that of an escaped control character. */
+/** The maximum size of one UTF-16 code unit in JSON, in bytes. Escaped control characters are the largest. */
 export const JSON_BYTES_PER_UNIT_MAX = 6;
 
 /** An upper bound for the stored size of a delete without its key. */
@@ -34,8 +34,8 @@ export interface LogRecord {
 }
 
 /**
- * An upper bound for the stored size of an entry, and of its changes. The size is not exact. Why: speed
- * matters.
+ * An upper bound for the stored size of an entry and of the changes that it makes. Why: computing the exact
+ * size is too slow.
  */
 export function entryBytes({ command }: Entry<Command>): number {
   if (command?.op === "expire") {
@@ -93,7 +93,7 @@ export function encodeLogRecord({ previousTerm, entries }: LogRecord): Uint8Arra
   return smallCopy(bytes, 0, at);
 }
 
-/** Decodes the bytes of `encodeLogRecord`. */
+/** Decodes a record that `encodeLogRecord` produced. */
 export function decodeLogRecord(bytes: Uint8Array): LogRecord {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const entries: Entry<Command>[] = [];
@@ -142,7 +142,7 @@ function headOf(entry: Entry<Command>): string {
 }
 
 /**
- * Whether an entry is larger than any that this replica would accept from clients. The sender may have another
+ * Whether any entry is larger than this replica would accept from a client. The sender may have a different
  * `value_bytes_max`.
  */
 export function isTooLarge(
@@ -154,7 +154,7 @@ export function isTooLarge(
   return hasValueBeyond(Math.max(valueBytesMax, TEXT_KEY_BYTES_MAX), entries);
 }
 
-/** Whether `commandChars` of an entry exceeds `charsMax`. */
+/** Whether `commandChars` exceeds `charsMax` for any entry. */
 function hasValueBeyond(charsMax: number, entries: readonly Entry<Command>[]): boolean {
   return entries.some(({ command }) => commandChars(command) > charsMax);
 }

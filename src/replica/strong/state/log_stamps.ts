@@ -49,8 +49,8 @@ function lastStamp(log: RaftLog<Command>, applied: Pick<AppliedRecord, "index" |
 }
 
 /**
- * A proposal with its stamp. Single writes are copied without an object spread. Why: spreading takes several
- * times as long.
+ * Adds the stamp to a proposal. Single writes are copied without an object spread. Why: spreading takes
+ * several times as long.
  */
 export function stamped(
   write: Exclude<Proposal, RegisterCommand | ExpireCommand>,

@@ -1,7 +1,7 @@
 /**
- * The registered clients of a strong keyspace, and the outcomes of their writes. A repeated write gets the
- * stored outcome and is not applied again (Raft thesis, 6.3). Clients and outcomes are part of the state
- * machine: only the log decides when a client is forgotten, never a clock (HAZARD H19).
+ * Tracks the registered clients of a strong keyspace and the outcomes of their writes, so that a repeated
+ * write gets the stored outcome and is not applied again (Raft thesis, 6.3). Clients and outcomes are part of
+ * the state machine: only the log decides when a client is forgotten, never a clock (HAZARD H19).
  * @module
  */
 import { mark } from "../../../base/mark.ts";
@@ -22,9 +22,11 @@ interface KnownClient {
   readonly outcomes: PassingMap<number, KeptOutcome>;
   /** The sequence numbers of the outcomes added since the last call of `takeChanges`. */
   added: number[];
-  /** The length of the results in `outcomes`. */
+  /** The approximate total size of the transaction results in `outcomes`. */
   resultChars: number;
-  /** The hash of the client's name. `hash`: the hash of its record, as added to the sum of all records. */
+  /**
+   * The hash of the client's name. The next field, `hash`, is this client's record hash in the state hash.
+   */
   readonly nameHash: number;
   hash: number | undefined;
 }
@@ -44,7 +46,7 @@ export interface ClientChanges {
   /** New or changed records. `undefined` means that the client was forgotten. */
   readonly clients: ReadonlyMap<string, ClientRecord | undefined>;
   readonly outcomes: readonly OutcomeRecord[];
-  /** Outcomes to delete, which are not in `outcomes`. Leaving them on disk does no harm. */
+  /** Outcomes to delete. None of them is in `outcomes`, and leaving them on disk does no harm. */
   readonly needless: readonly Place[];
 }
 
@@ -59,7 +61,7 @@ export class OnceClients {
   #needless: Place[] = [];
   readonly #hash: StateHash;
 
-  /** `hash` includes all records of clients and outcomes. */
+  /** The hashes of all client records and outcomes are added to `hash`. */
   constructor(hash = new StateHash()) {
     this.#hash = hash;
   }
@@ -80,7 +82,8 @@ export class OnceClients {
   }
 
   /**
-   * The earlier outcome of this write; `new` if it must be applied now, `expired` if the outcome is unknown.
+   * Looks up the earlier outcome of a write. Returns `new` if the write must be applied now, or `expired` if
+   * its outcome is unknown.
    */
   look({ client, sequence, acked_below }: Once): Outcome | "new" {
     const known = this.#clients.get(client);
@@ -108,8 +111,8 @@ export class OnceClients {
     if ("outcome" in record) {
       const { client, sequence, since, outcome } = record;
       const known = this.#clients.get(client);
-      // `since` must match too. Why: a client that was forgotten and registered again may reuse its numbers,
-      // and the old outcomes do not belong to the new writes.
+      // `since` must match too. Why: a client that was forgotten and registered again may reuse its sequence
+      // numbers, and the old outcomes do not belong to the new writes.
       if (known !== undefined && known.since === since && sequence >= known.ackedBelow) {
         this.#add(known, sequence, outcome, { isStored: true });
       } else this.#needless.push(record);
@@ -150,7 +153,7 @@ export class OnceClients {
       }
       known.added = [];
     }
-    // A client that was forgotten and registered again may have a new outcome in the same place.
+    // A client that was forgotten and registered again may have a new outcome with the same sequence number.
     const needless = this.#needless.filter(({ client, sequence }) =>
       this.#clients.get(client)?.outcomes.has(sequence) !== true
     );
@@ -172,8 +175,8 @@ export class OnceClients {
   #acknowledge(known: KnownClient, below: number): void {
     const { ackedBelow, outcomes } = known;
     known.ackedBelow = below;
-    // Iterates over the range or over the outcomes, whichever is shorter. Why: usually few numbers are
-    // acknowledged, but a client may send any number.
+    // Iterates over the range or over the outcomes, whichever is shorter. Why: the range is usually short,
+    // but a client may acknowledge an arbitrarily high sequence number.
     const isShort = below - ackedBelow <= outcomes.size;
     const sequences = isShort ? numbersFrom(ackedBelow, below) : outcomes.keys();
     for (const sequence of sequences) if (sequence < below) this.#drop(known, sequence);

@@ -5,13 +5,13 @@
  * ```
  * "m"                              the member, its group, term and vote (JSON)
  * "a"                              the applied index, with the membership and leader at that entry (JSON)
- * "l" index as 6 bytes             log entries from that index on that were appended together (log_record.ts)
+ * "l" index as 6 bytes             entries appended together, starting at that index (log_record.ts)
  * "c" client                       a client with exactly-once writes (JSON)
- * "o" client 00 sequence           the outcome of one of its writes (JSON)
+ * "o" client 00 sequence           the outcome of one write by that client (JSON)
  * ```
  * Values are stored like those of any keyspace. Except while a snapshot is stored, they change atomically
- * with "a", so a restart continues after that entry. "a" also has the number of values and their hash, if
- * known.
+ * with "a", so a restart continues after the applied index. "a" also holds the number of values and their
+ * hash, if known.
  * @module
  */
 import { type ByteString, decodeText, encodeText, utf8ByteString } from "../../../base/bytes.ts";
@@ -44,9 +44,9 @@ export interface MemberRecord extends HardState {
   readonly group: string;
   /** Identifies the last forced recovery: later ones have greater numbers. Absent before the first. */
   readonly generation?: number;
-  /** The number of times that the member of this directory was replaced; absent for 0. */
+  /** The number of times that this data directory's member was replaced; absent if it never was. */
   readonly life?: number;
-  /** Set if the copy is wrong or lacks acknowledged entries, so that the member is excluded. */
+  /** Set if the member's data is corrupt or lacks acknowledged entries. Such a member is excluded. */
   readonly isDamaged?: true;
 }
 
@@ -73,7 +73,10 @@ export interface IncompleteState {
   readonly applied: AppliedRecord;
 }
 
-/** The writes that store the state. Those in `needless` delete old outcomes, at any time after `writes`. */
+/**
+ * The writes that store the state. `needless` deletes old outcomes, and may be applied at any time after
+ * `writes`.
+ */
 export interface StateWrites {
   readonly writes: readonly StoreWrite[];
   readonly needless: readonly StoreWrite[];
@@ -82,7 +85,7 @@ export interface StateWrites {
 /** An upper bound for the overhead of a write. */
 const WRITE_SLACK_BYTES = 16;
 
-/** The limits of one step that deletes an old state. */
+/** The limits of one scan while an old state is being deleted. */
 const CLEAR_PAGE = { countMax: 512, bytesMax: 1024 * 1024, passedMax: 2048 };
 
 /** The store of one strong keyspace on one replica. */
@@ -91,7 +94,7 @@ export class GroupStore {
   readonly #stored: StoreReader;
   readonly #keyspace: Keyspace;
   readonly #name: string;
-  /** The largest atomic write. */
+  /** The maximum size of an atomic write, in bytes. */
   readonly #batchBytesMax: number;
   /** The records of the current log. Invariant: ascending, without gaps. */
   #records: { readonly first: number; last: number }[] = [];
@@ -126,8 +129,8 @@ export class GroupStore {
   }
 
   /**
-   * Reads the log: the last run of records without gaps that starts no later than the entry after the state.
-   * A full disk may leave other records: old records that were not deleted when the log was truncated, and
+   * Reads the log: the last gapless run of records that starts no later than the first unapplied entry. A
+   * full disk may leave other records: old records that were not deleted when the log was truncated, and
    * records after a refused write. No member depends on these records.
    */
   #recoverLog(applied: AppliedRecord): Pick<FoundGroup, "first" | "previousTerm" | "entries"> {
@@ -154,7 +157,7 @@ export class GroupStore {
     }
     const { index, term } = applied;
     // A log without the last applied entry is dropped. Why: after a full disk refused committed entries, the
-    // log may be shorter than the state, or may conflict with it.
+    // log may end before the applied index, or conflict with the applied state.
     if (run.length > 0 && termIn(run, index) !== term) forgetRun();
     this.#records = run.map(({ first, entries }) => ({ first, last: first + entries.length - 1 }));
     this.#applyAll(strays, () => {});
@@ -175,9 +178,9 @@ export class GroupStore {
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
       const writes = member === undefined ? [] : [this.#memberWrite(member)];
-      // A last record that starts at `first` needs no truncation: the new record replaces it in the write
-      // that has `member`. Why: after a refused save, the next save must not store `member` without the
-      // entries.
+      // If the last record starts at `first`, no truncation is needed: the new record replaces it in the
+      // batch that stores `member`. Why: after a refused save, the next save must not store `member` without
+      // the entries.
       if (entries.length > 0 && this.#records.at(-1)?.first === first) this.#records.pop();
       const isCut = entries.length > 0 && (this.#records.at(-1)?.last ?? 0) >= first;
       if (!isCut) return this.#append(writes, { first, previousTerm, entries }, then);
@@ -259,11 +262,11 @@ export class GroupStore {
     while (this.#records.length > 0 && this.#records[0]!.last <= index) {
       writes.push({ key: this.#logKey(this.#records.shift()!.first), value: NOTHING });
     }
-    // If the deletion fails, the records are found at the next start and deleted later.
+    // If the deletion fails, the records are found at the next startup and deleted later.
     this.#applyAll(writes, () => {});
   }
 
-  /** The writes that update the stored state. Those in `writes` must be stored atomically. */
+  /** Returns the writes that update the stored state. The `writes` field must be stored atomically. */
   stateWrites(state: StateMachine, applied: AppliedRecord): StateWrites {
     const { values, clients, outcomes, needless } = state.takeChanges();
     const writes: StoreWrite[] = [this.#appliedWrite({ ...applied, values: state.valuesRecord })];
@@ -310,7 +313,7 @@ export class GroupStore {
       const page = this.#stored.scan({ begin, end, ...CLEAR_PAGE });
       this.#applyAll(page.entries.map(({ key }) => ({ key, value: NOTHING })), (isStored) => {
         if (!isStored) then(REFUSED);
-        // The scan continues after this page. Why: from the beginning, the store would read past all deleted
+        // The scan continues after this page. Why: a scan from the beginning would have to skip all deleted
         // keys again.
         else if (page.more) clearFrom(at, endOf(page, end));
         else clearFrom(at + 1);
@@ -330,7 +333,7 @@ export class GroupStore {
     }));
     for (const value of values) {
       const parsed = this.#keyspace.parseKey(value[0]);
-      // A peer that does not check keys may have sent a key that this keyspace cannot have.
+      // A peer that does not validate keys may have sent a key that is invalid in this keyspace.
       if (parsed.ok) writes.push(valueWrite(this.#keyspace.storeKey(parsed.value), heldIn(value)));
     }
     this.#applyAll(writes, then);
@@ -361,7 +364,7 @@ export class GroupStore {
     return groupKey(this.#name, `l${indexBytes(index)}`);
   }
 
-  /** Stores writes in order, in as few batches as possible. `then` gets true if all were stored. */
+  /** Stores writes in order, in as few batches as possible. Passes true to `then` if all were stored. */
   #applyAll(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
     if (writes.length === 0) return then(STORED);
     let openCount = 0;
@@ -386,7 +389,10 @@ export class GroupStore {
   }
 }
 
-/** The term of an entry, or of the entry before the first; undefined if the run does not have it. */
+/**
+ * The term of the entry at `index`, which may directly precede `run`; undefined if `run` does not record the
+ * term.
+ */
 function termIn(run: readonly (LogRecord & { readonly first: number })[], index: number): number | undefined {
   if (index === run[0]!.first - 1) return run[0]!.previousTerm;
   const record = run.findLast(({ first }) => first <= index);

@@ -1,4 +1,4 @@
-/** Receives a snapshot of a strong keyspace, and stores each part before it acknowledges it. @module */
+/** Receives a snapshot of a strong keyspace, and stores each part before acknowledging it. @module */
 import { mark } from "../../../base/mark.ts";
 import type { MemberName } from "../../../consensus/messages.ts";
 import type { AppliedRecord, SnapshotPart, SnapshotTaken, SnapshotWanted } from "../../messages/group.ts";
@@ -20,8 +20,8 @@ export class SnapshotReceiver {
     readonly nowMs: () => number;
     readonly send: (to: MemberName, body: SnapshotTaken | SnapshotWanted) => void;
     /**
-     * Stores a part; `done` runs when it is on disk. The first part of another snapshot ends the current one,
-     * whose `done` is then ignored.
+     * Stores a part, and calls `done` when the part is on disk. The first part of another snapshot cancels
+     * the current snapshot, whose `done` is then ignored.
      */
     readonly store: (part: SnapshotPart, done: () => void) => void;
   }) {
@@ -31,8 +31,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Requests a snapshot that includes the entry `known`, which is committed. No request is sent while parts
-   * arrive. Why: the snapshot would start again.
+   * Requests a snapshot that includes the committed entry `known`. No request is sent while parts are
+   * arriving. Why: a request would restart the transfer.
    */
   want(from: MemberName, known?: Pick<AppliedRecord, "index" | "term">): void {
     if (this.#current?.isStoring || this.#nowMs() - this.#partMs < PARTS_MS) return;
@@ -41,7 +41,7 @@ export class SnapshotReceiver {
     this.#send(from, { kind: "snapshot_wanted", index: known?.index, term: known?.term });
   }
 
-  /** Handles a part, and acknowledges it when it is on disk. The last acknowledgement has the new index. */
+  /** Stores a part and then acknowledges it. The last acknowledgement carries the new applied index. */
   take(from: MemberName, part: SnapshotPart): void {
     const { id, part: number } = part;
     if (this.#current?.from === from && id < this.#current.id) {

@@ -6,7 +6,7 @@ import type { AppliedRecord, SnapshotPart, SnapshotTaken } from "../../messages/
 import type { FrozenState } from "./state_machine.ts";
 import { resultChars } from "./transaction.ts";
 
-/** An unacknowledged part is sent again after this time, at most this many times without any answer. */
+/** An unacknowledged part is resent after this time, at most `TRIES_MAX` times without an answer. */
 const RESEND_MS = 500;
 const TRIES_MAX = 20;
 
@@ -14,8 +14,8 @@ const TRIES_MAX = 20;
 const CATCH_UP_MS = 10_000;
 
 /**
- * The snapshot ids of a term are greater than the term times this number. Why: a restarted leader leads a
- * later term, and so does not reuse an id. With a reused id the receiver would mix the parts of two
+ * The snapshot ids of a term are greater than the term multiplied by this number. Why: a restarted leader has
+ * a later term, and so never reuses an id. With a reused id the receiver would mix the parts of two
  * snapshots.
  */
 const IDS_PER_TERM = 2 ** 24;
@@ -50,8 +50,8 @@ export class SnapshotSender {
     readonly bytesMax: number;
     readonly send: (to: MemberName, part: SnapshotPart) => void;
     /**
-     * Called at the end of a snapshot. The member has stored the state up to `index`, or did not need it. If
-     * `index` is undefined, the member did not answer.
+     * Called when a transfer ends. The member has stored the state up to `index`, or did not need the
+     * snapshot. If `index` is undefined, the member did not answer.
      */
     readonly onEnd: (to: MemberName, index: number | undefined, end: { readonly isStored: boolean }) => void;
   }) {
@@ -71,7 +71,7 @@ export class SnapshotSender {
       this.#outgoing.values().some(({ tryCount }) => tryCount < 3);
   }
 
-  /** Starts to send a member the current state. */
+  /** Starts sending the current state to a member. */
   begin(
     to: MemberName,
     state: FrozenState,
@@ -126,20 +126,20 @@ export class SnapshotSender {
     }
   }
 
-  /** Stops all snapshots, because this replica is no longer the leader. */
+  /** Cancels all transfers, because this replica is no longer the leader. */
   stop(): void {
     for (const to of this.targets) this.drop(to);
   }
 
-  /** Stops the snapshot for a member. */
+  /** Cancels the transfer to a member. */
   drop(to: MemberName): void {
     this.#outgoing.get(to)?.state.values.end();
     this.#outgoing.delete(to);
   }
 
   /**
-   * The next records. Their total size is limited. Why: the results of transactions may be as large as
-   * values.
+   * The client records and outcomes for the next part, limited in total size. Why: the results of
+   * transactions may be as large as values.
    */
   #clientsFrom(records: FrozenState["clients"], begin: number): FrozenState["clients"] {
     let end = begin;
@@ -157,8 +157,8 @@ export class SnapshotSender {
     const { values: view, clients: records } = outgoing.state;
     const values = view.isRead ? [] : view.read({ countMax: SNAPSHOT_COUNT_MAX, bytesMax: this.#bytesMax });
     const { clientCount } = outgoing;
-    // A part with large values has no client records. Why: both together may not fit into one line of the
-    // protocol.
+    // A part with large values has no client records. Why: values and records together may exceed the
+    // protocol's line length limit.
     const isFull = values.reduce((sum, [, value]) => sum + value.length, 0) > this.#bytesMax / 2;
     const clients = view.isRead && !isFull ? this.#clientsFrom(records, clientCount) : [];
     outgoing.clientCount += clients.length;

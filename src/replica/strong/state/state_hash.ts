@@ -8,7 +8,7 @@
  * @module
  */
 
-/** The start value of a hash. */
+/** The initial value of a hash. */
 const SEED = 0x9e3779b9;
 
 /** All bits of a hash, in two unsigned halves. */
@@ -17,7 +17,7 @@ export interface HashHalves {
   readonly low: number;
 }
 
-/** The hash of one state; 0 if it is empty. */
+/** The hash of one state. An empty state has the hash 0. */
 export class StateHash {
   #high: number;
   #low: number;
@@ -37,7 +37,7 @@ export class StateHash {
     return { high: this.#high >>> 0, low: this.#low >>> 0 };
   }
 
-  /** The hash of the records of both states. */
+  /** Returns the combined hash of the records in this state and in `other`. */
   plus(other: StateHash): StateHash {
     return new StateHash({ high: this.#high + other.#high, low: this.#low + other.#low });
   }
@@ -62,7 +62,7 @@ export class StateHash {
   }
 }
 
-/** Continues a hash with a text, four characters per step. Why: the function runs for every value. */
+/** Mixes a string into `hash`, four characters per step. Why: the function runs for every value. */
 export function hashText(text: string, hash = SEED): number {
   const { length } = text;
   let i = 0;
@@ -76,7 +76,7 @@ export function hashText(text: string, hash = SEED): number {
   return step(hash, length);
 }
 
-/** Continues a hash with an integer. */
+/** Mixes an integer into `hash`. */
 export function hashNumber(number: number, hash = SEED): number {
   return step(step(hash, number | 0), Math.floor(number / 2 ** 32) | 0);
 }

@@ -44,31 +44,31 @@ export class StateMachine {
   /** The sum of the hashes of all records of clients and outcomes. */
   readonly #clientsHash = new StateHash();
   readonly #clients = new OnceClients(this.#clientsHash);
-  /** The leader as of the last applied entry, and the origin of new versions. */
+  /** The leader as of the last applied entry. New versions have this leader as their origin. */
   leader: Origin = "";
   /** Whether `apply` has written a value with an expiry time. */
   hasExpiring = false;
 
-  /** `store` has the values that were stored or loaded. Each change is added to `history`. */
+  /** `store` holds the values that are on disk. Each change is added to `history`. */
   constructor(keyspace: Keyspace, store: StoreView, history?: History) {
     this.#values = new StateValues(keyspace, store);
     this.#history = history;
   }
 
-  /** The number of keys; undefined while they are being counted after a start. */
+  /** The number of keys; undefined while they are being counted after startup. */
   get size(): number | undefined {
     return this.#values.totals?.count;
   }
 
   /**
-   * The hash of the state; undefined while it is being computed after a start. Equal states have equal
+   * The hash of the state; undefined while it is being computed after startup. Equal states have equal
    * hashes, regardless of their history.
    */
   get hash(): number | undefined {
     return this.#values.totals?.hash.plus(this.#clientsHash).value;
   }
 
-  /** The number of values and their hash, to be stored with them. */
+  /** The number of values and their hash, which are stored together with the values. */
   get valuesRecord(): ValuesRecord | undefined {
     return this.#values.totals?.record;
   }
@@ -89,14 +89,14 @@ export class StateMachine {
     this.#values.recover(values);
   }
 
-  /** Continues the check of the stored values. Returns true if their hash was wrong and is now corrected. */
+  /** Verifies the next page of stored values. Returns true if their hash was wrong and has been corrected. */
   checkNext(): boolean {
     return this.#values.checkNext();
   }
 
   /**
-   * Adds a value of a snapshot to the totals. Requires: the value is stored before the next command is
-   * applied.
+   * Adds a value from a snapshot to the key count and the hash. Requires: the value is stored before the next
+   * command is applied.
    */
   load(key: WireKey, held: HeldValue): void {
     this.#values.load(key, held);
@@ -112,7 +112,7 @@ export class StateMachine {
     return { values: this.#values.takeChanges(), ...this.#clients.takeChanges() };
   }
 
-  /** Releases the changes of the last `takeChanges`, which are on disk. */
+  /** Releases the changes that `takeChanges` last returned, now that they are on disk. */
   onStored(): void {
     this.#values.onStored();
   }
@@ -177,8 +177,8 @@ export class StateMachine {
   }
 
   #write({ key, value, stamp, expires, expect }: WriteCommand): Outcome {
-    // A peer that does not check keys may have sent a key that this keyspace cannot have. Such a key has no
-    // value.
+    // A peer that does not validate keys may have sent a key that is invalid in this keyspace. Such a key has
+    // no value.
     const slot = this.#values.find(key);
     const held = slot && this.#values.get(slot);
     if (expect !== undefined && !isMet(expect, held)) {

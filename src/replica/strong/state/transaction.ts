@@ -1,6 +1,6 @@
 /**
  * Evaluates transactions on the values of a strong keyspace. The result depends only on the command and the
- * state, so that all replicas agree on it.
+ * state, so all replicas compute the same result.
  * @module
  */
 import { utf8Length } from "../../../base/bytes.ts";
@@ -20,10 +20,10 @@ import { hashNumber, hashText } from "./state_hash.ts";
 /** The assumed size of a result without its value. */
 const RESULT_BYTES = 96;
 
-/** A decimal integer without needless characters. */
+/** A decimal integer in canonical form: no plus sign and no leading zeros. */
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
 
-/** The greatest absolute value of a counter, so that it fits into 64 bits everywhere. */
+/** The maximum absolute value of a counter. Every counter fits into a signed 64-bit integer. */
 const COUNTER_MAX = 2n ** 63n - 1n;
 
 /** Returns the value of a key. */
@@ -62,14 +62,14 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
     results.push(result);
     if (operation.op === "put") writes.set(key, { value: operation.value, expires: operation.expires });
     else if (operation.op === "delete") writes.set(key, {});
-    // An increment keeps the time at which the counter expires.
+    // An increment does not change the counter's expiry time.
     else if (operation.op === "increment") writes.set(key, { value: result.value!, expires: held?.expires });
   }
   const version = writes.size === 0 ? {} : { stamp, origin };
   return { outcome: { kind: "transacted", succeeded, ...version, results }, writes };
 }
 
-/** An upper bound for the stored size of the results that the transaction has if it is applied now. */
+/** An upper bound for the stored size of the transaction's results if it is applied now. */
 export function resultBytesMax(transaction: TransactionCommand, get: Get): number {
   if (transaction.once === undefined) return 0;
   const operations = [...transaction.then, ...transaction.else];
@@ -126,7 +126,7 @@ export function resultChars(outcome: Outcome): number {
   return outcome.results.reduce((sum, { value = "" }) => sum + RESULT_BYTES + value.length, 0);
 }
 
-/** Continues a hash with the parts of an outcome that only transactions have. */
+/** Mixes the transaction-specific fields of an outcome into `hash`. */
 export function hashOfTransaction(outcome: Outcome, hash: number): number {
   if (outcome.kind === "obstructed") return hashText(String(outcome.key), hashText(outcome.obstacle, hash));
   if (outcome.kind !== "transacted") return hash;

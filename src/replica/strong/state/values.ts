@@ -6,8 +6,8 @@
  * get ─▶ slot ─▶ changed ─▶ being stored ─▶ store
  * ```
  *
- * The number of values and the sum of their hashes are stored with them, so that a start need not wait until
- * all values are read. These totals are checked after each start. Why: the disk may have lost or changed a
+ * The number of values and the sum of their hashes are stored with the values, so that startup need not read
+ * all values first. A *startup check* then verifies these totals. Why: the disk may have lost or changed a
  * value (HAZARD H29).
  * @module
  */
@@ -33,12 +33,12 @@ export interface HashedValue extends HeldValue {
 /** Changed values by store key; null for deleted keys. */
 export type ChangedValues = ReadonlyMap<ByteString, HashedValue | null>;
 
-/** A key, and its value if that is in memory, so that frequent reads do not need the store. */
+/** A key and its cached value, if any, so that frequent reads do not need the store. */
 export interface KeySlot {
   readonly storeKey: ByteString;
   /** The hash of the key. */
   readonly hash: number;
-  /** The value; undefined if there is none. Requires: `isRead`. */
+  /** The value; undefined if the key does not exist. Requires: `isRead` is true. */
   held: HashedValue | undefined;
   isRead: boolean;
 }
@@ -57,7 +57,7 @@ const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 
-/** The limits of one small page of the check. Why: the replica does nothing else while it reads a page. */
+/** The limits of one page of the startup check. Why: the replica is blocked while it reads a page. */
 const CHECK_PAGE = { countMax: 512, bytesMax: 128 * 1024, passedMax: 2048 };
 
 /** All values of one keyspace. */
@@ -72,11 +72,11 @@ export class StateValues {
   /** The slots of recently used keys. */
   readonly #slots = new Cache<WireKey, KeySlot>(SLOTS_MAX, () => 1);
   /**
-   * The totals of the current values. If they were not stored before the start, they are undefined until the
-   * check has computed them.
+   * The count and hash of the current values. If no totals were found on disk, the field is undefined until
+   * the startup check has computed them.
    */
   #totals: Totals | undefined = new Totals();
-  /** The totals of the keys before `next`, computed again. */
+  /** The progress of the startup check: the recomputed totals of the keys before `next`. */
   #check: { next: ByteString; readonly totals: Totals } | undefined;
 
   constructor(keyspace: Keyspace, store: StoreView) {
@@ -90,15 +90,15 @@ export class StateValues {
     return this.#totals;
   }
 
-  /** Starts with the stored values. `record` contains their totals. */
+  /** Restores the stored totals from `record`, and starts checking them against the stored values. */
   recover(record: ValuesRecord | undefined): void {
     this.#totals = record && new Totals(record);
     this.#check = { next: this.#range.begin, totals: new Totals() };
   }
 
   /**
-   * Reads the next page of the check. After the last page, corrects the totals, and returns true if they were
-   * wrong.
+   * Checks the next page of stored values. After the last page, corrects the totals, and returns true if they
+   * were wrong.
    */
   checkNext(): boolean {
     const check = this.#check;
@@ -124,15 +124,15 @@ export class StateValues {
     return before !== undefined && !before.equals(check.totals);
   }
 
-  /** The slot of a key; undefined if this keyspace cannot have the key. */
+  /** The slot of a key; undefined if the key is invalid in this keyspace. */
   find(key: WireKey): KeySlot | undefined {
     const known = this.#slots.get(key);
     if (known !== undefined) return known;
     const parsed = this.#keyspace.parseKey(key);
     if (!parsed.ok) return undefined;
     const name = this.#keyspace.wireKey(parsed.value);
-    // A byte key may arrive as decimal text. Both forms share a slot, because a second slot would keep an
-    // old value.
+    // A byte key may arrive as decimal text. Both forms share a slot. Why: a second slot would keep a stale
+    // value.
     if (name !== key) return this.find(name);
     const storeKey = this.#keyspace.storeKey(parsed.value);
     const slot = { storeKey, hash: hashOfKey(key), held: undefined, isRead: false };
@@ -167,7 +167,7 @@ export class StateValues {
     if (this.#check !== undefined && storeKey < this.#check.next) this.#check.totals.replace(hash, old, held);
   }
 
-  /** A page of the values as they are now, in the form in which they are stored. */
+  /** A page of the current values, in their stored form. */
   scan(range: EntryRange): EntryPage {
     const { end } = range;
     // The page size doubles with each step. Why: many stored keys may have been deleted, and each step looks
@@ -205,7 +205,7 @@ export class StateValues {
     return { found, end };
   }
 
-  /** Adds a value of a snapshot to the totals. The caller stores the value. */
+  /** Adds a value from a snapshot to the totals. The caller stores the value. */
   load(key: WireKey, held: HeldValue): void {
     const slot = this.find(key);
     if (slot !== undefined) this.#totals?.replace(slot.hash, undefined, { ...held, hash: undefined });
@@ -219,12 +219,12 @@ export class StateValues {
     return this.#storing;
   }
 
-  /** Releases the changes of the last `takeChanges`, which are on disk. */
+  /** Releases the changes that `takeChanges` last returned, now that they are on disk. */
   onStored(): void {
     this.#storing = new Map();
   }
 
-  /** The values at this moment. Requires: the caller calls `end`. */
+  /** A point-in-time view of the values. Requires: the caller calls `end` on the view. */
   freeze(): FrozenValues {
     return new FrozenValues({
       keyspace: this.#keyspace,
@@ -234,7 +234,7 @@ export class StateValues {
     });
   }
 
-  /** The changes with the current value of a key; undefined if the store has it. */
+  /** The map of changes that holds a key's current value; undefined if the key has no unstored change. */
   #changesOf(storeKey: ByteString): ChangedValues | undefined {
     if (this.#changed.has(storeKey)) return this.#changed;
     return this.#storing.has(storeKey) ? this.#storing : undefined;
@@ -245,7 +245,7 @@ export class StateValues {
   }
 }
 
-/** The stored entries up to the end of these changes, with the changes applied. */
+/** Applies the changes to the stored entries that come before `end`. */
 function withChanges(stored: readonly StoreWrite[], { found, end }: FirstChanges): readonly StoreWrite[] {
   if (found.length === 0) return stored;
   const entries = new Map(stored.filter(({ key }) => key < end).map((entry) => [entry.key, entry]));
@@ -256,7 +256,7 @@ function withChanges(stored: readonly StoreWrite[], { found, end }: FirstChanges
   return [...entries.values()].sort((a, b) => a.key < b.key ? -1 : 1);
 }
 
-/** The first entries, within the limits of a page. `more`: the range may have entries after these. */
+/** The first entries that fit into a page. `more` is true if the range may continue after `entries`. */
 function firstOf(
   entries: readonly StoreWrite[],
   { countMax, bytesMax }: EntryRange,
