@@ -35,7 +35,7 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Limits of one request. */
+/** The time limits of one request. */
 export interface RequestOptions {
   /** The time limit. If `deadlineMs` is set, this number is only shown in the error message. */
   readonly timeoutMs: number;
@@ -74,38 +74,38 @@ interface InFlight {
   readonly done: (result: Result<Reply, Failure>) => void;
 }
 
-/** A replica that is silent for less than this time may only be busy. */
+/** A replica that has been silent for less than this time may just be busy. */
 const SILENT_MS = 1000;
 /**
- * If a request is too long for a connection that is older than this, the client reconnects: the replica may
- * have raised its limit. A newer connection is kept. Why: a program that sends many such requests must not
- * reconnect for each of them.
+ * If a request exceeds the line limit of a connection that is older than this, the client reconnects, because
+ * the replica may have raised its limit. A newer connection is kept. Why: a program that sends many oversized
+ * requests must not reconnect for each of them.
  */
 const LIMIT_MS = 1000;
 /** Interval between checks of the deadlines. */
 const SWEEP_INTERVAL_MS = 10;
-/** A replica writes at most this much at once. */
+/** Maximum size of one read from the socket. A replica writes no more than this at once. */
 const READ_BYTES_MAX = 128 * 1024;
 /** The longest answer that any configuration allows. */
 const LINE_BYTES_MAX = lineBytesMin(VALUE_BYTES_CEILING);
 /** Requests wait up to this many turns of the microtask queue, so that several are sent together. */
 const GATHER_TURNS = 6;
 /**
- * After the answers to half of the requests in flight, but at least this many, the client pauses for
- * `CALLER_TURNS`, so that the callers can send their next requests. Why: otherwise the replica would wait
- * while this client handles all answers, and then the client would wait.
+ * The client pauses for `CALLER_TURNS` after it has handled the answers to half of the requests in flight,
+ * but at least this many answers. The pause lets the callers send their next requests. Why: otherwise the
+ * replica would be idle while the client handles all answers, and then the client would be idle.
  *
- * The client pauses only after reads. Why: writes wait for disks anyway, and cost the replicas less if they
- * arrive together.
+ * The client pauses only after reads. Why: writes wait for the disk anyway, and are cheaper for the replicas
+ * if they arrive together.
  */
 const ANSWERS_MIN = 32;
-/** A pause also follows a read with an answer at least this long: many callers may have waited for it. */
+/** The client also pauses after a read whose answer is at least this long: it may serve many callers. */
 const LONG_ANSWER_CHARS = 8 * 1024;
 const CALLER_TURNS = 32;
 /**
- * Puts, deletes and gets that are sent together share lines of up to this many requests and characters. Why:
- * a replica reads one long line faster than many short ones. Even with three bytes for each character, such a
- * line is shorter than any `line_bytes_max`.
+ * Puts, deletes and gets that are sent together share one line, up to these limits on requests and
+ * characters. Why: a replica reads one long line faster than many short ones. Even at three bytes per
+ * character, a shared line is shorter than any allowed `line_bytes_max`.
  */
 const SHARED_MAX = 64;
 const SHARED_CHARS_MAX = 16 * 1024;
@@ -126,7 +126,7 @@ function refusalIn(failure: Failure | undefined): Failure | undefined {
   return failure !== undefined && REFUSALS.has(failure.code) && isDefinite(failure) ? failure : undefined;
 }
 
-/** The largest number of UTF-8 bytes for one UTF-16 unit. */
+/** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const BYTES_PER_CHAR_MAX = 3;
 
 /** A client's connection to one replica. */
@@ -146,19 +146,21 @@ export class Connection {
   readonly #closed: Promise<void>;
   readonly #replies = new ReplyReader();
   #nextId = 1;
-  /** The time of the last input. */
+  /** The monotonic time at which data last arrived from the replica. */
   #heardMs = performance.now();
   /**
-   * Whether new requests need another connection. Either a request has timed out with no input in the
-   * meantime, so a firewall may have cut this connection, or the replica may accept longer requests now.
+   * Whether new requests need another connection. Set if a request timed out while the replica sent nothing
+   * (a firewall may have dropped the connection), or if the replica may have raised its line limit.
    */
   #isReplaced = false;
   #isGathering = false;
-  /** The requests of the next line, and their length. */
+  /** The encoded requests for the next line, and their total length. */
   #shared: string[] = [];
   #sharedChars = 0;
   #sweepTimer: ReturnType<typeof setInterval> | undefined;
-  /** The last failure of the connection itself: a failure that the replica has sent, or an invalid answer. */
+  /**
+   * The last connection-level failure: an error from the replica without a request id, or an invalid answer.
+   */
   #closeReason: Failure | undefined;
 
   private constructor(address: string, hello: ServerHello, dialled: Dialled, rest: readonly Line[]) {
@@ -182,14 +184,14 @@ export class Connection {
       const dialled = await dial(options, address, attempt.signal);
       const { channel } = dialled;
       const rest: Line[] = [];
-      const close = (): void => channel.close("no hello in time");
+      const close = (): void => channel.close("the handshake timed out or was aborted");
       attempt.signal.addEventListener("abort", close);
       try {
         const hello = await shakeHands(channel, address, options.secret, rest);
         if (attempt.signal.aborted) throw ended(attempt.signal, address, options.timeoutMs);
         return new Connection(address, hello, dialled, rest);
       } catch (error) {
-        channel.close("no handshake");
+        channel.close("the handshake failed");
         throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
       } finally {
         attempt.signal.removeEventListener("abort", close);
@@ -215,7 +217,7 @@ export class Connection {
     return new Promise((resolve) => this.send(request, options, resolve));
   }
 
-  /** Sends a request like `request`, and calls `done` once, possibly before returning. */
+  /** Like `request`, but passes the result to `done`, which is called once, possibly synchronously. */
   send(request: Request, { timeoutMs, deadlineMs }: RequestOptions, done: InFlight["done"]): void {
     if (this.#channel.isClosed) {
       const refusal = refusalIn(this.#closeReason);
@@ -227,7 +229,7 @@ export class Connection {
     if (
       request.op === "put" && request.ttl_ms !== undefined && (replicas ?? Infinity) < TRANSACTIONS_VERSION
     ) {
-      // An older replica would ignore the field, and keep the value permanently.
+      // An older replica would ignore `ttl_ms` and keep the value forever.
       const message = `${this.hello.id} runs an older version of quartet without expiry times; update it`;
       return done(fail({ code: "unavailable", message, elsewhere: true }));
     }
@@ -359,8 +361,8 @@ function certainty({ isWrite }: InFlight): { readonly definite?: true } {
 }
 
 function advice({ op, isWrite }: InFlight): string {
-  if (!isWrite) return "; try again, or ask another replica";
-  const look = op === "configure" ? "look at the configuration" : "read the key";
+  if (!isWrite) return "; try again, or use another replica";
+  const look = op === "configure" ? "check the configuration" : "read the key";
   return `; the ${op} may have happened and may still happen: ${look} before trying again`;
 }
 
@@ -372,7 +374,8 @@ async function dial(options: ConnectOptions, address: string, signal: AbortSigna
       lineBytesMax: LINE_BYTES_MAX,
       readBytesMax: READ_BYTES_MAX,
       onChange: () => {},
-      // The error is thrown in a microtask. Why: nothing catches it there, and a bug must end the process.
+      // The error is rethrown in a microtask. Why: a bug must end the process, and no caller can catch an
+      // error there.
       halt: (cause) =>
         queueMicrotask(() => {
           throw cause;
@@ -397,8 +400,8 @@ function ended(signal: AbortSignal, address: string, timeoutMs: number): Connect
 }
 
 /**
- * Reads the replica's hello. If there is a secret, both sides prove that they know it. Further lines go to
- * `rest`.
+ * Reads the replica's hello. If there is a secret, both sides prove that they know it. Lines that arrive
+ * after the handshake are left in `rest`.
  */
 async function shakeHands(
   channel: LineChannel,

@@ -1,6 +1,6 @@
 /**
- * The link of `client.ts` over TCP: one connection to each replica, opened when needed and reopened after a
- * loss.
+ * The TCP implementation of `Link` from `client.ts`. It keeps one connection to each replica, which is opened
+ * on demand and reopened if it is lost.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -27,14 +27,14 @@ export interface TcpLinkOptions {
 }
 
 /**
- * A connection waits this much longer than the client, so that the client's deadline passes first. Also the
- * time limit for the check whether an address speaks HTTP.
+ * A connection waits this much longer than the client, so that the client's deadline passes first. This is
+ * also the time limit for checking whether an address speaks HTTP.
  */
 const GRACE_MS = 1000;
 
 /**
- * A replica sends its hello at once. After this silence the link checks whether the address speaks HTTP,
- * unless the cluster is known.
+ * A replica sends its hello at once. If no hello arrives within this time, and no cluster name is configured,
+ * the link checks whether the address speaks HTTP.
  */
 const SILENCE_MS = 400;
 
@@ -50,7 +50,7 @@ export class TcpLink implements Link {
   readonly #all = new Set<Connection>();
   #isClosed = false;
 
-  /** Called when a connection to this replica has ended. */
+  /** Called with the id of a replica when a connection to that replica has ended. */
   onLost: (replica: string) => void = () => {};
 
   constructor(options: TcpLinkOptions) {
@@ -73,7 +73,7 @@ export class TcpLink implements Link {
       // Uses no promise, and does not read the clock after a success. Why: both cost too much with many
       // requests in flight.
       const onAnswer = (result: Result<Reply, Failure>): void => {
-        // The limit of the replica may have been raised since this connection was opened.
+        // The replica may have raised its line limit since this connection was opened.
         if (!result.ok && result.failure.code === "too_large" && open.isClosed) this.#begin(attempt, done);
         else done(result.ok ? 0 : performance.now(), { kind: "answered", result });
       };
@@ -82,7 +82,7 @@ export class TcpLink implements Link {
     this.#begin(attempt, done);
   }
 
-  /** Carries a request over a connection that may have to be opened first. */
+  /** Sends a request, and opens a connection first if necessary. */
   #begin(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
     this.#carry(attempt).then(
       (end) => done(performance.now(), end),
@@ -140,7 +140,7 @@ export class TcpLink implements Link {
     }
   }
 
-  /** Opens the next connection to a replica. */
+  /** Opens a new connection to a replica. */
   #dial(replica: string, timeoutMs: number): Promise<Connection> {
     const opening = this.#openTo(replica, timeoutMs);
     this.#connections.set(replica, opening);
@@ -198,7 +198,7 @@ function optionsOf({ timeoutMs, deadlineMs }: Attempt): RequestOptions {
   return { timeoutMs, deadlineMs: deadlineMs + GRACE_MS };
 }
 
-/** Waits for a connection, but at most for this time. */
+/** Waits at most `timeoutMs` for a connection to open. */
 function within(opening: Promise<Connection>, timeoutMs: number): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const message = `no connection within ${Math.round(timeoutMs)} ms`;

@@ -1,4 +1,4 @@
-/** Waits for an outcome until a signal is aborted. @module */
+/** Waits for a promise, but stops waiting when a signal is aborted. @module */
 
 /**
  * Waits for the outcome. Resolves to undefined if the signal is aborted first. Avoids `Promise.race`. Why: a

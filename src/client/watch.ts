@@ -1,6 +1,7 @@
 /**
- * Watches keys: sends one `watch` after another, tries again after most failures, if possible on another
- * replica, and reads the current state if changes may have been missed. The caller sends the requests.
+ * Watches keys by sending one `watch` request after another; the caller provides the transport. The watch
+ * retries after most failures, on another replica if possible, and reads the current state if changes may
+ * have been missed.
  *
  * ```ts
  * const known = new Map();
@@ -46,12 +47,13 @@ export interface WatchBatch {
   /** The cursor to pass as `after` to resume the watch. */
   readonly next: string;
   /**
-   * The current state begins with this batch, because the watch began with "0" or changes may have been
-   * missed. Forget all keys first.
+   * Whether a listing of the current state starts with this batch, because the watch began with "0" or may
+   * have missed changes. If so, discard all cached keys before applying the batch.
    */
   readonly isReset: boolean;
   /**
-   * The replica may lack the latest changes: no leader of a strong keyspace is known, or the disk is full.
+   * Whether the replica may lack the latest changes, because it knows no leader of a strong keyspace or its
+   * disk is full.
    */
   readonly isStale: boolean;
 }
@@ -70,7 +72,7 @@ export interface WatchPorts {
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 2000;
 
-/** Watches until the signal is aborted. Returns a failure after which another attempt is useless. */
+/** Watches until the signal is aborted, or until a failure that a retry cannot fix, which is returned. */
 export async function* watchKeys(
   ports: WatchPorts,
   options: WatchOptions,
@@ -167,7 +169,7 @@ class Asker {
     this.#signal = signal;
   }
 
-  /** The answer, or a failure that a repetition would not change; undefined if the signal was aborted. */
+  /** Resolves to the answer or to a failure that a retry cannot fix; undefined if the signal was aborted. */
   async ask<Kind extends Reply["kind"]>(
     kind: Kind,
     request: Request,

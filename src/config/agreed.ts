@@ -2,14 +2,14 @@
  * The configuration that the replicas of a cluster agree on: the content of a cluster file. Its changes
  * are numbered.
  *
- * A change that moves keys, or adds or removes replicas, has up to two steps, during which the content before
- * the change (`former`) still matters. In eventual keyspaces the former and the new replicas of a key store it
- * in both steps, and anti-entropy makes their copies equal:
- * - `copy`: the former replicas count towards levels.
- * - `hand over`: the new replicas count. The former ones may have writes that the new ones lack, so reads at
- *   high levels need them too (`Keyspace.formerQuorumOf`).
+ * A change that moves keys, or adds or removes replicas, has up to two steps, during which the previous
+ * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key store
+ * it in both steps, and anti-entropy synchronizes their copies:
+ * - `copy`: the former replicas count towards consistency levels.
+ * - `hand over`: the new replicas count. The former replicas may have writes that the new ones lack, so reads
+ *   at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).
  *
- * After that each replica deletes the keys that are no longer placed on it.
+ * After the last step, each replica deletes the keys that it no longer owns.
  * @module
  */
 import { utf8ByteString } from "../base/bytes.ts";
@@ -27,15 +27,15 @@ export type ClusterTable = Readonly<Record<string, unknown>>;
 /** The steps of a change that moves keys. */
 export type MoveStep = "copy" | "hand over";
 
-/** An agreed configuration. Disk and wire format: only append. */
+/** An agreed configuration. This is a disk and wire format, so fields may only be added. */
 export interface Agreed {
   readonly content: ClusterTable;
-  /** The content before the change, during a move. */
+  /** The content before the change. Present only during a move. */
   readonly former?: ClusterTable;
   readonly step?: MoveStep;
-  /** Replicas that never return. Nothing waits for them. */
+  /** Replicas that are permanently lost. A move does not wait for them. */
   readonly gone?: readonly string[];
-  /** The keyspaces whose move has ended. Each replica may delete their keys that are not placed on it. */
+  /** The keyspaces whose move has ended. In these, a replica may delete the keys that it no longer owns. */
   readonly moved?: readonly string[];
   /**
    * The dropped keyspaces, whose data stays on disk. If such a keyspace is created again, its keys move from
@@ -47,12 +47,12 @@ export interface Agreed {
 /** A placement with the ids of its replicas. */
 type FullyPlaced = Required<Placed>;
 
-/** Whether two contents or configurations are the same, whatever the order of their fields. */
+/** Whether two parsed cluster files or configurations are equal, ignoring the order of their fields. */
 export function isSameContent(one: object, other: object): boolean {
   return sortedJson(one) === sortedJson(other);
 }
 
-/** A hash of a content, whatever the order of its fields. */
+/** A hash of a parsed cluster file that does not depend on the order of its fields. */
 export function contentHash(content: ClusterTable): string {
   return hexOf(hash64(utf8ByteString(sortedJson(content))));
 }
@@ -67,7 +67,7 @@ function sortedJson(content: object): string {
   );
 }
 
-/** The configuration with which the replicas run. */
+/** Derives the effective configuration of the replicas from an agreed configuration. */
 export function configOf(
   { content, former, step, gone = [], moved, dropped }: Agreed,
 ): Result<ClusterConfig, readonly ConfigProblem[]> {
@@ -129,7 +129,7 @@ export function droppedPlace(
   return { partitioner, replication, on };
 }
 
-/** Whether a configuration does not contain a replica. */
+/** Whether the configuration is valid and the replica `id` is not one of its members. */
 export function isWithout(agreed: Agreed, id: string): boolean {
   const config = configOf(agreed);
   return config.ok && !config.value.members.some((member) => member.id === id);

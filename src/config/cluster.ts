@@ -29,8 +29,8 @@ export interface Member extends Place {
   /** The address for HTTP; absent if HTTP is off. */
   readonly http?: Place;
   /**
-   * Names that the `Host` header may have besides loopback and wildcard addresses, in lower case. The header
-   * is checked only if `http` is a loopback address.
+   * Lowercase host names that are allowed in the `Host` header, besides loopback and wildcard addresses. The
+   * header is checked only if `http` is a loopback address.
    */
   readonly httpHosts?: readonly string[];
 }
@@ -39,17 +39,17 @@ export interface Member extends Place {
 export interface Settings {
   /** Time limit for a request to meet its consistency level. */
   readonly requestTimeoutMs: number;
-  /** Usual minimum time between two comparisons of all copies of a key for reads at `ONE`. */
+  /** Reads at `ONE` usually compare all copies of a key at most once in this interval. */
   readonly readRepairIntervalMs: number;
   readonly heartbeatIntervalMs: number;
-  /** A peer is considered dead after this time without a sign of life, or when its connection breaks. */
+  /** A peer is considered dead after it has been silent for this time, or when its connection breaks. */
   readonly failureTimeoutMs: number;
   /**
-   * A follower usually starts an election after one to two of these timeouts without a message from the
-   * leader, or earlier, for example if the leader becomes unreachable.
+   * A follower usually starts an election after one to two times this timeout without a message from the
+   * leader. It may start earlier, for example if the leader becomes unreachable.
    */
   readonly electionTimeoutMs: number;
-  /** Longest delay between two attempts to connect to a peer, but at least 20 ms. */
+  /** Maximum delay between two attempts to connect to a peer. A value below 20 ms is treated as 20 ms. */
   readonly redialCapMs: number;
   /**
    * In eventual keyspaces, a replica refuses writes when its clock is ahead of the median of its live peers
@@ -65,18 +65,18 @@ export interface Settings {
   readonly hintAgeMaxMs: number;
   /** Maximum average number of hints delivered per second to one peer. */
   readonly hintsPerSecond: number;
-  /** Usual time between two comparisons of the copies of two replicas. */
+  /** Usual time between two anti-entropy comparisons of the same pair of replicas. */
   readonly antiEntropyIntervalMs: number;
   /**
    * Maximum average number of keys per second that a replica exchanges in the anti-entropy passes that it
-   * starts. Does not apply while the replica fetches keys that it lacks after a start.
+   * starts. The limit does not apply while the replica fetches missing keys after startup.
    */
   readonly antiEntropyKeysPerSecond: number;
-  /** Maximum number of groups of keys whose hashes anti-entropy compares in a keyspace; a power of two. */
+  /** Maximum number of Merkle tree buckets that anti-entropy compares in a keyspace; a power of two. */
   readonly merkleBuckets: number;
   /** Tombstones newer than this are not collected, so that late writes are still accepted. */
   readonly tombstoneGraceMs: number;
-  /** Maximum number of origins in the `seen` vector of a version. Further ones are dropped (HAZARD H13). */
+  /** Maximum number of origins in a version's `seen` vector. Excess origins are dropped (HAZARD H13). */
   readonly clockEntriesMax: number;
   /**
    * In keyspaces with anti-entropy, all copies become equal within this time after the last fault and write,
@@ -105,16 +105,16 @@ export interface ClusterConfig {
   readonly members: readonly Member[];
   readonly keyspaces: ReadonlyMap<string, KeyspaceConfig>;
   readonly defaultKeyspace: string;
-  /** The keyspace that `/kv-store` serves over HTTP. Without it, requests for keys get a 404. */
+  /** The keyspace that `/kv-store` serves over HTTP. If absent, requests for keys get a 404. */
   readonly httpKeyspace?: string;
   /** Whether the configuration comes from environment variables (`VIEW`, `K`) instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly settings: Settings;
   /** The parsed file, without `secret` and `secret_file`. Empty if there is no file. */
   readonly content: Readonly<Record<string, unknown>>;
-  /** The keyspaces in which a replica may delete the keys that are not placed on it; see `Agreed`. */
+  /** The keyspaces in which a replica may delete the keys that it no longer owns; see `Agreed`. */
   readonly moved?: readonly string[];
-  /** During a move: the replicas that were members before it, except those that never return. */
+  /** During a move, the members of the previous configuration, except those that are permanently lost. */
   readonly formerMembers?: readonly string[];
 }
 
@@ -366,7 +366,7 @@ function parseSettings(table: Table): Settings {
   if (memoryBytesMax !== 0 && memoryBytesMax < MEMORY_BYTES_MIN) {
     table.problem(
       "memory_bytes_max",
-      `${memoryBytesMax} is too small; at least ${MEMORY_BYTES_MIN}, or 0 for the memory of the machine`,
+      `${memoryBytesMax} is too small; at least ${MEMORY_BYTES_MIN}, or 0 to use the memory of the machine`,
     );
   }
   const failureMin = 2 * settings.heartbeatIntervalMs;

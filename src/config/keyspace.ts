@@ -20,7 +20,7 @@ const EVENTUAL_FIELDS = [
   "coordination",
 ];
 
-/** The form of the names of clusters, replicas and keyspaces. */
+/** The pattern for the names of clusters, replicas and keyspaces. */
 export const NAME = /^[a-z0-9][a-z0-9_-]{0,31}$/;
 
 /** Ways to choose the coordinator of a request. */
@@ -35,9 +35,9 @@ const SIBLINGS = { fallback: 64, min: 1, max: SIBLINGS_CEILING };
 /** The placement of the keys of one keyspace. */
 export interface Placed {
   readonly partitioner: Partitioner;
-  /** N: the number of copies of each key. `partitioner` chooses their replicas. */
+  /** The replication factor N. `partitioner` chooses the N replicas of each key. */
   readonly replication: number;
-  /** The ids of the replicas among which the partitioner chooses; absent for all members. */
+  /** The ids of the replicas from which the partitioner chooses. If absent, it chooses from all members. */
   readonly on?: readonly string[] | undefined;
 }
 
@@ -61,16 +61,16 @@ export interface KeyspaceConfig extends Placed {
   readonly antiEntropy: boolean;
   /** Whether concurrent values are kept as siblings until a client that has read them writes the key. */
   readonly siblings: boolean;
-  /** At this number of versions of a key, a coordinator refuses a write that would add a sibling. */
+  /** Once a key has this many versions, a coordinator refuses any write that would add a sibling. */
   readonly siblingsMax: number;
   /**
-   * The coordinator of a request. `asked`: the replica that receives it, if that replica can coordinate it.
-   * `spread`: the live replicas of the key in turn.
+   * How the coordinator of a request is chosen. `asked`: the replica that receives the request, if it is able
+   * to coordinate. `spread`: round robin over the live replicas of the key.
    */
   readonly coordination: Coordination;
 }
 
-/** Reads a keyspace from its table, and adds problems to the table. */
+/** Reads a keyspace from its TOML table, and reports problems through `table.problem`. */
 export function parseKeyspace(name: string, table: Table, memberCount: number): KeyspaceConfig {
   if (!NAME.test(name)) {
     table.problem(

@@ -6,7 +6,7 @@
 import type { ClusterConfig, Settings } from "./cluster.ts";
 import type { KeyspaceConfig } from "./keyspace.ts";
 
-/** Settings that take effect at once. The others need a restart of the replica, in the same process. */
+/** Settings that take effect at once. Changing any other setting restarts the replica within its process. */
 const SETTINGS = [
   "requestTimeoutMs",
   "readRepairIntervalMs",

@@ -31,9 +31,9 @@ interface Part {
 }
 
 /**
- * The parts of the time until all copies are equal. In the worst case a dead link is detected by the failure
- * timeout, reconnecting takes the longest delay, a comparison has just ended, and one request is lost. The
- * keys spread from replica to replica, so that the number of equal copies doubles each round.
+ * The contributions to the worst-case convergence time. In the worst case, a dead link is detected only by
+ * the failure timeout, reconnecting takes the maximum delay, a comparison has just ended, and one request is
+ * lost. Keys spread from replica to replica, so the number of up-to-date copies doubles in each round.
  */
 function partsOf(settings: StalenessSettings, copies: number): readonly Part[] {
   const rounds = Math.max(1, 32 - Math.clz32(copies - 1));
@@ -57,8 +57,8 @@ function partsOf(settings: StalenessSettings, copies: number): readonly Part[] {
 }
 
 /**
- * The problem if the bound cannot be met. The message names the setting that adds the most time compared with
- * its default, or the bound if no setting adds any.
+ * Returns a problem if the bound cannot be met. The problem names the setting that adds the most time
+ * compared with its default, or `staleness_bound_ms` if no setting adds more time than its default.
  */
 export function stalenessProblem(
   settings: StalenessSettings,

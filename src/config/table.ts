@@ -48,14 +48,16 @@ export class Table {
     return "";
   }
 
-  /** Reads a word such as a level. Ignores surrounding blanks and case. A number is read as text. */
+  /**
+   * Reads a word, such as a level name. Ignores case and surrounding whitespace. A number is read as text.
+   */
   word(name: string, form: RegExp, allowed: string): string {
     const value = this.#get(name);
     const word = typeof value === "string" || typeof value === "number" ? plainWord(String(value)) : "";
     return form.test(word) ? word : this.text(name, form, allowed);
   }
 
-  /** Reads a list of at least one word. Ignores surrounding blanks and case. */
+  /** Reads a non-empty list of words. Ignores case and surrounding whitespace. */
   words(name: string, form: RegExp, allowed: string): string[] {
     const value = this.#get(name);
     const items: readonly unknown[] = Array.isArray(value) ? value : [];
@@ -66,7 +68,7 @@ export class Table {
     return [];
   }
 
-  /** Reads the secret. Messages show no visible character of it. */
+  /** Reads the secret. Error messages never reveal any of its printable characters. */
   secret(name: string): string {
     const value = this.#get(name);
     const secret = typeof value === "string"

@@ -20,7 +20,7 @@ export class Ballot {
     this.#againMs = electionTimeoutMs / AGAIN_PARTS;
   }
 
-  /** The voters that have not answered (Raft, 5.1), or none if the last request was sent recently. */
+  /** The voters to ask now: those that have not answered (Raft, 5.1), or none if they were asked recently. */
   due({ voters }: Membership, nowMs: number): readonly MemberName[] {
     if (nowMs - this.#askedMs < this.#againMs) return [];
     this.#askedMs = nowMs;
@@ -31,7 +31,7 @@ export class Ballot {
     this.#votes.set(from, granted);
   }
 
-  /** The result so far. The candidate's vote for itself counts only with `isOwnSaved`. */
+  /** The result so far. The candidate's vote for itself counts only if `isOwnSaved` is true. */
   verdict(membership: Membership, { isOwnSaved }: { readonly isOwnSaved: boolean }): "won" | "lost" | "open" {
     const isFor = (voter: MemberName): boolean =>
       this.#votes.get(voter) === true && (isOwnSaved || voter !== this.#candidate);

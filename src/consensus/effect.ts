@@ -7,13 +7,13 @@ import type { HardState, SaveTicket } from "./saves.ts";
 export type RaftEffect<C> =
   /** Best effort: the message may be lost, repeated, delayed or reordered. */
   | { readonly kind: "send"; readonly to: readonly MemberName[]; readonly message: RaftMessage<C> }
-  /** Store saves in ticket order, each with its state first. Call `onSaved` at the end of each save. */
+  /** Write saves in ticket order, and `state` before `entries`. Call `onSaved` after each save. */
   | {
     readonly kind: "save";
     readonly ticket: SaveTicket;
     /** Term and vote; absent if they are already on disk. */
     readonly state?: HardState;
-    /** `entries` replace the log from this index on. Without entries the log does not change. */
+    /** `entries` replace the log from this index on. If `entries` is empty, the log does not change. */
     readonly first: number;
     readonly entries: readonly Entry<C>[];
   }

@@ -4,7 +4,7 @@ import type { Random } from "../base/random.ts";
 /** A shortened wait ends within one fifth of the election timeout. */
 const SHORTENED_BY = 5;
 
-/** The cause of an election. `founding`: the group is new. `accepted_loss`: its recovery was forced. */
+/** The cause of an election. `founding`: the group is bootstrapped. `accepted_loss`: a forced recovery. */
 export type ElectionCause = "silence" | "broken_connection" | "handover" | "founding" | "accepted_loss";
 
 /** Decides when a member without a leader starts an election. */
@@ -25,7 +25,7 @@ export class ElectionTimer {
     this.#random = random;
   }
 
-  /** A message from the leader arrived. */
+  /** Records a message from the leader, and restarts the timer. */
   onLeaderHeard(nowMs: number): void {
     this.cause = "silence";
     this.#heardMs = nowMs;
@@ -51,7 +51,9 @@ export class ElectionTimer {
     this.#expiresMs = nowMs + this.#timeoutMs + this.#random.below(this.#timeoutMs);
   }
 
-  /** Waits at least as long as an election usually takes, because another member has started one. */
+  /**
+   * Delays the timer by at least the usual duration of an election, because another member has started one.
+   */
   postpone(nowMs: number): void {
     const partMs = Math.floor(this.#timeoutMs / SHORTENED_BY);
     this.#expiresMs = Math.max(this.#expiresMs, nowMs + partMs + this.#random.below(partMs + 1));

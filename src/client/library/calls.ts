@@ -1,10 +1,10 @@
 /**
- * Calls of the client library. A call repeats its request, through other replicas too, until the request
- * succeeds, a repetition would be useless or unsafe, the time is up, or the call is ended early.
+ * Retries for the client library. A call retries its request, possibly on other replicas, until the request
+ * succeeds, a retry would be useless or unsafe, the call times out, or the call is aborted.
  *
- * After a temporary failure, reads are repeated, and so are writes with `once`. Other writes are repeated
- * only if the failure is definite. If one attempt may have written, a later temporary failure does not make
- * the failure of the call definite.
+ * Reads, and writes with `once`, are retried after any temporary failure. Other writes are retried only if
+ * the failure is definite. Once an attempt may have taken effect, a later temporary failure does not make the
+ * failure of the call definite.
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";
@@ -19,7 +19,7 @@ import type { Outcome } from "../client.ts";
 export interface CallOptions {
   /** Maximum duration in milliseconds, including retries. In a scan it applies to each page. */
   readonly timeout_ms?: number;
-  /** Ends the call early. A write that was already sent may still happen. */
+  /** Aborts the call. A write that was already sent may still take effect. */
   readonly signal?: AbortSignal;
 }
 
@@ -47,7 +47,7 @@ function hasTemporaryFailure(reply: Reply): boolean {
   return reply.kind === "answers" && reply.answers.some((each) => !each.ok && isTemporary(each.failure));
 }
 
-/** These errors are the outcome of the request itself. See also `isDecision`. */
+/** Errors caused by the request itself, which a retry would not change. See also `isDecision`. */
 const DECISIONS: ReadonlySet<ErrorCode> = new Set([
   "conflict",
   "not_found",
@@ -63,23 +63,23 @@ function isDecision({ code, coordinator }: Failure): boolean {
   return DECISIONS.has(code) && (code !== "too_large" || coordinator !== undefined);
 }
 
-/** Pauses between attempts. The last pause repeats. */
+/** Delays between attempts. The last delay applies to all further attempts. */
 const PAUSES_MS = [5, 20, 50, 100, 250];
 
-/** Longest timeout of a call: twice the longest `request_timeout_ms`, and a second more. */
+/** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
 const TIMEOUT_MS_MAX = 1_201_000;
 
 const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
 
-/** The options of a call that has begun. */
+/** The time limits and the abort signal of a call in progress. */
 export interface Limits {
   readonly timeoutMs: number;
   readonly attemptMs: number;
   readonly endMs: number;
   readonly signal: AbortSignal | undefined;
   /**
-   * Set if the request joins several calls. Such a request is usually not repeated after `unavailable`,
-   * because each call may succeed alone, for example during an upgrade.
+   * Set if the request combines several calls. A combined request is usually not retried after `unavailable`,
+   * because each call may succeed on its own, for example during an upgrade.
    */
   readonly isJoined?: true;
 }
@@ -116,14 +116,14 @@ export class Calls {
   }
 
   /**
-   * Returns a `Calls` with its own coordinator, which is kept as long as it answers. A failover of this
-   * object does not affect the new one.
+   * Returns a new `Calls` with its own coordinator, which it keeps as long as the coordinator answers. A
+   * failover in the original `Calls` does not affect the new one.
    */
   apart(): Calls {
     return new Calls(this.#caller.beside(), this.#limits, this);
   }
 
-  /** Begins a call, which may send several requests. Throws `TypeError` for a wrong `timeout_ms`. */
+  /** Begins a call, which may send several requests. Throws `TypeError` if `timeout_ms` is invalid. */
   begin({ timeout_ms = this.#limits.timeoutMs, signal }: CallOptions): Limits {
     if (!(timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX)) {
       throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${TIMEOUT_MS_MAX}`);
@@ -154,8 +154,8 @@ export class Calls {
     if (signal?.aborted) {
       return call.resolve(fail(unknown ?? aborted(request, signal, { wasSent: false })));
     }
-    // An attempt gets all the time left if two attempts do not fit. Why: one long attempt is then more likely
-    // to succeed.
+    // If there is no time for two attempts, one attempt gets all the remaining time. Why: a longer attempt is
+    // more likely to succeed.
     const limitMs = call.isRepeatable && leftMs >= 2 * attemptMs ? attemptMs : leftMs;
     if (signal === undefined) {
       return this.#caller.send(request, limitMs, (outcome) => this.#onOutcome(call, outcome));
@@ -178,8 +178,8 @@ export class Calls {
     const isOver = !isTemporary(failure) || call.leftMs <= 0 ||
       call.unknown !== undefined && !call.isRepeatable ||
       call.limits.isJoined === true && call.unknown === undefined && failure.code === "unavailable";
-    // The coordinator changes even after the last attempt. Why: later calls must not wait for the same
-    // replica again.
+    // The client switches coordinators even after the last attempt. Why: later calls must not wait for the
+    // same replica again.
     if (isTemporary(failure)) this.#caller.turnAway(replica);
     if (isOver) return call.resolve(fail(call.unknown ?? failure));
     setTimeout(() => this.#attempt(call), pauseMs);

@@ -19,15 +19,15 @@ export interface WatchOptions {
   /** Ends the watch. */
   readonly signal?: AbortSignal;
   /**
-   * Called before the changes that show the current state: at the beginning with `after: "0"`, and whenever
-   * changes may have been missed. Forget all keys then.
+   * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes
+   * may have been missed. The application should then discard all keys that it has cached.
    */
   readonly onReset?: () => void;
 }
 
 /**
- * Begins a watch immediately, and so is not a generator function. Why: a generator begins only on the first
- * read.
+ * Starts a watch immediately. This is not a generator function. Why: a generator does not run until its first
+ * `next` call.
  */
 export function watchChanges(
   calls: Calls,
@@ -38,8 +38,8 @@ export function watchChanges(
   if (signal?.aborted) end.abort();
   // Avoids `AbortSignal.any`. Why: Node 20.0 does not have it.
   signal?.addEventListener("abort", () => end.abort(), { signal: end.signal });
-  // The watch has its own coordinator. Why: in an eventual keyspace, a watch has to begin again on another
-  // replica.
+  // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
+  // coordinator changes.
   const own = calls.apart();
   const batches = watchKeys({
     ask: async (request) => {

@@ -17,12 +17,12 @@ import { OnceWrites } from "./once_writes.ts";
 import { QuartetError } from "./quartet_error.ts";
 import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 
-/** The cluster, and the defaults of all calls. */
+/** The cluster to connect to, and the defaults for all calls. */
 export interface ConnectOptions {
   /**
-   * Addresses of replicas, such as `127.0.0.1:7411`. With one address, the client begins with that replica
-   * and asks it for the others. With several, the client uses only these addresses, and begins with a random
-   * one.
+   * Addresses of replicas, such as `127.0.0.1:7411`. Given one address, the client connects to that replica
+   * and discovers the other replicas from it. Given several, the client uses only those addresses, and starts
+   * with a random one.
    */
   readonly addresses?: string | readonly string[];
   /**
@@ -34,7 +34,9 @@ export interface ConnectOptions {
   readonly secret?: string;
   /** The keyspace; by default `default_keyspace` of the cluster. */
   readonly keyspace?: string;
-  /** The level of reads, and of writes to eventual keyspaces; by default the keyspace's default level. */
+  /**
+   * The consistency level of reads, and of writes to eventual keyspaces. Defaults to the keyspace's level.
+   */
   readonly level?: Level;
   /**
    * Maximum duration of each call in milliseconds, including retries. The default is 5000; with `config` it
@@ -51,14 +53,14 @@ const GRACE_MS = 500;
 
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/;
 
-/** The replicas to ask, and how long to wait for one of them. */
+/** The replicas to connect to, and the time limit of one attempt. */
 interface Cluster {
   readonly link: TcpLink;
   readonly replicas: readonly ReplicaAddress[];
   readonly attemptMs: number;
 }
 
-/** Connects to a cluster. Throws `QuartetError` if this fails, and `TypeError` for wrong options. */
+/** Connects to a cluster. Throws `QuartetError` if connecting fails, and `TypeError` for invalid options. */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
   const { keyspace, level, config } = options;
   const { link, replicas, attemptMs } = config === undefined

@@ -1,11 +1,11 @@
 /**
- * Joins concurrent calls on one keyspace, so that many calls cost one request. Each call gets its own answer.
+ * Combines concurrent calls to one keyspace into a single request. Each call still gets its own answer.
  *
- * In a strong keyspace, gets share one transaction and puts another. In an eventual keyspace, puts share a
- * `put_many`, and gets are sent alone.
+ * In a strong keyspace, gets share one transaction and puts share another. In an eventual keyspace, puts
+ * share a `put_many`, and gets are sent individually.
  *
- * The level in a successful answer shows whether a keyspace is strong. Until a get has succeeded, gets are
- * sent alone. The same holds for puts.
+ * The consistency level in a successful answer shows whether a keyspace is strong. Gets are therefore sent
+ * individually until a get has succeeded, and puts until a put has succeeded.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -24,11 +24,11 @@ import type { OnceWrites, WriteRequest } from "./once_writes.ts";
  * the client handles one answer while the replicas work on the next request.
  */
 const JOINED_MAX = 64;
-/** After a transaction was too large, `countMax` grows by this each time calls are sent. */
+/** `countMax` shrinks when a transaction is too large, and grows back by this amount with each send. */
 const GROWTH = 1 / 16;
 /** Calls that are made at the same time usually arrive within this many turns of the microtask queue. */
 const GATHER_TURNS = 4;
-/** Longer keys and values are sent alone. */
+/** A call with a longer key or value is sent in its own request. */
 const KEY_CHARS_MAX = 256;
 const VALUE_CHARS_MAX = 4096;
 
@@ -43,19 +43,19 @@ interface Call {
   readonly resolve: (answer: Result<Reply, Failure> | Promise<Result<Reply, Failure>>) => void;
 }
 
-/** The gets, or the puts, of one keyspace. */
+/** A queue for either the gets or the puts of one keyspace. */
 interface Lane {
   readonly isStrong: boolean;
   /** The calls that wait to be sent together. */
   calls: Call[];
-  /** Maximum number of calls in one request. May have a fraction, which is ignored; see `GROWTH`. */
+  /** Maximum number of calls in one request. The fractional part is ignored; see `GROWTH`. */
   countMax: number;
 }
 
-/** The lanes by keyspace; `undefined` is the default keyspace. `alone`: its calls cannot be joined. */
+/** The lane of each keyspace, or `alone` if calls cannot be joined. `undefined` is the default keyspace. */
 type Lanes = Map<string | undefined, Lane | "alone">;
 
-/** Sends gets and writes. */
+/** Sends gets and writes, and joins concurrent calls into one request where possible. */
 export class JoinedCalls {
   readonly #calls: Calls;
   readonly #writes: OnceWrites;
@@ -81,11 +81,11 @@ export class JoinedCalls {
     const lane = this.#puts.get(request.keyspace);
     if (lane === "alone") return this.#writes.send(request, limits, level);
     const isPut = request.op === "put" && isPlain(request, limits);
-    // A transaction has no level, and `put_many` no expiry times.
+    // A transaction cannot carry a consistency level, and a `put_many` cannot carry a TTL.
     if (isPut && lane !== undefined && (lane.isStrong ? request.level : request.ttl_ms) === undefined) {
       return this.#join(lane, request, limits, lane.isStrong ? undefined : request.level ?? level);
     }
-    // Why: the last write of a key must win, unless a request fails.
+    // Queued puts are sent first. Why: the last write to a key must win, unless a request fails.
     if (lane !== undefined) this.#sendAll(lane);
     const answer = this.#writes.send(request, limits, level);
     return lane === undefined && isPut ? learn(this.#puts, request, answer) : answer;
@@ -104,8 +104,9 @@ export class JoinedCalls {
   }
 
   /**
-   * Sends the waiting calls, if there are any. A request has one level and one time limit, and is limited in
-   * size. A transaction writes no key twice. A call that does not fit begins the next request.
+   * Sends the queued calls, if any. The calls in one request must have the same level and time limit, and
+   * their number and size are limited. A transaction must not write a key twice. A call that violates one of
+   * these rules starts the next request.
    */
   #sendAll(lane: Lane): void {
     const { calls } = lane;
@@ -140,7 +141,9 @@ export class JoinedCalls {
     else void this.#putMany(calls);
   }
 
-  /** Sends puts as one `put_many`. A put that has not happened, and may succeed alone, is then sent alone. */
+  /**
+   * Sends puts as one `put_many`. A put that definitely failed, but may succeed on its own, is sent again.
+   */
   async #putMany(calls: readonly Call[]): Promise<void> {
     const [{ request: { keyspace }, limits, level }] = calls as [Call];
     const entries = calls.map(({ request }) => [request.key, (request as PutRequest).value] as const);
@@ -192,7 +195,7 @@ export class JoinedCalls {
   }
 }
 
-/** Learns from the first successful answer whether such calls on this keyspace can be joined. */
+/** Uses the first successful answer to decide whether gets or puts to the keyspace can be joined. */
 async function learn(
   lanes: Lanes,
   { op, keyspace }: KeyRequest,
@@ -204,7 +207,7 @@ async function learn(
   const isStrong = level === "LINEARIZABLE";
   const lane = lanes.get(name) ??
     (isStrong || op === "put" ? { isStrong, calls: [], countMax: JOINED_MAX } : "alone");
-  // The default keyspace has a name too.
+  // The lane is also stored under the keyspace's name, in case the request used the default keyspace.
   lanes.set(keyspace, lane).set(name, lane);
   return result;
 }

@@ -25,7 +25,9 @@ export interface ReadOptions extends CallOptions {
 
 /** Options of a write. */
 export interface WriteOptions extends ReadOptions {
-  /** The `context` of an earlier answer, whose versions the write replaces; for keyspaces with siblings. */
+  /**
+   * The `context` of an earlier answer; the write replaces the versions in it. For keyspaces with siblings.
+   */
   readonly context?: string;
 }
 
@@ -35,7 +37,7 @@ export interface PutOptions extends WriteOptions {
   readonly ttl_ms?: number;
 }
 
-/** The keys of a scan. */
+/** Options that select the keys of a scan. */
 export interface ScanOptions extends ReadOptions {
   /** Only keys that start with this text; for text keys. */
   readonly prefix?: string;
@@ -81,7 +83,7 @@ export interface TransactionResult {
 
 /** The result of one operation of a batch. `version` is absent for deletes and increments. */
 export interface BatchResult extends OperationResult {
-  /** Set if this operation failed. Others may have succeeded. */
+  /** Set if this operation failed. Other operations of the batch may have succeeded. */
   readonly error?: QuartetError;
 }
 
@@ -98,15 +100,15 @@ interface Parts {
 }
 
 /**
- * One keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch` returns the
- * errors.
+ * A client for one keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch`
+ * returns errors in its results instead.
  */
 export class KvClient implements AsyncDisposable {
   readonly #parts: Parts;
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
 
-  /** Use `connect`. */
+  /** Applications call `connect` instead of this constructor. */
   constructor(
     parts: Parts,
     defaults: Defaults,
@@ -130,8 +132,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Reads a key that may not exist. Unlike `entry`, the answer for a missing key shows whether it may be
-   * stale, and in keyspaces with siblings has the context for the next write.
+   * Reads a key that may not exist. Unlike `entry`, returns a result for a missing key too. The result shows
+   * whether it may be stale and, in keyspaces with siblings, contains the context for the next write.
    */
   async read(key: WireKey, options: ReadOptions = {}): Promise<Reading> {
     const result = await this.#read(key, options);
@@ -179,9 +181,9 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Adds `by` to the integer of a key, only once even if the client retries, and resolves to the sum.
-   * Needs a strong keyspace. A sum that is not a safe integer may be rounded; `batch` and `transaction`
-   * return it as text.
+   * Adds `by` to the integer stored at a key, and resolves to the sum. The increment is applied at most once,
+   * even if the client retries. Needs a strong keyspace. A sum that is not a safe integer may be rounded;
+   * `batch` and `transaction` return the exact sum as text.
    */
   async increment(key: WireKey, by = 1, options: CallOptions = {}): Promise<number> {
     return Number(await this.#increment(key, by, options));
@@ -235,20 +237,20 @@ export class KvClient implements AsyncDisposable {
     }));
   }
 
-  /** The keys in order: text keys by their bytes, others by number. */
+  /** Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. */
   async *keys(options: string | ScanOptions = {}): AsyncGenerator<WireKey, void, void> {
     for await (const { key } of this.#pages(options, { keys_only: true })) yield key;
   }
 
-  /** The keys in order, with their values. Not a snapshot: each page shows the state when it is read. */
+  /** Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time. */
   async *scan(options: string | ScanOptions = {}): AsyncGenerator<Entry, void, void> {
     for await (const entry of this.#pages(options, {})) yield entry as Entry;
   }
 
   /**
-   * The changes of one key, of all keys with a prefix, or of all keys. The changes begin now, or with the
-   * current state if `after` is "0". The watch continues after lost connections, and ends when its signal is
-   * aborted or the client is closed.
+   * Yields the changes to one key, to all keys with a prefix, or to all keys. The watch starts with the next
+   * change, or with the current state if `after` is "0". It survives lost connections, and ends when its
+   * signal is aborted or the client is closed.
    */
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
     const watched = typeof options === "string" ? { prefix: options } : options;
@@ -305,7 +307,9 @@ export class KvClient implements AsyncDisposable {
     return new KvClient(this.#parts, this.#defaults, new SessionToken(token));
   }
 
-  /** The token of the session, for another process; undefined outside of a session. */
+  /**
+   * The session token, which another process can use to continue the session; undefined without a session.
+   */
   get sessionToken(): string | undefined {
     return this.#session?.token;
   }
@@ -344,7 +348,7 @@ export class KvClient implements AsyncDisposable {
     return { keyspace: this.#defaults.keyspace, level, session: this.#session?.token };
   }
 
-  /** Adds the token of an answer to the session. A `not_found` has one too. */
+  /** Adds the token of an answer to the session. A `not_found` error also carries a token. */
   #heard(answer: Promise<Result<Reply, Failure>>): Promise<Result<Reply, Failure>> {
     const session = this.#session;
     if (session === undefined) return answer;
@@ -376,7 +380,7 @@ export class KvClient implements AsyncDisposable {
   }
 }
 
-/** The reply. Throws `QuartetError` if there is none. */
+/** Returns the reply, or throws `QuartetError` if the request failed. */
 function valueOf(result: Result<Reply, Failure>): Reply {
   if (result.ok) return result.value;
   throw new QuartetError(result.failure);
@@ -399,10 +403,10 @@ function readingOf(
   };
 }
 
-/** The reply, which must be of this kind. */
+/** Returns the reply if it has the given kind, and throws `QuartetError` otherwise. */
 function expected<K extends Reply["kind"]>(kind: K, reply: Reply): Extract<Reply, { kind: K }> {
   if (reply.kind === kind) return reply as Extract<Reply, { kind: K }>;
-  throw new QuartetError({ code: "internal", message: `expected an answer with ${kind}, got ${reply.kind}` });
+  throw new QuartetError({ code: "internal", message: `expected a ${kind} answer, got ${reply.kind}` });
 }
 
 function receiptOf(reply: Reply): Receipt {

@@ -1,7 +1,7 @@
 /**
- * Gives each write to a strong keyspace an identity (`once`), so that the write can be retried and still
- * happens at most once. The client registers before its first write to a keyspace, and so learns the mode:
- * eventual keyspaces refuse the registration.
+ * Gives each write to a strong keyspace a unique id (`once`), so that a retried write is applied at most
+ * once. The client registers before its first write to a keyspace, which also reveals the keyspace's mode,
+ * because eventual keyspaces refuse the registration.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -22,7 +22,7 @@ const IDLE_MS_MAX = 60_000;
 /** A put, a delete, an increment or a transaction. */
 export type WriteRequest = Exclude<KeyRequest, { op: "get" }> | IncrementRequest | TransactionRequest;
 
-/** This client in one keyspace. */
+/** The registration of this client with one keyspace. */
 interface Registration {
   readonly window: OnceWindow;
   /** Undefined until a registration has succeeded, or was refused because the keyspace is eventual. */
@@ -33,7 +33,7 @@ interface Registration {
 /** Sends writes so that each happens at most once. */
 export class OnceWrites {
   readonly #calls: Calls;
-  /** By keyspace; "" stands for the default keyspace. */
+  /** The registration for each keyspace. The key "" means the default keyspace. */
   readonly #registrations = new Map<string, Registration>();
 
   constructor(calls: Calls) {
@@ -72,8 +72,8 @@ export class OnceWrites {
     // may fill it in the meantime.
     const sequence = window.begin()!;
     if (registration.isStrong === undefined) {
-      // Concurrent first writes each register. Why: each write has its own time limit, and registering twice
-      // changes nothing.
+      // If the first writes are concurrent, each of them sends a registration. Why: each write has its own
+      // time limit, and registering is idempotent.
       const result = await this.#calls.send({ op: "register", keyspace, client: window.client }, limits);
       if (!result.ok && result.failure.code !== "malformed_request") {
         window.end(sequence);
@@ -86,7 +86,7 @@ export class OnceWrites {
     if (!registration.isStrong) return await this.#sendEventual(request, limits, level);
     const result = await this.#calls.send({ ...request, once: window.once(sequence) }, limits);
     window.end(sequence);
-    // `malformed_request`: the default keyspace may be an eventual one now.
+    // `malformed_request` may mean that the default keyspace has changed to an eventual keyspace.
     const isForgotten = !result.ok && ["session_expired", "malformed_request"].includes(result.failure.code);
     if (isForgotten) this.#forget(registration, keyspace);
     return result;

@@ -2,7 +2,7 @@
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 
-/** The error of a failed call. Programs decide by `code` and `definite`; the message is for people. */
+/** The error of a failed call. Programs should check `code` and `definite`; the message is for people. */
 export class QuartetError extends Error {
   override readonly name = "QuartetError";
   readonly code: ErrorCode;

@@ -2,7 +2,7 @@
 import { cutSession, encodeSession, parseSession, type Session } from "../../protocol/tokens.ts";
 import { foldOlder } from "../../versions/dependence.ts";
 
-/** A session. A new session has the token "" until the first answer with a token. */
+/** Holds the token of a session. The token of a new session is "" until an answer provides one. */
 export class SessionToken {
   #token: string;
 
@@ -21,8 +21,8 @@ export class SessionToken {
 }
 
 /**
- * Joins two tokens, or returns the later token if they cannot be joined. Why: the answers to concurrent
- * requests extend one session, and even the later token may lack the writes of the other requests.
+ * Merges two tokens, or returns the later token if they cannot be merged. Why: concurrent requests extend the
+ * same session, so even the later token may lack the writes of the other requests.
  */
 function joined(one: string, other: string): string {
   const [earlier, later] = one < other ? [one, other] : [other, one];
@@ -34,7 +34,7 @@ function joined(one: string, other: string): string {
   return parseSession(token) === undefined ? later : token;
 }
 
-/** A part of a session. All numbers in it only grow. */
+/** A field of a session: a number or a nested record. The numbers never decrease. */
 type Part = number | { readonly [name: string]: Part };
 
 /** Joins two parts by taking the greater of each pair of numbers. */
