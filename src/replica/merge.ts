@@ -1,5 +1,6 @@
 /**
- * The merge function of the storage engine: combines stored and incoming bytes, by kind of store key.
+ * The merge function of the storage engine: combines the stored and the incoming value, depending on the kind
+ * of store key.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -16,8 +17,8 @@ const HINT = 0x68; // "h"
 const PROBE = 0x70; // "p"
 
 /**
- * Creates the merge function for the keyspaces of a store. `keyspaces` are those of the configuration; the
- * store may have others, or the same ones with other settings.
+ * Creates the merge function for the keyspaces of a store. `keyspaces` comes from the configuration; the
+ * store may have other keyspaces, or the same keyspaces with different settings.
  */
 export function mergeOf({ keyspaces }: { readonly keyspaces: ReadonlyMap<string, Merged> }): Merge {
   let merge: Merge | undefined;
@@ -62,9 +63,10 @@ function mergeFor(all: readonly Merged[]): Merge {
 }
 
 /**
- * The merge without siblings. The last write to a client's key wins, but some values only remove its
- * tombstones or its record. Hints are combined. Probes of a full disk are never stored. Other entries are
- * replaced, or deleted by an empty value.
+ * The merge function for keyspaces without siblings. For a client's key the last write wins, except that
+ * special marker values remove the key's tombstones or its whole record. Hints are combined. Probe writes,
+ * which test whether the disk is still full, are never stored. Other entries are replaced, or deleted by an
+ * empty value.
  */
 export function mergeStored(
   key: ByteString,

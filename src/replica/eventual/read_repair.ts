@@ -12,7 +12,7 @@ export interface RepairPlan {
 /** The maximum number of keys whose last comparison is remembered. */
 const KEYS_MAX = 65_536;
 
-/** The limits of the comparison rate. Why: each comparison costs as much as a read at `ALL`. */
+/** The rate limit for comparisons. Why: each comparison costs as much as a read at `ALL`. */
 const COMPARISONS_PER_S = 200;
 const COMPARISONS_BURST = 256;
 
@@ -32,9 +32,9 @@ export class ReadRepair {
   }
 
   /**
-   * Whether a read at `ONE` should compare all copies: usually at most once per interval for each key, within
-   * the rate limit for all keys; an interval of 0 means every read. If true, a new interval starts for the
-   * key.
+   * Whether a read at `ONE` should compare all copies. A key is usually compared at most once per interval,
+   * and all keys share one rate limit. With an interval of 0, every read compares. A result of true starts a
+   * new interval for the key.
    */
   isComparisonDue(key: string, nowMs: number): boolean {
     if (this.#settings.readRepairIntervalMs > 0 && !this.#hasAllowance(nowMs)) return false;

@@ -12,9 +12,9 @@ import { compareVersions, descends, type Version } from "../../versions/version.
 export type ReadVerdict =
   | { readonly kind: "waiting" }
   /**
-   * `held` has the merged versions of all answers so far. `answered` has the replicas whose answers count
-   * towards the level. If the level needs one answer and the coordinator's own copy counts towards it, both
-   * fields describe only that copy, unless the read `needsFresh`.
+   * `held` contains the merged versions of all answers so far. `answered` lists the replicas whose answers
+   * count towards the level. If the level needs one answer and the coordinator's own copy counts towards the
+   * level, both fields describe only that copy, unless `needsFresh` is set.
    */
   | { readonly kind: "answered"; readonly held: Held; readonly answered: readonly string[] }
   | { readonly kind: "failed"; readonly answered: readonly string[]; readonly required: number };
@@ -26,19 +26,19 @@ export interface ReadRoundOptions {
   /** The number of answers that the level needs. */
   readonly required: number;
   /**
-   * Whether the answers together must have all writes that the reader's session has seen. Until this is
-   * certain, the read waits for all reachable replicas (HAZARD H12).
+   * Whether the answers together must include all writes that the reader's session has seen. Until they are
+   * known to include these writes, the read waits for all reachable replicas (HAZARD H12).
    */
   readonly needsFresh?: boolean;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
   /** The coordinator, if it has a copy. Its answer is always required. */
   readonly self?: string;
-  /** The resolution of concurrent versions. */
+  /** How concurrent versions are resolved. */
   readonly resolution?: Resolution;
   /** Whether other replicas may have versions that all replicas in `asked` lack. */
   readonly isHandedOver?: boolean | undefined;
-  /** Former replicas that must answer too. Those that are not in `asked` are never stale. */
+  /** Former replicas that must answer too. A former replica outside `asked` is never reported as stale. */
   readonly former?: Quorum | undefined;
 }
 
@@ -57,7 +57,10 @@ export class ReadRound {
   readonly #answers = new Map<string, Answer>();
   readonly #failed = new Set<string>();
   #held: Held = [];
-  /** The greatest `floor` of the answers that count. Invariant: `#answers` has no versions up to it. */
+  /**
+   * The greatest `floor` among the answers that count towards the level. Invariant: all versions in
+   * `#answers` have a greater stamp.
+   */
   #floor = 0;
   /** The entries of the session's vector whose writes the answers include. */
   readonly #covered = new Set<number>();
@@ -75,10 +78,12 @@ export class ReadRound {
   }
 
   /**
-   * The answer of a replica. `counts` is false for a recovering replica (HAZARD H7). `covered`: the entries
-   * of the session's vector whose writes its copies have. `floor` is set only without versions: all versions
-   * up to this stamp were deleted, even if other replicas still have them (HAZARD H30). Later answers of the
-   * same replica are ignored, unless it was asked again.
+   * Records the answer of a replica. Later answers from the same replica are ignored, unless it was asked
+   * again.
+   *
+   * `counts` is false for a recovering replica (HAZARD H7). `covered` lists the entries of the session's
+   * vector whose writes the replica has. `floor` is set only if the answer has no versions: all versions up
+   * to that stamp were deleted, even if other replicas still have them (HAZARD H30).
    */
   onAnswer(
     id: string,
@@ -114,13 +119,13 @@ export class ReadRound {
   }
 
   /**
-   * The replicas that must be asked again. Their answers lack a version that was written in a session, and so
-   * may also lack versions that its writer had seen.
+   * Returns the replicas that must be asked again. Their answers lack a version that was written in a
+   * session, and so may also lack versions that the writer had seen.
    *
    * The other replicas are not asked again. Why: an answer is recent enough if it includes the version or a
    * descendant, or if the version was already known when the replica was asked. At that time each version
    * that the writer had seen was already on the disk of some replica. Without siblings there is no need to
-   * ask again, since the winner is later than all versions that its writer had seen.
+   * ask again, since the winning version is newer than all versions that its writer had seen.
    */
   askAgain(): string[] {
     const isIn = (held: Held, version: Version): boolean => held.some((other) => descends(other, version));
@@ -173,7 +178,7 @@ export class ReadRound {
     return ids.filter((id) => this.#answers.get(id)?.counts ?? !this.#failed.has(id));
   }
 
-  /** Whether no answers are awaited. */
+  /** Whether no more answers are expected. */
   isSettled(): boolean {
     return this.#answers.size + this.#failed.size === this.all.length && this.#again.size === 0;
   }
@@ -190,8 +195,9 @@ export class ReadRound {
   }
 
   /**
-   * Whether the answers certainly include all versions that the session has seen: together they cover its
-   * vector, or all replicas with these versions answered, each time they were asked, and none is recovering.
+   * Whether the answers are known to include all versions that the session has seen. Either the answers
+   * together cover the session's vector, or every replica that may have these versions has answered every
+   * request and none is recovering.
    */
   isFresh(): boolean {
     const { asked, isHandedOver = false } = this.#options;
@@ -211,7 +217,7 @@ export class ReadRound {
     });
   }
 
-  /** The replicas whose answers count and include `held` or replace it, in id order. */
+  /** The replicas whose answers count towards the level and include or supersede `held`, in id order. */
   holders(held: Held): string[] {
     return this.#options.asked.filter((id) => {
       const answer = this.#answers.get(id);

@@ -44,7 +44,8 @@ export class Reads {
   readonly #repairs = new Map<string, ReadRepair>();
   #unansweredCount = 0;
   /**
-   * The size of all local copies that are kept. Invariant: the sum of `heldBytes` over all unfinished reads.
+   * The total size of the local copies that unfinished reads keep in memory. Invariant: the sum of
+   * `heldBytes` over these reads.
    */
   #heldBytes = 0;
 
@@ -154,8 +155,8 @@ export class Reads {
   }
 
   /**
-   * `leavesTime`: if the level is met when half of the timeout has passed, the read waits for no further
-   * answers. Why: the reply may then have to wait for a repair.
+   * Creates the handlers for the answers to a read. With `leavesTime`, the read stops waiting after half of
+   * the timeout if the level is met by then. Why: the reply may still have to wait for a repair.
    */
   #askerFor(pending: Pending, { leavesTime = false } = {}): Asker<AnswerMessage> {
     const asker = {
@@ -200,14 +201,14 @@ export class Reads {
 
   /**
    * Whether a read must be refused because unfinished reads already hold too many bytes. `bytes` is the size
-   * of its local copy. Small values are always accepted.
+   * of the local copy of the key. Reads of small values are always accepted.
    */
   #isTooMuch(bytes: number): boolean {
     return bytes > SMALL_VALUE_BYTES && this.#heldBytes > 0 &&
       this.#heldBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
   }
 
-  /** Answers with the local copy, on a separate path. Why: such a read needs no round and no deadline. */
+  /** The fast path: answers from the local copy. Why: a local read needs no `ReadRound` and no deadline. */
   #readLocal(request: ReadRequest): void {
     const value = this.#core.store.get(request.keyspace.storeKey(request.key));
     const held = value ? decodeRecord(value) : [];
@@ -229,7 +230,7 @@ export class Reads {
     this.#advance(pending);
   }
 
-  /** A replica did not answer, or did not store a repair. */
+  /** Handles a replica that did not answer or did not store a repair. */
   #onFailure(pending: Pending, from: ReplicaId, why: NoAnswer): void {
     const { trace } = pending.request;
     if (why.kind === "refused") {
@@ -247,7 +248,7 @@ export class Reads {
 
   /**
    * Advances the clock past the versions that a client reads. Why: if the client now writes through this
-   * replica, the write needs a greater stamp than the value.
+   * replica, its write must get a greater stamp than the value it has read.
    */
   #observe(held: Held): void {
     for (let i = 0; i < held.length; i++) this.#clock.observe(held[i]!.stamp);
@@ -272,8 +273,9 @@ export class Reads {
   }
 
   /**
-   * Repeats the request to replicas that may have answered too early; only reads with a session and siblings
-   * need to. Returns whether there were such replicas. If so, the read has already been continued.
+   * Repeats the request to replicas that may have answered too early, which matters only for session reads in
+   * keyspaces with siblings. Returns true if there were such replicas; in that case this method has already
+   * called `#advance`.
    */
   #askAgain(pending: Pending): boolean {
     const { request: { keyspace, key }, round, needsFresh } = pending;
@@ -304,7 +306,7 @@ export class Reads {
 
   /**
    * Continues a reply that waits for read repair. Called after each answer, because a replica that answers
-   * late can replace a stale one that fails to store the repair.
+   * late can stand in for a stale replica that fails to store the repair.
    */
   #continueBlocking(pending: Pending, blocking: Blocking): void {
     this.#repair(pending, blocking.asked);
@@ -424,7 +426,8 @@ export class Reads {
     }
     mark("reads: local copy is stale");
     trace?.hold();
-    // The local repair has a deadline too. Why: a blocking reply must not wait past it for a slow disk.
+    // The local repair has a deadline too. Why: a slow disk must not delay a blocking reply past the request
+    // timeout.
     const { questions } = this.#core;
     const number = questions.expect("write", [selfId], {
       deadlineMs: pending.deadlineMs,

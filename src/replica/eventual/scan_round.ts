@@ -24,20 +24,23 @@ export interface MergedPage extends HeldPage {
 /** The state of a scan. */
 export type ScanVerdict =
   | { readonly kind: "waiting" }
-  /** Enough replicas have answered; `answered` has them in id order. */
+  /** Enough replicas have answered; `answered` lists them in id order. */
   | { readonly kind: "answered"; readonly answered: readonly string[] }
-  /** The scan cannot succeed: too few of these replicas can still answer, or one that is `needed` cannot. */
+  /** The scan cannot succeed: too few of `replicas` can still answer, or a replica in `needed` cannot. */
   | { readonly kind: "failed"; readonly replicas: readonly string[]; readonly answered: readonly string[] }
-  /** The scan cannot succeed: of these former replicas, only those in `able` have answered or still may. */
+  /**
+   * The scan cannot succeed: too few former replicas can answer. `able` lists the replicas that have answered
+   * or may still answer.
+   */
   | { readonly kind: "former failed"; readonly former: Quorum; readonly able: readonly string[] };
 
 /** The parameters of a scan round. */
 export interface ScanRoundOptions {
   /** The replicas that are asked, in id order. */
   readonly asked: readonly string[];
-  /** The lists of replicas that keys in the range may have. */
+  /** The replica sets that may store keys in the range. */
   readonly replicas: readonly (readonly string[])[];
-  /** The number of answers that the level needs from each list. */
+  /** The number of answers that the level needs from each replica set. */
   readonly required: number;
   /** The former replicas of keys in the range, if they must answer too. */
   readonly former?: readonly Quorum[];
@@ -58,8 +61,8 @@ export class ScanRound {
   }
 
   /**
-   * Adds the page of a replica whose answers count towards levels. Requires: the entries are in key order;
-   * with `more` there is at least one.
+   * Adds a page from a replica whose answers count towards consistency levels. Requires: the entries are in
+   * key order, and a page with `more` has at least one entry.
    */
   onPage(id: string, page: HeldPage): void {
     if (!this.#options.asked.includes(id)) return;
@@ -68,7 +71,7 @@ export class ScanRound {
     this.#pages.set(id, page);
   }
 
-  /** Notes that a replica sent no page that counts. */
+  /** Notes that a replica sent no page that counts towards the level. */
   onFailure(id: string): void {
     if (this.#options.asked.includes(id) && !this.#pages.has(id)) this.#failed.add(id);
   }

@@ -45,7 +45,7 @@ interface Scan {
 interface Running {
   readonly scan: Scan;
   readonly round: ScanRound;
-  /** The numbers of the requests to replicas. */
+  /** The ids of the requests that were sent to replicas. */
   readonly questions: number[];
   refusal: string | undefined;
 }
@@ -56,8 +56,8 @@ export class Scans {
   readonly #clock: Clock;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /**
-   * The maximum number of running scans, which is small. Why: each scan may hold a page from every replica,
-   * and a page may be one large value.
+   * The maximum number of running scans. The limit is low. Why: each scan may hold a page from every replica,
+   * and a page may contain a large value.
    */
   readonly #runningMax: number;
   /** The running scans. Invariant: at most `#runningMax`. */
@@ -82,8 +82,8 @@ export class Scans {
   }
 
   /**
-   * Starts a scan. Replicas in `needed` that have keys of the range must answer too, unless this replica can
-   * answer alone. Requires: the keyspace has as many copies as the level needs.
+   * Starts a scan. Replicas in `needed` that store keys in the range must answer too, unless this replica can
+   * answer alone. Requires: the replication factor is high enough for the level.
    */
   start(
     id: RequestId,
@@ -296,8 +296,8 @@ export class Scans {
 }
 
 /**
- * Too few replicas of some keys, or not all required replicas, answered a scan. A scan changes nothing, so
- * the failure is definite.
+ * The failure for a scan in which too few replicas answered for some keys, or a required replica did not
+ * answer. A scan changes nothing, so the failure is definite.
  */
 function timedOut(selfId: ReplicaId, outcome: {
   readonly replicas: readonly ReplicaId[];

@@ -27,15 +27,15 @@ interface KeyRoom {
 }
 
 /**
- * Limits the siblings of each key.
+ * Limits the number and size of the siblings of each key.
  *
- * Only new versions are checked. These limits do not apply to siblings that replicas exchange, so a key may
- * exceed them. Then a write is accepted only if its context replaces enough siblings.
+ * Only new versions are checked. The limits do not apply to siblings that replicas exchange, so a key may
+ * exceed the limits. A write to such a key is accepted only if its context supersedes enough siblings.
  */
 export class SiblingRoom {
   readonly #keys = new Map<ByteString, KeyRoom>();
 
-  /** The refusal of a new version, or undefined if there is room. `context` is the context of the writer. */
+  /** Returns a failure if a new version would exceed the limits. `context` is the writer's context. */
   check(
     key: ByteString,
     { found, context = {}, bytes, limits }: {
@@ -60,7 +60,7 @@ export class SiblingRoom {
     return failures.siblingsTooLarge(all, limits.bytesMax);
   }
 
-  /** Reserves room for a new version while it is being stored. */
+  /** Counts a new version towards the limits while the version is being stored. */
   reserve(key: ByteString, bytes: number): void {
     const room = this.#keys.get(key);
     if (room === undefined) return void this.#keys.set(key, { count: 1, bytes });
@@ -68,7 +68,7 @@ export class SiblingRoom {
     room.bytes += bytes;
   }
 
-  /** Releases the room of a version that was stored or refused. */
+  /** Releases the reservation for a version that was stored or refused. */
   release(key: ByteString, bytes: number): void {
     const room = this.#keys.get(key)!;
     room.bytes -= bytes;
@@ -87,11 +87,11 @@ function besideOf(found: Uint8Array, context: Vector): { readonly count: number;
 }
 
 /**
- * The field `seen` of a new version: its writer's context, cut to the allowed number of entries (HAZARD H13).
+ * The `seen` field of a new version: the writer's context, truncated to `entriesMax` entries (HAZARD H13).
  *
- * Entries are removed only here. Why: a removal during a merge could bring back replaced versions, or keep
- * the replicas from converging. Entries of origins that are not `isCurrent` are dropped first, beginning with
- * the oldest, because fewer replicas can still have their versions.
+ * Entries are removed only here. Why: removing entries during a merge could bring back superseded versions,
+ * or keep the replicas from converging. Entries whose origin fails `isCurrent` are dropped first, beginning
+ * with the oldest, because fewer replicas can still have their versions.
  */
 export function seenOf(
   context: Vector | undefined,
@@ -107,8 +107,8 @@ export function seenOf(
 }
 
 /**
- * The version that answers show as the value: the greatest that is not a delete, or the greatest if all are
- * deletes.
+ * The version that a reply shows as the value: the newest version that is not a delete, or the newest delete
+ * if there are only deletes.
  */
 export function shownFirst(held: Held): Version | undefined {
   return held.find(({ value }) => value !== undefined) ?? held[0];

@@ -1,6 +1,6 @@
 /**
- * Coordinated puts and deletes: checks whether a write can succeed, assigns it a stamp, and passes it to the
- * next frame.
+ * Coordinated puts and deletes: checks whether a write can succeed, assigns it a stamp, and adds it to the
+ * next frame (a batch of writes).
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -30,7 +30,7 @@ export class Writes {
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
   #hasWritten = false;
-  /** Whether `tick` has already dealt with the first ceiling of this process. */
+  /** Whether `tick` has already handled the first clock ceiling since startup. */
   #isPrepared = false;
 
   constructor(options: {
@@ -45,7 +45,7 @@ export class Writes {
     this.#frames = options.frames;
   }
 
-  /** Whether this replica has coordinated a write to an eventual keyspace since its start. */
+  /** Whether this replica has coordinated a write to an eventual keyspace since startup. */
   get hasWritten(): boolean {
     return this.#hasWritten;
   }
@@ -63,7 +63,8 @@ export class Writes {
   }
 
   /**
-   * With siblings, first checks whether there is room for another sibling. Parked requests are checked again.
+   * Starts a write, unless the key would exceed its sibling limits. Parked requests are checked again when
+   * they resume.
    */
   #admit(request: WriteRequest, parkedUntilMs: number): void {
     const refusal = request.keyspace.config.siblings ? this.#versions.checkRoom(request) : undefined;
@@ -72,8 +73,8 @@ export class Writes {
   }
 
   /**
-   * Starts a checked write. `parkedUntilMs`: the deadline of the request while it waits for a higher clock
-   * ceiling.
+   * Starts a write that has passed the sibling check. `parkedUntilMs` is the deadline that applies if the
+   * request must wait for a higher clock ceiling.
    */
   #start(request: WriteRequest, parkedUntilMs: number): void {
     const { queue, selfId, promises } = this.#core;
@@ -177,8 +178,8 @@ export class Writes {
   }
 
   /**
-   * False while peers are live, but none has sent its time since the start. Why: the local clock may be
-   * wrong, and stamps never go back.
+   * Whether a higher ceiling may be stored. False while some peers are live but none has sent its time since
+   * startup. Why: the local clock may be wrong, and stamps never decrease.
    */
   get #mayRenew(): boolean {
     const { peers } = this.#core;
@@ -186,8 +187,8 @@ export class Writes {
   }
 
   /**
-   * Stores a higher clock ceiling if one is due, and then continues the parked requests. Requires: the clock
-   * has no problem, or `isSeen`.
+   * Stores a higher clock ceiling if one is due, and then resumes the parked requests. Requires:
+   * `#clockProblem` returns undefined, or `isSeen` is set.
    */
   renewCeiling(due: { readonly isSeen?: boolean } = {}): void {
     const { queue } = this.#core;

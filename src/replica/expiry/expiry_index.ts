@@ -22,7 +22,7 @@ const DATA = 0x64; // "d"
 /** The value of an index entry. */
 const NOTHING = new Uint8Array();
 
-/** The limits of one search, including `passedMax`. Why: a search also steps over removed entries. */
+/** The limits of one search. `passedMax` is needed too. Why: a search also skips over deleted entries. */
 const PAGE = { bytesMax: 256 * 1024, passedMax: 2048 };
 
 /** A key that expires. */
@@ -32,7 +32,7 @@ export interface ExpiringKey {
   readonly place: ByteString;
 }
 
-/** A position in the index, and its time. */
+/** A position in the index, and the expiry time at that position. */
 interface Place {
   readonly place: ByteString;
   readonly wallMs: number;
@@ -40,14 +40,14 @@ interface Place {
 
 const UNKNOWN: Pick<Place, "wallMs"> = { wallMs: 0 };
 
-/** The index of one store. */
+/** The expiry index of one store. */
 export class ExpiryIndex {
   #store: StoreReader | undefined;
   /** For each keyspace, a position before which there are no entries; absent while unknown. */
   readonly #first = new Map<string, Place>();
   #isInvalid = false;
 
-  /** Called before log replay. `isWhole`: no entries were lost. */
+  /** Called before log replay. `isWhole` is true if the store has lost no entries. */
   onOpened(store: StoreReader, { isWhole }: { readonly isWhole: boolean }): void {
     this.#store = store;
     this.#isInvalid = !isWhole;
@@ -89,13 +89,15 @@ export class ExpiryIndex {
     }
   }
 
-  /** Whether a keyspace may have keys that expire up to this time. */
+  /** Whether a keyspace may have keys that expire at or before `untilMs`. */
   mayHave(keyspace: string, untilMs = Infinity): boolean {
     const { wallMs } = this.#first.get(keyspace) ?? UNKNOWN;
     return wallMs <= untilMs && wallMs < Infinity;
   }
 
-  /** Some keys that expire up to `untilMs`, the earliest first, beginning after the position `after`. */
+  /**
+   * A page of keys that expire at or before `untilMs`, earliest first, starting after the position `after`.
+   */
   due(
     keyspace: string,
     untilMs: number,

@@ -1,6 +1,6 @@
 /**
- * Replaces expired values in eventual keyspaces with tombstones, which are collected like those of deletes.
- * Each replica sweeps its own copies once its clock is confirmed, and sends no messages.
+ * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other
+ * tombstone. Each replica sweeps its own copies once it can trust its clock, and sends no messages.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -23,11 +23,11 @@ const WRITE_SLACK_BYTES = 16;
 export class ExpirySweep {
   readonly #core: Core;
   readonly #index: ExpiryIndex;
-  /** The keyspaces. Those that were searched last are at the end. */
+  /** The keyspaces, with the most recently searched last. */
   readonly #keyspaces: Keyspace[];
   /**
-   * The maximum size of a batch with several writes, at most the size of the largest record. Why: a batch of
-   * this size fits into a log segment with any settings.
+   * The size limit for a batch of several writes. The limit never exceeds the maximum record size. Why: a
+   * batch of that size always fits into a log segment.
    */
   readonly #batchBytesMax: number;
   #isRemoving = false;
@@ -44,7 +44,7 @@ export class ExpirySweep {
     this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
-  /** Removes some values that have expired. */
+  /** Removes one batch of expired values. */
   tick(): void {
     const { queue, peers, counters } = this.#core;
     if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;

@@ -1,6 +1,6 @@
 /**
- * Hinted handoff (Dynamo, section 4.6): sends missed writes to their replicas once these are live, and
- * removes a hint when its target has stored the write.
+ * Hinted handoff (Dynamo, section 4.6): sends missed writes to a replica once it is live, and removes each
+ * hint when the replica has stored the write.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -25,17 +25,16 @@ import type { Hints } from "./hints.ts";
 const BATCH_MAX = 256;
 
 /**
- * The pause after a delivery that failed or was refused for a temporary reason, or if no hint can be sent
- * now.
+ * The pause after a delivery fails or is refused for a temporary reason, and when no hint can be sent yet.
  */
 const RETRY_MS = 1000;
 
-/** A hint that the target refused for a lasting reason is usually sent again only after this time. */
+/** The usual delay before resending a hint that the target refused for a non-temporary reason. */
 const REFUSED_RETRY_MS = 60_000;
 
 /**
- * If there are at least this many hints for a replica, they may first wait for an anti-entropy pass with it.
- * Why: anti-entropy sends each key once, even if several replicas have a hint for it.
+ * If a replica has at least this many pending hints, their delivery may wait for an anti-entropy pass with
+ * that replica. Why: anti-entropy sends each key once, even if several replicas have a hint for the key.
  */
 const COMPARED_FIRST = 1000;
 
@@ -48,22 +47,22 @@ interface SentHint {
   readonly stamp: Stamp;
 }
 
-/** The delivery to one replica. */
+/** The state of hint delivery to one replica. */
 interface Delivery {
   /** The number of hints that may be sent now. */
   allowance: number;
   allowanceMs: number;
   isWaiting: boolean;
   pauseUntilMs: number;
-  /** The next batch begins after this hint; undefined: at the first hint. */
+  /** The next batch begins after this hint, or at the first hint if undefined. */
   after: ByteString | undefined;
   /** The time at which the target refused a hint, by store key. */
   readonly refused: Map<ByteString, number>;
-  /** The time since which the hints may wait for anti-entropy; undefined until the wait begins. */
+  /** The time at which the hints began to wait for anti-entropy; undefined until then. */
   returnedMs: number | undefined;
   /**
-   * In the keyspaces that it compares, anti-entropy has delivered this replica's writes up to this stamp.
-   * Reset to 0 when the target dies.
+   * Anti-entropy has delivered this replica's writes up to this stamp, in the keyspaces that use
+   * anti-entropy. Reset to 0 when the target dies.
    */
   comparedUntil: Stamp;
 }
@@ -76,7 +75,7 @@ interface OldHints {
 
 /** The writes that this replica has coordinated. */
 interface OwnWrites {
-  /** No write up to this stamp still waits for the local disk. */
+  /** No write up to this stamp is still waiting for the local disk. */
   readonly ownUntil: Stamp;
 }
 
@@ -88,7 +87,7 @@ export class HintedHandoff {
   readonly #old: OldHints;
   readonly #complete: OwnWrites;
   readonly #deliveries = new Map<ReplicaId, Delivery>();
-  /** Whether anti-entropy compared all keyspaces with hinted handoff when this replica started. */
+  /** Whether anti-entropy was enabled at startup for every keyspace that uses hinted handoff. */
   readonly #isCompared: boolean;
   /** Targets that would refuse some of their hints because the writes are too old. */
   readonly #tooOldFor = new Set<ReplicaId>();
@@ -126,7 +125,7 @@ export class HintedHandoff {
     }
   }
 
-  /** A replica died: when it returns, delivery begins at the first hint again. */
+  /** Resets the delivery to a replica that died, so that it restarts at the first hint. */
   onDied(id: ReplicaId): void {
     const delivery = this.#deliveryTo(id);
     delivery.isWaiting = false;
@@ -137,8 +136,8 @@ export class HintedHandoff {
   }
 
   /**
-   * An anti-entropy pass has made the compared copies of both replicas equal. When the pass began, no write
-   * of this replica up to `until` still waited for the local disk.
+   * Called when an anti-entropy pass has made the compared copies on this replica and `id` equal. When the
+   * pass began, none of this replica's writes up to `until` was still waiting for the local disk.
    */
   onCompared(id: ReplicaId, until: Stamp): void {
     const delivery = this.#deliveryTo(id);
@@ -146,12 +145,12 @@ export class HintedHandoff {
     this.#tooOldFor.delete(id);
   }
 
-  /** Whether hints for a replica wait for an anti-entropy pass with it, or some are too old to be sent. */
+  /** Whether the hints for a replica are waiting for an anti-entropy pass, or some are too old to be sent. */
   needsComparison(id: ReplicaId): boolean {
     return this.#tooOldFor.has(id) || this.awaitsComparison(id);
   }
 
-  /** Whether the hints for a live replica wait for an anti-entropy pass with it. */
+  /** Whether the hints for a live replica are waiting for an anti-entropy pass with that replica. */
   awaitsComparison(id: ReplicaId): boolean {
     if (!this.#isCompared || this.#hints.waiting(id).count < COMPARED_FIRST) return false;
     if (!this.#core.peers.isAlive(id)) return false;
@@ -238,8 +237,8 @@ export class HintedHandoff {
     // The hint waits until its write is on the local disk. Why: the disk may have been too full for the
     // write, and a hint contains no value.
     if (stamp > this.#complete.ownUntil) return undefined;
-    // Old hints are detected before the copy is read. Why: there may be many such hints, for large values,
-    // until a pass ends.
+    // Old hints are detected before the copy is read. Why: until an anti-entropy pass ends, there may be many
+    // old hints, and their values may be large.
     const isOld = record === undefined && this.#old.isPromisedBy(id, keyspace.name, stamp);
     if (isOld && !this.#old.isProven(keyspace.name, stamp)) {
       this.#tooOldFor.add(id);

@@ -13,8 +13,8 @@
  * quartet versions contain a record (versions/record.ts), because those versions also coordinated writes of
  * keys without a local copy.
  *
- * Each key and target has at most one hint. A `delivered` record acknowledges the writes up to its stamp. The
- * merge then removes the hint, unless the target has missed a later write.
+ * There is at most one hint per key and target. A `delivered` record acknowledges the writes up to its stamp.
+ * The merge then removes the hint, unless the target has missed a later write.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -34,7 +34,7 @@ const OLD_HEADER_BYTES = 9;
 export interface Hint {
   /** The wall time at which a missed write was last noted. */
   readonly sinceMs: number;
-  /** Stamp of the last missed write, or of the first write in its frame. */
+  /** The stamp of the last missed write, or of the first write in the same frame (batch of writes). */
   readonly stamp: Stamp;
   /** Versions that the local copy may lack. */
   readonly record?: Uint8Array;
@@ -51,7 +51,7 @@ export function encodeHint({ sinceMs, stamp, record = NOTHING }: Hint): Uint8Arr
   return bytes;
 }
 
-/** Encodes a `delivered` record, which removes a hint whose stamp is not later than this one. */
+/** Encodes a `delivered` record, which removes a hint unless the hint is newer than `stamp`. */
 export function encodeDelivered(stamp: Stamp): Uint8Array {
   const bytes = new Uint8Array(9);
   bytes[0] = DELIVERED;

@@ -24,7 +24,7 @@ import { decodeOwed } from "./owed_record.ts";
 
 const NOTHING = new Uint8Array(0);
 
-/** The hints for one replica. Invariant: the store has `count` of them, with `bytes` bytes of values. */
+/** The hints for one replica. Invariant: the store holds `count` hints whose values total `bytes` bytes. */
 interface Target {
   count: number;
   bytes: number;
@@ -44,7 +44,7 @@ export class Hints {
   readonly #counters: Counters;
   readonly #onDropped: (id: ReplicaId) => void;
   readonly #targets: ReadonlyMap<ReplicaId, Target>;
-  /** Owed records from before the restart that hints must still replace. */
+  /** Owed records (see `owed_record.ts`) from before the restart that are not yet converted to hints. */
   #owed: StoreWrite[] = [];
   /** The number of owed records that are being replaced by hints. */
   #restoringCount = 0;
@@ -55,7 +55,9 @@ export class Hints {
     readonly settings: Settings;
     readonly counters: Counters;
     readonly peerIds: readonly ReplicaId[];
-    /** Called when a replica gets no hint for a write that it may lack, or its hint is dropped. */
+    /**
+     * Called when a hint for a replica is not stored or is dropped, although the replica may lack the write.
+     */
     readonly onDropped: (id: ReplicaId) => void;
   }) {
     this.#queue = options.queue;
@@ -110,8 +112,8 @@ export class Hints {
 
   /**
    * Stores hints for the writes that a replica has missed, as many as the limits allow. Returns the writes
-   * beyond the limits. `done` is called when the hints are on disk or the disk has refused them, and at once
-   * if there are none.
+   * that got no hint because of the limits. `done` is called when the hints are on disk or could not be
+   * stored, or at once if there is nothing to store.
    */
   keep<Write extends Missed>(
     id: ReplicaId,
@@ -156,7 +158,7 @@ export class Hints {
     this.remove(id, [hint]);
   }
 
-  /** Replaces owed records with hints. While the disk is full, the records stay. */
+  /** Replaces owed records with hints. Does nothing while the disk is full. */
   tick(): void {
     if (this.#owed.length === 0 || this.#queue.isDiskFull) return;
     for (const owed of this.#owed.splice(0)) this.#restore(owed);

@@ -3,7 +3,7 @@
  * only append.
  *
  * The coordinator stores the record together with its own copies (HAZARD H8). The record is removed once all
- * replicas have acknowledged the writes. Otherwise hints replace the record, as far as their limits allow.
+ * replicas have acknowledged the writes. Otherwise hints replace the record, within the hint limits.
  *
  * ```
  * owed   JSON [keyspace, key, "target target …", keyspace, key, …] | (u8 10 | record)?
@@ -25,7 +25,7 @@ export interface OwedKey {
 
 /** An owed record. */
 export interface Owed {
-  /** Invariant: not empty. */
+  /** The keys that were written. Invariant: not empty. */
   readonly writes: readonly OwedKey[];
   readonly targets: readonly ReplicaId[];
   /** The versions for the targets, if the coordinator had no copy of the key. */

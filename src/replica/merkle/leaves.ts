@@ -1,15 +1,15 @@
 /**
- * The leaves of the Merkle trees of one replica: for each cell of each eventual keyspace the XOR of the
- * digests of all records in it.
+ * The leaves of the Merkle trees of one replica. Each cell (a group of keys) of an eventual keyspace has one
+ * leaf: the XOR of the digests of all records in the cell.
  *
  * The leaves are a `Derivation` of the store: a leaf changes together with its records, the changed leaves
  * are saved with each memtable, and log replay updates them. So a restart rebuilds no leaves, unless the
- * stored ones are missing or outdated, or entries were lost.
+ * stored leaves are missing or outdated, or entries were lost.
  *
- * This module also keeps two indexes in the store, whose entries have no values: the keys of each cell, and
- * the keys with tombstones, by the stamp at which the first tombstone becomes removable. Why: without the
- * first index, finding the keys of a cell would usually need a scan of all keys. A third index has the keys
- * that expire (`replica/expiry/expiry_index.ts`).
+ * This module also keeps two indexes in the store, whose entries have no values. The first lists the keys of
+ * each cell. Why: otherwise, finding the keys of a cell would usually need a scan of all keys. The second
+ * lists the keys with tombstones, ordered by the stamp at which their first tombstone becomes removable. A
+ * third index lists the keys that expire (`replica/expiry/expiry_index.ts`).
  *
  * Disk format: never change `digest` without a new `HASH_VERSION`.
  * @module
@@ -88,7 +88,8 @@ export function digestOf(key: ByteString, record: Uint8Array): Digest {
 }
 
 /**
- * Computes two halves of 32 bits, one from key and head, the other from key and checksum, and mixes them.
+ * Computes two 32-bit halves and mixes them. One half hashes the key and the head of the record; the other
+ * hashes the key and the checksum of the record.
  *
  * The checksum alone is not enough. Why: the checksum is linear, so equal changes in two records could cancel
  * each other in the XOR.
@@ -113,7 +114,7 @@ function digest(key: ByteString, record: Uint8Array): void {
   low = b;
 }
 
-/** The finaliser of MurmurHash3 for 32 bits. */
+/** The 32-bit finaliser of MurmurHash3. */
 function mix(half: number): number {
   half = Math.imul(half ^ half >>> 16, 0x85ebca6b);
   half = Math.imul(half ^ half >>> 13, 0xc2b2ae35);
@@ -128,9 +129,9 @@ export class KeyspaceLeaves {
   readonly space: CellSpace;
   #high: Uint32Array;
   #low: Uint32Array;
-  /** The number of changes of the leaves in each store entry. */
+  /** For each store entry, the number of changes to its leaves. */
   readonly changes: Uint32Array;
-  /** The store entries as last encoded, and their number of changes at that time. */
+  /** The cached encoding of each store entry, with the entry's change count at the time of encoding. */
   readonly #entries: { readonly changeCount: number; readonly value: Uint8Array | undefined }[] = [];
   /** The number of keys with tombstones. */
   tombstoneCount = 0;
@@ -164,7 +165,7 @@ export class KeyspaceLeaves {
     return this.#low;
   }
 
-  /** The number of changes of all leaves. */
+  /** The total number of changes to the leaves. */
   get changeCount(): number {
     let count = 0;
     for (let i = 0; i < this.changes.length; i++) count += this.changes[i]!;
@@ -228,7 +229,7 @@ export class KeyspaceLeaves {
     return first?.stamp;
   }
 
-  /** Keys with a tombstone that may be removed at this stamp, in the order of the index. */
+  /** The keys with a tombstone that is removable at `stamp`, in index order. */
   tombstonesUntil(stamp: Stamp, countMax: number): { readonly key: ByteString; readonly stamp: Stamp }[] {
     if (this.tombstoneCount === 0) return [];
     const range = tombstoneRange(this.space.name, this.#tombstonesFrom, stamp);
@@ -263,7 +264,7 @@ export class KeyspaceLeaves {
     this.#tombstonesFrom = Math.min(this.#tombstonesFrom, after);
   }
 
-  /** XORs a digest into a leaf, which adds or removes it. */
+  /** XORs a digest into a leaf. The same operation adds and removes a digest. */
   toggle(cell: number, upper: number, lower: number): void {
     if (this.isBlank) {
       this.#high = new Uint32Array(this.space.cellCount);
@@ -467,7 +468,7 @@ function parseState(value: Uint8Array): LeafState {
   return JSON.parse(decodeText(value)) as LeafState;
 }
 
-/** The entry for the leaves from `begin` on; undefined if all are 0. */
+/** Encodes the store entry whose first leaf is `begin`; undefined if all its leaves are 0. */
 function encodeLeaves({ high, low }: KeyspaceLeaves, begin: number): Uint8Array | undefined {
   let isEmpty = true;
   for (let cell = begin; isEmpty && cell < begin + LEAVES_PER_ENTRY; cell++) {

@@ -24,7 +24,7 @@
  * **Pitfalls.**
  * - Digests must be mixed before the XOR. Checksums are linear: the same change in two records could cancel
  *   out.
- * - Cells must not depend on the members, or a change of the members would make the leaves useless.
+ * - Cells must not depend on the members, or a membership change would make the leaves useless.
  * - A hash of 0 means "empty". If a range is empty on one side, there is nothing to compare, and the other
  *   side sends its keys.
  * - Both replicas continue to write during a walk. A range that differs at one level may be equal at the
@@ -45,7 +45,7 @@ import { mark } from "../../base/mark.ts";
 /** The maximum number of parts into which a differing range is split. */
 const FAN_OUT = 16;
 
-/** The maximum number of ranges in one question; their hashes take at most 44 KiB. */
+/** The maximum number of ranges in one request; their hashes take at most 44 KiB. */
 const SPLIT_RANGES_MAX = 256;
 
 /** The length of a hash on the wire. */
@@ -59,8 +59,8 @@ export interface LeafHashes {
   readonly high: Uint32Array;
   readonly low: Uint32Array;
   /**
-   * The number of changes of the leaves, by group of cells. All groups have the same size, a power of two.
-   * The leaves of a group without changes are 0.
+   * The number of changes to the leaves in each group of cells. All groups have the same size, a power of
+   * two. The leaves of a group without changes are 0.
    */
   readonly changes: Uint32Array;
 }
@@ -77,7 +77,9 @@ export interface DifferingSpan extends Span {
   readonly isLacking: boolean;
 }
 
-/** Ranges of `width` cells by index (range i begins at cell i · width), each split into `parts` parts. */
+/**
+ * Ranges of `width` cells, each split into `parts` parts. The range with index i begins at cell i · width.
+ */
 export interface Split {
   readonly width: number;
   readonly parts: number;
@@ -86,8 +88,8 @@ export interface Split {
 }
 
 /**
- * The parts whose hashes differ, by index. `lacking` has the parts among them that are empty on the answering
- * side.
+ * The indexes of the parts whose hashes differ. `lacking` lists the differing parts that are empty on the
+ * replica that answers.
  */
 export interface Comparison {
   readonly differ: readonly number[];
@@ -99,7 +101,7 @@ export interface Comparison {
  * visible at once.
  */
 export class MerkleTree {
-  /** The number of all cells of the keyspace; a power of two. */
+  /** The total number of cells in the keyspace; a power of two. */
   readonly cellCount: number;
   readonly #leaves: LeafHashes;
   /** The cells in the tree, ascending. */
@@ -174,7 +176,8 @@ export class MerkleTree {
   }
 
   /**
-   * Compares a peer's hashes with the local ones. Undefined if the split or its hashes do not fit this tree.
+   * Compares a peer's hashes with the local hashes. Returns undefined if the split or the hashes are invalid
+   * for this tree.
    */
   compare(split: Split, hashes: string): Comparison | undefined {
     if (!this.#isSplit(split) || hashes.length !== HASH_CHARS * split.ranges.length * split.parts) {
@@ -204,15 +207,13 @@ export class MerkleTree {
 /** The hash of an empty range. */
 const EMPTY = hashText(0, 0);
 
-/** One walk from the root down to the differences, as a sequence of questions to the peer. */
+/** One walk from the root down to the differences, as a sequence of requests to the peer. */
 export class MerkleWalk {
   readonly #tree: MerkleTree;
   readonly #bucketWidth: number;
   /** The width of the ranges in `#ranges`. */
   #width: number;
-  /**
-   * Ranges that differ and must still be split. The first question compares the root without splitting it.
-   */
+  /** Ranges that differ and must still be split. The first request compares the root without splitting it. */
   #ranges: number[] = [0];
   #isFirst = true;
   /** The differing ranges of the next smaller width. */
@@ -227,7 +228,7 @@ export class MerkleWalk {
     this.#bucketWidth = Math.max(1, tree.cellCount / bucketCount);
   }
 
-  /** The current question, until it is answered; undefined at the end of the walk. */
+  /** The next request, which stays the same until the peer answers; undefined at the end of the walk. */
   question(): Split | undefined {
     if (this.#asked !== undefined) return this.#asked;
     if (this.#ranges.length === 0 && this.#finer.length > 0) {
@@ -242,16 +243,16 @@ export class MerkleWalk {
     return this.#asked;
   }
 
-  /** Handles the peer's answer. Requires: a question was asked. */
+  /** Handles the peer's answer. Requires: a request from `question` is pending. */
   onCompared({ differ, lacking }: Comparison): void {
     const asked = this.#asked;
-    assert(asked !== undefined, "an answer without a question");
+    assert(asked !== undefined, "received a comparison, but no request is pending");
     this.#asked = undefined;
     const width = asked.width / asked.parts;
     const parts = new Set(partsOf(asked));
     const isLacking = new Set(lacking);
     for (const index of differ) {
-      // Ignore parts that were not in the question.
+      // Ignore parts that were not requested.
       if (!parts.delete(index)) continue;
       const span = spanOf(index, width);
       const isOursEmpty = this.#tree.hashOf(span) === EMPTY;

@@ -1,6 +1,7 @@
 /**
- * The commands in the log of a strong keyspace, and their results, which must not depend on the replica or
- * the time because all replicas apply the same commands. Wire and disk format: only append.
+ * The commands in the log of a strong keyspace, and their results. Wire and disk format: only append.
+ *
+ * All replicas apply the same commands, so a result must not depend on the replica or on the time.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -20,7 +21,7 @@ export interface WriteCommand {
   /** The write is applied only if this condition holds. */
   readonly expect?: Expectation;
   /**
-   * The identity of a write that must be applied only once, even if the log has it several times (HAZARD
+   * Identifies a write that must be applied only once, even if it appears in the log several times (HAZARD
    * H19).
    */
   readonly once?: Once;
@@ -33,8 +34,8 @@ export interface RegisterCommand {
 }
 
 /**
- * Removes those values of `keys` that expire at `until` or earlier. Values of strong keyspaces expire only by
- * this command, so all replicas agree, whatever their clocks say.
+ * Removes each of `keys` whose value expires at or before `until`. Values in strong keyspaces expire only
+ * through this command, so all replicas agree regardless of their clocks.
  */
 export interface ExpireCommand {
   readonly op: "expire";
@@ -48,8 +49,8 @@ export interface TransactionCommand extends Transaction {
   /** The stamp that the leader assigned to all writes of the transaction. */
   readonly stamp: Stamp;
   /**
-   * The maximum size of the results, as part of the command. Why: replicas with different settings must agree
-   * on the outcome.
+   * The maximum size of the results. The command carries this limit. Why: replicas with different settings
+   * must agree on the outcome.
    */
   readonly room: number;
   readonly once?: Once;
@@ -81,9 +82,7 @@ export interface OperationOutcome {
   readonly isNew?: true;
 }
 
-/**
- * The reason why an operation of a transaction was impossible, so that the whole transaction wrote nothing.
- */
+/** The reason why an operation in a transaction failed. The transaction then writes nothing. */
 export type Obstacle =
   /** The value of the key is not a counter. */
   | "not_integer"
@@ -103,7 +102,7 @@ export type TransactionOutcome =
     readonly origin?: Origin;
     readonly results: readonly OperationOutcome[];
   }
-  /** Nothing was written, because the operation on `key` was impossible. */
+  /** Nothing was written, because the operation on `key` failed. */
   | { readonly kind: "obstructed"; readonly obstacle: Obstacle; readonly key: WireKey };
 
 /** The result of a command. */
@@ -129,8 +128,8 @@ export type Outcome =
   | { readonly kind: "expired" };
 
 /**
- * The result of a proposal. After `lost`, `full` and `short` this proposal will never be applied; after
- * `unknown` it may be.
+ * The result of a proposal. After `lost`, `full` or `short`, the proposal will never be applied. After
+ * `unknown`, it may or may not be applied.
  */
 export type Decision =
   | {
@@ -142,7 +141,7 @@ export type Decision =
     readonly owed: readonly ReplicaId[];
   }
   | { readonly kind: "lost" }
-  /** Too many or too large entries wait for a majority. */
+  /** The entries that are waiting for a majority exceed the count or size limit. */
   | { readonly kind: "full" }
   /** The leader has too little memory for the command. */
   | { readonly kind: "short" }

@@ -1,6 +1,7 @@
 /**
- * Messages between replicas about the copies of keys; `round` identifies a request of the sending process,
- * and answers repeat it. Wire format: only append.
+ * Messages between replicas about the copies of keys. Wire format: only append.
+ *
+ * `round` identifies a request within the sending process, and the answer carries the same number.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -10,7 +11,10 @@ import type { Reply } from "../../protocol/reply.ts";
 import type { ForwardedRequest, WireKey } from "../../protocol/request.ts";
 import type { Vector, Version } from "../../versions/version.ts";
 
-/** Asks to store these versions of one or more keys. `cause`: client writes, a repair, or hints. */
+/**
+ * Asks the receiver to store versions of one or more keys. `cause` says whether the versions come from client
+ * writes, a repair or hints.
+ */
 export interface WriteMessage {
   readonly type: "write";
   readonly round: number;
@@ -18,8 +22,8 @@ export interface WriteMessage {
   /** Invariant: not empty. */
   readonly entries: readonly NamedEntry[];
   /**
-   * The entries are all writes that the sender coordinated in eventual keyspaces after this stamp and up to
-   * the last entry. Absent if there may be other such writes, or if the keyspace keeps siblings.
+   * If present, `entries` contains every write to an eventual keyspace that the sender coordinated after this
+   * stamp, up to the last entry. Absent if there may be other such writes, or if the keyspace keeps siblings.
    */
   readonly after?: number;
 }
@@ -81,15 +85,15 @@ export interface AnswerMessage {
   /** The indexes of the entries in the request's `vector` that the sender's copies are known to cover. */
   readonly covered?: readonly number[];
   /**
-   * Present only if `versions` is empty. The sender has known all versions up to this stamp, so if another
-   * replica still has such a version, it was deleted (HAZARD H30).
+   * Present only if `versions` is empty. The sender has seen all versions up to this stamp, so any such
+   * version that another replica still stores has been deleted (HAZARD H30).
    */
   readonly floor?: number;
 }
 
 /**
- * Asks to coordinate a request without forwarding it again: a client's request, or one of the sender's
- * own. The request names its keyspace, and its level if it has one.
+ * Asks the receiver to coordinate a request without forwarding it again. The request comes from a client or
+ * from the sender itself, and names its keyspace and, where applicable, its level.
  */
 export interface ForwardMessage {
   readonly type: "forward";
@@ -151,11 +155,11 @@ export interface ScanMessage {
   readonly after?: WireKey;
   /** The maximum number of keys. */
   readonly limit: number;
-  /** Whether the page has "" instead of each value. */
+  /** Whether each value in the page is replaced by "". */
   readonly keys_only?: true;
 }
 
-/** One page of the sender's keys, including deleted ones. With `more` it has at least one key. */
+/** One page of the sender's keys, including deleted keys. A page with `more` has at least one key. */
 export interface ScannedMessage {
   readonly type: "scanned";
   readonly round: number;
@@ -163,7 +167,7 @@ export interface ScannedMessage {
   readonly more: boolean;
   /** The sender is recovering, so the page does not count towards any level. */
   readonly recovering?: true;
-  /** The field `floor` of an `answer`, for the keys that the page covers but does not list. */
+  /** Like `floor` in `AnswerMessage`, for the keys that the page covers but does not list. */
   readonly floor?: number;
 }
 
@@ -179,8 +183,8 @@ export interface NamedEntry extends Entry {
 }
 
 /**
- * Anti-entropy: asks to compare the hashes of these ranges (`replica/merkle/tree.ts`), over the cells that
- * both replicas share.
+ * Anti-entropy: asks the receiver to compare the hashes of these ranges (`replica/merkle/tree.ts`). The
+ * hashes cover only the cells that both replicas share.
  */
 export interface CompareMessage {
   readonly type: "compare";
@@ -193,13 +197,13 @@ export interface CompareMessage {
   readonly hashes: string;
 }
 
-/** The indexes of the parts that differ. `lacking` has the parts among them that are empty on the sender. */
+/** The indexes of the parts that differ. `lacking` lists the differing parts that are empty on the sender. */
 export interface ComparedMessage {
   readonly type: "compared";
   readonly round: number;
   readonly differ: readonly number[];
   readonly lacking: readonly number[];
-  /** The sender's directory epoch. */
+  /** The epoch of the sender's data directory. */
   readonly epoch?: string;
   /** The sender's promise (`Promises`); absent if the sender has none or is recovering. */
   readonly promise?: number;
@@ -215,40 +219,43 @@ export interface ListMessage {
   readonly keyspace: string;
   /** The first cell of each span, and the cell after its last one. */
   readonly spans: readonly number[];
-  /** The list starts after this key; absent: at the first key. */
+  /** The list starts after this key, or at the first key if absent. */
   readonly after?: WireKey;
-  /** The list ends with this key; absent: at the last key. */
+  /** The list ends with this key, or at the last key if absent. */
   readonly until?: WireKey;
   /**
    * All keys in this range that the sender has and both replicas should have, with their greatest stamps and
    * the digests of their records.
    */
   readonly digests: readonly (readonly [key: WireKey, stamp: number, digest: string])[];
-  /** Asks for no versions, only for the keys that differ, in `wants`. */
+  /** If set, the answer contains no versions and only lists the differing keys in `wants`. */
   readonly dry_run?: true;
 }
 
-/** The versions that the receiver lacks, and the keys that the sender wants or, in a dry run, that differ. */
+/**
+ * The answer to `list`: the versions that the receiver lacks, and the keys whose versions the sender wants.
+ * In a dry run, `wants` lists the keys that differ.
+ */
 export interface ListedMessage {
   readonly type: "listed";
   readonly round: number;
   readonly entries: readonly Entry[];
   readonly wants: readonly WireKey[];
-  /** The sender's directory epoch. */
+  /** The epoch of the sender's data directory. */
   readonly epoch?: string;
-  /** The last key that the answer covers; absent if it covers all keys of the question. */
+  /** The last key that the answer covers; absent if the answer covers all requested keys. */
   readonly last?: WireKey;
 }
 
-/** Anti-entropy: asks to store these versions. */
+/** Anti-entropy: asks the receiver to store these versions. */
 export interface GiveMessage {
   readonly type: "give";
   readonly round: number;
   readonly keyspace: string;
   readonly entries: readonly Entry[];
   /**
-   * The epoch of the receiver's directory. A replica with another directory must refuse the versions, since
-   * it does not know which of them were deleted.
+   * The expected epoch of the receiver's data directory. A receiver with a different epoch must refuse the
+   * versions, because it cannot tell which of them were deleted.
    */
   readonly epoch?: string;
 }
@@ -261,11 +268,11 @@ export interface GivenMessage {
   readonly type: "given";
   readonly round: number;
   readonly entries: readonly Entry[];
-  /** Set if there are more such keys than fit into this message. */
+  /** Set if some keys did not fit into `entries`. */
   readonly more?: true;
 }
 
-/** Anti-entropy: the sender's pass has ended. Not answered. */
+/** Anti-entropy: reports that the sender's pass has ended. The receiver sends no answer. */
 export interface PassedMessage {
   readonly type: "passed";
   readonly round: number;
