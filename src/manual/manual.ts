@@ -1,6 +1,6 @@
 /**
- * The manual for users. The pages of this folder are imported as text, so that the manual is part of the
- * binary and of each replica.
+ * The user manual. The pages in this folder are imported as text, so the binary contains the manual and every
+ * replica can serve it.
  * @module
  */
 import applications from "./applications.md" with { type: "text" };
@@ -19,7 +19,7 @@ import troubleshooting from "./troubleshooting.md" with { type: "text" };
 export interface Topic {
   /** The word that names the page in commands and paths, such as `tour`. */
   readonly name: string;
-  /** The subject of the page: the heading `# Tour: five minutes` without its first word. */
+  /** The page heading without the topic name, such as `five minutes` for `# Tour: five minutes`. */
   readonly title: string;
 }
 
@@ -47,8 +47,8 @@ export function manualTopics(): Topic[] {
 }
 
 /**
- * The page of a topic as Markdown. Links between pages have the form `tour.md`, so this form of the name is
- * accepted too.
+ * Returns the page of a topic as Markdown. Also accepts a file name such as `tour.md`, because links between
+ * pages use file names.
  */
 export function manualPage(topic: string): string | undefined {
   return PAGES.get(topic.toLowerCase().replace(/\.md$/, ""));

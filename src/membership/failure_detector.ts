@@ -1,10 +1,10 @@
 /**
- * The failure detector: decides which peers are alive, and which ones need a heartbeat now.
+ * The failure detector: decides which peers are alive, and which peers need a heartbeat now.
  *
- * A peer is alive while the link to it is up and bytes arrived from it recently. In clusters of up to four
- * members, each idle link carries regular heartbeats for this. In larger clusters an idle link is mostly
- * silent, and its peer is alive while gossip (`gossip.ts`) reports it as alive, unless the peer owes this
- * replica an answer and sends nothing.
+ * A peer is alive while its link is up and bytes have arrived from it recently. In clusters of up to four
+ * members, each idle link therefore carries regular heartbeats. In larger clusters an idle link is mostly
+ * silent. A peer then also counts as alive while gossip (`gossip.ts`) reports it as alive, unless the peer
+ * stays silent while this replica awaits an answer.
  * @module
  */
 import { Gossip, roundMs } from "./gossip.ts";
@@ -15,9 +15,9 @@ import type { ReplicaId } from "./replica_id.ts";
 const DIRECT_PEERS_MAX = 3;
 
 /**
- * In small clusters, a busy link carries only every fourth heartbeat, which is enough to keep clock offsets
- * current. In large clusters, a peer gets heartbeats at this rate while only other members reach it, or while
- * this replica has an update for it.
+ * Multiplies the heartbeat interval when few heartbeats are needed. In small clusters, the longer interval
+ * applies to busy links, and is enough to keep clock offsets current. In large clusters, it applies while
+ * only other members can reach the peer, or while this replica has an update for the peer.
  */
 const RARE_FACTOR = 4;
 
@@ -28,14 +28,14 @@ const RARE_FACTOR = 4;
 const TRIES = 10;
 
 /**
- * In large clusters, a peer gets extra heartbeats after this share of the failure timeout without a sign of
- * life. The peer must answer them.
+ * In large clusters, a peer is probed with extra heartbeats after this fraction of the failure timeout has
+ * passed without a sign of life.
  */
 const SUSPICION_SHARE = 0.7;
 
 /** The longest time for which a live member normally sends nothing to a peer. */
 export function quietMsMax(peerCount: number, intervalMs: number): number {
-  // Gossip may take two rounds. Why: a peer may be the first one in a round and the last one in the next.
+  // The gap can last two gossip rounds. Why: a peer may come first in one round and last in the next.
   return peerCount > DIRECT_PEERS_MAX ? 2 * roundMs(peerCount, intervalMs) : intervalMs;
 }
 
@@ -46,18 +46,20 @@ interface Peer {
   sentMs: number;
   /** Whether the peer takes part in gossip. If not, its idle link carries regular heartbeats. */
   isGossiping: boolean;
-  /** The time since which the peer owes an answer and has sent nothing; otherwise undefined. */
+  /** The time since which the peer has been silent while an answer is pending; otherwise undefined. */
   owesSinceMs: number | undefined;
 }
 
-/** The liveness of a fixed set of peers. Times are monotonic milliseconds, except `wallMs`. */
+/** Tracks the liveness of a fixed set of peers. Times are monotonic milliseconds, except `wallMs`. */
 export class FailureDetector {
   readonly #peers: Map<string, Peer>;
   readonly #settings: { readonly intervalMs: number; readonly timeoutMs: number };
   /** Undefined in a small cluster. */
   readonly #gossip: Gossip | undefined;
 
-  /** `draw` returns a random integer from 0 to 2^32 − 1. The times in the options may change. */
+  /**
+   * `draw` returns a random integer from 0 to 2^32 − 1. `intervalMs` and `timeoutMs` may change at run time.
+   */
   constructor(options: {
     readonly selfId: ReplicaId;
     readonly peerIds: readonly ReplicaId[];
@@ -107,14 +109,14 @@ export class FailureDetector {
     if (lives) this.#gossip.hear(lives, nowMs);
   }
 
-  /** Called when a heartbeat was sent to the peer, which now owes an answer. */
+  /** Called when a heartbeat was sent to the peer. The peer is now expected to answer. */
   onSent(id: string, nowMs: number): void {
     const peer = this.#peers.get(id);
     if (peer) peer.sentMs = nowMs;
     this.onOwing(id, nowMs);
   }
 
-  /** Called while a request to the peer has no answer. */
+  /** Called while a request to the peer is unanswered. */
   onOwing(id: string, nowMs: number): void {
     const peer = this.#peers.get(id);
     if (peer) peer.owesSinceMs ??= nowMs;
@@ -126,8 +128,8 @@ export class FailureDetector {
   }
 
   /**
-   * The peers that need a heartbeat now. `isUninformed` tells whether a heartbeat would report something that
-   * the peer should learn soon.
+   * The peers that need a heartbeat now. `isUninformed` returns whether this replica has an update that the
+   * peer should receive soon.
    */
   due(nowMs: number, isUninformed: (id: string) => boolean): Set<string> {
     const due = new Set(this.#gossip?.partners(nowMs, (id) => this.#isPartner(id)));
@@ -147,8 +149,8 @@ export class FailureDetector {
   }
 
   /**
-   * Milliseconds for which the peer has sent nothing although it should have; `Infinity` if it has never sent
-   * anything.
+   * Milliseconds for which a message from the peer has been expected but not received; `Infinity` if the peer
+   * has never sent anything.
    */
   silentMs(id: string, nowMs: number): number {
     const peer = this.#peers.get(id);
@@ -171,15 +173,15 @@ export class FailureDetector {
     return peer !== undefined && peer.isLinked && peer.isGossiping;
   }
 
-  /** The pause between two heartbeats to a peer, apart from its turns in gossip. */
+  /** The interval between heartbeats to a peer, not counting the heartbeats that gossip schedules. */
   #pauseMs(id: string, peer: Peer, nowMs: number, isUninformed: (id: string) => boolean): number {
     const silentMs = silenceOf(peer, nowMs);
     const isSilent = silentMs >= this.#settings.intervalMs;
     const rareMs = RARE_FACTOR * this.#settings.intervalMs;
     if (!peer.isGossiping) return isSilent ? this.#settings.intervalMs : rareMs;
     const ageMs = Math.min(this.#gossip!.ageMs(id, nowMs), nowMs - peer.heardMs!);
-    // A dead peer gets no extra heartbeats. Why: the peer still has its turns in gossip, and sends heartbeats
-    // when it returns.
+    // A dead peer gets no extra heartbeats. Why: each gossip round still includes the peer, and the peer
+    // sends heartbeats when it comes back.
     if (ageMs >= this.#settings.timeoutMs) return Infinity;
     if (silentMs >= this.#settings.timeoutMs) return rareMs;
     if (isSilent || ageMs >= SUSPICION_SHARE * this.#settings.timeoutMs) {

@@ -1,13 +1,13 @@
 /**
  * Gossip tells members which other members are alive.
  *
- * Each member increments its own count, and heartbeats carry the newest counts that their sender knows, each
- * with its age. So a member learns within a few heartbeats that another member is alive, without a direct
- * message. The number of heartbeats that a member usually sends does not depend on the size of the cluster.
+ * Each member increments its own heartbeat count. A heartbeat carries the newest counts that its sender
+ * knows, each with its age. A member thus learns within a few heartbeats that another member is alive,
+ * without a direct message. The usual heartbeat rate of a member does not depend on the cluster size.
  *
  * Ages and counts are both needed. Why: without ages, a count that passed through many members would look
- * new, and a dead member would seem to live longer. Ages do not include the transit time of messages, so
- * without counts two members could confirm each other's old reports forever.
+ * new, and a dead member would be detected late. Ages do not include the transit time of messages, so without
+ * counts two members could confirm each other's old reports forever.
  * @module
  */
 import type { Lives } from "./messages.ts";
@@ -26,19 +26,20 @@ export function roundMs(peerCount: number, intervalMs: number): number {
 
 /** One member's knowledge about the others. Times are monotonic milliseconds. */
 export class Gossip {
-  /** All members, this one included. */
+  /** All members, including the local member. */
   readonly #ids: readonly ReplicaId[];
   readonly #indexes: ReadonlyMap<ReplicaId, number>;
   readonly #self: number;
   /** By index: the newest known count of each member; 0 if none is known. */
   readonly #counts: number[];
   /**
-   * By index: the approximate local time at which the member made this count; `-Infinity` if none is known.
+   * By index: the approximate local time at which each member produced its newest known count; `-Infinity` if
+   * no count is known.
    */
   readonly #madeMs: number[];
   readonly #settings: { readonly intervalMs: number };
   readonly #draw: () => number;
-  /** The peers that have not had their turn in this round. */
+  /** The peers that have not been selected yet in the current gossip round. */
   #round: ReplicaId[] = [];
   #turnMs = -Infinity;
 
@@ -75,28 +76,29 @@ export class Gossip {
     for (let i = 0; i < ids.length; i++) {
       // Tries the same index first. Why: the sender nearly always has the same members, in the same order.
       const index = ids[i] === this.#ids[i] ? i : this.#indexes.get(ids[i]!);
-      // A greater count of the local member is from before its restart. Its next count will exceed that one.
+      // A greater count for the local member predates its restart. Adopt it, so that the next count is
+      // higher.
       if (index === undefined || counts[i]! <= this.#counts[index]!) continue;
       this.#counts[index] = counts[i]!;
       this.#madeMs[index] = nowMs - ages[i]!;
     }
   }
 
-  /** Milliseconds since a member made its newest count that is known here; `Infinity` if none is known. */
+  /** The age of a member's newest known count, in milliseconds; `Infinity` if no count is known. */
   ageMs(id: ReplicaId, nowMs: number): number {
     const index = this.#indexes.get(id);
     return index === undefined ? Infinity : nowMs - this.#madeMs[index]!;
   }
 
   /**
-   * The peers to gossip with now. Each peer has its turn before any peer has a second turn (SWIM, section
-   * 4.3).
+   * The peers to gossip with now. Every peer is selected once before any peer is selected again (SWIM,
+   * section 4.3).
    */
   partners(nowMs: number, mayTalk: (id: ReplicaId) => boolean): ReplicaId[] {
     const partners: ReplicaId[] = [];
     const pauseMs = this.#settings.intervalMs / PARTNERS;
-    // Catches up on at most one interval. Why: after a pause of this process, the missed turns would cause a
-    // burst of heartbeats.
+    // Catch up on at most one interval. Why: after a process pause, sending all missed heartbeats would cause
+    // a burst.
     this.#turnMs = Math.max(this.#turnMs, nowMs - PARTNERS * pauseMs);
     while (this.#turnMs + pauseMs <= nowMs) {
       this.#turnMs += pauseMs;

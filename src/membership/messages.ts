@@ -1,4 +1,4 @@
-/** The heartbeats of members. Wire format: only append. @module */
+/** The heartbeat messages that members exchange. Wire format: only append. @module */
 
 /**
  * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer answers
@@ -20,32 +20,41 @@ export interface Heartbeat {
    */
   readonly recovering: boolean;
   /**
-   * At its start, the sender had a layout that is not from the cluster's bootstrap, or is no longer current.
-   * So a new replica may lack data that the others have.
+   * At startup, the sender's data layout differed from the cluster's bootstrap layout or was out of date. A
+   * new replica may therefore lack data that the other replicas have.
    */
   readonly settled?: true;
   /**
-   * The receiver's disk has all writes to its keys in eventual keyspaces that the sender created with stamps
-   * after `after` and up to `until`, or newer versions. The claim is valid only for the receiver's directory
-   * with this epoch (HAZARD H12).
+   * States that the receiver has on disk every write that the sender created for the receiver's keys in
+   * eventual keyspaces with a stamp in (`after`, `until`], or a newer version. Valid only while the
+   * receiver's directory epoch equals `epoch` (HAZARD H12).
    */
   readonly complete?: { readonly epoch: string; readonly after: number; readonly until: number };
-  /** A stamp below those of all writes of the sender's process. Absent in the directory's first process. */
+  /**
+   * A stamp lower than that of any write the sender has created since startup. Absent until the sender has
+   * restarted with the same directory.
+   */
   readonly run?: number;
   /**
-   * The sender's part in the collection of tombstones. Absent if no keyspace collects tombstones, or while
-   * the sender does not know its promise.
+   * The sender's report for tombstone collection. Absent if no keyspace collects tombstones, or while the
+   * sender does not know its `promise` stamp.
    */
   readonly collection?: CollectionAccount;
-  /** The newest signs of life that the sender knows (`gossip.ts`). Absent with up to four members. */
+  /**
+   * The newest heartbeat counts that the sender knows (`gossip.ts`). Absent in clusters of up to four
+   * members.
+   */
   readonly lives?: Lives;
-  /** Asks which of these members the receiver reaches. The sender does not reach them. */
+  /** Members that the sender cannot reach. The receiver is asked which of them it can reach. */
   readonly unreached?: readonly string[];
-  /** The answer to `unreached`: the listed members that the sender of the answer reaches. */
+  /** The answer to `unreached`: the listed members that the responder can reach. */
   readonly reached?: readonly string[];
 }
 
-/** The newest count of each member in `ids`, and its age in milliseconds. The lists are equally long. */
+/**
+ * The newest heartbeat count of each member in `ids`, and its age in milliseconds. All three lists have the
+ * same length.
+ */
 export interface Lives {
   readonly ids: readonly string[];
   readonly counts: readonly number[];
@@ -60,19 +69,19 @@ export interface CollectionAccount {
    */
   readonly layout: string;
   /**
-   * The sender creates no more stamps up to this one, and accepts writes with these stamps only through
-   * anti-entropy, or while it fetches missing keys.
+   * The sender promises to create no more stamps at or below this stamp. It accepts writes with such stamps
+   * only through anti-entropy, or while it fetches missing keys.
    */
   readonly promise: number;
   /** By keyspace: the greatest stamp up to which the sender may have removed tombstones. */
   readonly floors?: Readonly<Record<string, number>>;
   /** Keyspaces in which the sender still has keys that belong to other replicas. */
   readonly foreign?: readonly string[];
-  /** Whether the sender needs new promises, for example to remove tombstones. */
+  /** Whether the sender needs its peers to advance their `promise`, for example to remove tombstones. */
   readonly wants?: true;
   /**
-   * By peer: the sender's last anti-entropy pass that ended with equal copies, as the peer's epoch and the
-   * stamp up to which both had promised.
+   * By peer: the sender's last anti-entropy pass that left both replicas with equal data. Holds the peer's
+   * epoch and the lower of the two `promise` stamps.
    */
   readonly agreed?: Readonly<Record<string, readonly [epoch: string, stamp: number]>>;
 }

@@ -53,8 +53,7 @@ export interface PlacementOptions {
 }
 
 /**
- * The preference list of each cell. Equal lists are the same array, so that a list can be the key of a
- * cache.
+ * The preference list of each cell. Equal lists share one array, so a list can serve as a cache key.
  *
  * Keyspaces with the same options share a placement, because its caches take more memory than an empty
  * keyspace.
@@ -66,7 +65,7 @@ export class Placement {
   readonly #replicas: readonly (readonly string[])[];
   /** For each cell, the index of its list in `#lists`. */
   readonly #listOf: Uint16Array;
-  /** The ends of the ranges of cells that have one list each, ascending. */
+  /** The end of each range of cells that share a preference list, in ascending order. */
   readonly #ends: number[] = [];
   /** Cache of `cellsSharedBy`, by pair of members. */
   readonly #shared = new Map<string, Uint32Array>();
@@ -96,7 +95,7 @@ export class Placement {
   /** The union of two placements: each cell belongs to the members that have it in either placement. */
   with(other: Placement, members: readonly string[]): Placement {
     const { cellCount } = this;
-    assert(cellCount === other.cellCount, "placements with different cells");
+    assert(cellCount === other.cellCount, "the placements have different cell counts");
     const spans: Span[] = [];
     for (const end of [...new Set([...this.#ends, ...other.#ends])].sort((a, b) => a - b)) {
       const [one, two] = [this.indexOf(end - 1), other.indexOf(end - 1)];
@@ -110,7 +109,7 @@ export class Placement {
     return this.#lists;
   }
 
-  /** The members of each of `lists`, in id order. */
+  /** The members of each preference list in `lists`, in id order. */
   get replicas(): readonly (readonly string[])[] {
     return this.#replicas;
   }
@@ -151,7 +150,7 @@ export class Placement {
   }
 }
 
-/** The cached value of a name, computed on first use. */
+/** Returns the value cached under `name`, and computes it on first use. */
 function cached<Value>(values: Map<string, Value>, name: string, compute: () => Value): Value {
   let value = values.get(name);
   if (value === undefined) values.set(name, value = compute());
@@ -167,7 +166,7 @@ interface Span {
 function spansOf({ partitioner, members, replication, cellCount }: PlacementOptions): Span[] {
   assert(
     replication >= 1 && replication <= members.length,
-    () => `replication ${replication} does not fit ${members.length} members`,
+    () => `replication factor ${replication} is out of range for ${members.length} members`,
   );
   switch (partitioner) {
     case "all":
@@ -199,7 +198,7 @@ function ringSpans(members: readonly string[], replication: number, cellCount: n
     if (index > 0 && tokens[index - 1]!.cell === cell) continue;
     spans.push({ end: cell + 1, list: walk(tokens, index, replication) });
   }
-  // The cells after the last token belong to the first token, because the ring is closed.
+  // The ring wraps around, so the cells after the last token belong to the first token.
   return [...spans, { end: cellCount, list: spans[0]!.list }];
 }
 

@@ -13,14 +13,15 @@ import { type Keyspace, keyspacesOf } from "./keyspace.ts";
 /** A change of the configuration. */
 export interface Change {
   readonly content: ClusterTable;
-  /** Replicas that never return. No step waits for them. */
+  /** Replicas that are permanently lost. No step of a move waits for them. */
   readonly gone?: readonly ReplicaId[];
 }
 
 /**
- * The configuration after a change. During the step `copy` a change replaces the goal of the move.
- * During `hand over` keys cannot move again, and their keyspace cannot be dropped, because writes that only
- * former replicas have could be lost. Exception: the step follows a cancelled move.
+ * The configuration after a change. During the step `copy`, a change replaces the target of the move.
+ *
+ * During `hand over`, the moved keys cannot move again and their keyspace cannot be dropped, because writes
+ * that exist only on former replicas could be lost. This restriction does not apply after a cancelled move.
  */
 export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Result<Agreed, string> {
   const { step, former = agreed.content, moved } = agreed;
@@ -43,7 +44,8 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
     return ok({ content, ...still, ...stillDropped(dropped, content) });
   }
-  // Why: a replica that is added again has a new directory, and the move must wait until it has its keys.
+  // A replica that is added again no longer counts as gone. Why: it has a new directory, and the move must
+  // wait until the replica has copied its keys.
   const isBack = (id: ReplicaId): boolean =>
     next.members.some((member) => member.id === id) && isWithout({ content: agreed.content }, id);
   const allGone = [...new Set([...agreed.gone?.filter((id) => !isBack(id)) ?? [], ...gone])];
@@ -55,17 +57,17 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
   const earlier = withDropped(first, counting, agreed);
   if (step === "hand over" && moveBetween(earlier, old) !== "none") {
     return move === "none" && !dropsMoving(earlier, old, next) ? ok({ ...agreed, ...rest, content }) : fail(
-      "the last move has not ended: former replicas still hand over their writes; " +
+      "the last move has not ended: former replicas are still handing over their writes; " +
         "quartet client config shows what it waits for",
     );
   }
-  // A step follows even if no keys move. Why: the change may cancel a move, whose copies are deleted after
-  // this step.
+  // A step follows even if no keys move. Why: the change may cancel a move, and the keys already copied are
+  // deleted after this step.
   return ok({ content, former: before, step: move === "none" ? "hand over" : move, ...rest });
 }
 
 /**
- * The configuration after a restart with an edited cluster file. `agreed`: the previous configuration, if
+ * The configuration after a restart with an edited cluster file. `agreed` is the previous configuration, if
  * known.
  */
 export function afterEdit(agreed: Agreed | undefined, file: ClusterConfig): Agreed {
@@ -96,9 +98,9 @@ function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand ov
   for (const keyspace of keyspacesOf(next).values()) {
     const before = former.get(keyspace.name);
     if (before === undefined) continue;
-    // Only a keyspace that is created again has `on`. Such a keyspace may need a step even if no keys move.
-    // Why: the step tells replicas with a new directory that the keyspace is not new, although members that
-    // joined since the drop do not know the keyspace.
+    // Only a recreated keyspace has `on`. Such a keyspace may need a step even if no keys move. Why: members
+    // that joined after the drop do not know the keyspace, so the step must tell replicas with a new
+    // directory that the keyspace already has data.
     const { on = [] } = before.config;
     const isLittleKnown = on.length > 0 && next.members.some(({ id }) => !on.includes(id));
     if (keyspace.config.mode === "eventual" && (isLittleKnown || holdsMore(keyspace, before))) return "copy";
@@ -107,7 +109,7 @@ function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand ov
   return move;
 }
 
-/** Whether `next` lacks a keyspace whose keys moved between the two earlier configurations. */
+/** Whether `next` drops a keyspace whose keys moved between `earlier` and `old`. */
 function dropsMoving(earlier: ClusterConfig, old: ClusterConfig, next: ClusterConfig): boolean {
   const former = keyspacesOf(earlier);
   return [...keyspacesOf(old).values()].some((keyspace) => {
@@ -118,7 +120,7 @@ function dropsMoving(earlier: ClusterConfig, old: ClusterConfig, next: ClusterCo
 
 /** Whether any replica holds keys in `one` that it does not hold in `other`. */
 function holdsMore(one: Keyspace, other: Keyspace): boolean {
-  // The type of the keys differs. A replica refuses such a change.
+  // The key types differ. Replicas reject such a change.
   if (one.placeCount !== other.placeCount) return true;
   for (let place = 0; place < one.placeCount; place++) {
     const [some, others] = [one.replicasOfPlace(place), other.replicasOfPlace(place)];
@@ -128,8 +130,8 @@ function holdsMore(one: Keyspace, other: Keyspace): boolean {
 }
 
 /**
- * The reason why the current step of a move has not ended; undefined if it has. `statuses` are those of
- * replicas that run with this configuration.
+ * The reason why the current step of a move is not finished; undefined if it is finished. `statuses` holds
+ * the status of each replica that uses `config`.
  */
 export function stepProblem(
   { step, gone = [] }: Agreed,
@@ -144,8 +146,8 @@ export function stepProblem(
   }
   for (const id of ids) {
     const status = statuses.get(id)!;
-    // The step `copy` does not wait for a recovering replica if others are gone. Why: the replica may need
-    // their copies, and can do without them only in the next step.
+    // The step `copy` does not wait for a recovering replica if other replicas are gone. Why: the recovering
+    // replica may be waiting for their data, and can stop waiting only in the next step.
     const needsGone = step === "copy" && gone.length > 0;
     if (status.recovering && !needsGone) return `${id} copies its keys`;
     const apart = status.peers.find((peer) =>
@@ -160,7 +162,7 @@ export function stepProblem(
       if (keyspace.isHeldBy(id) && group.role === "outside") {
         return `${id} is not a member of the group of ${group.keyspace} yet`;
       }
-      // Checks every replica that stays. Why: any of them may become the next leader.
+      // Check every replica that stays in the group. Why: any of them may become the next leader.
       const former = keyspace.isHeldBy(id)
         ? group.members.find((member) => !keyspace.isHeldBy(member.id))
         : undefined;

@@ -15,7 +15,7 @@ export interface Volume {
   readonly bytes: number;
 }
 
-/** The copies that one replica makes. JSON output of the client: only append. */
+/** The estimated data that one replica must copy. JSON output of the client: only append. */
 export interface PlannedCopy extends Volume {
   readonly replica: ReplicaId;
   /** The expected rate, and the duration at this rate. */
@@ -24,32 +24,39 @@ export interface PlannedCopy extends Volume {
   readonly takes_ms: number;
 }
 
-/** The progress of the copies of one replica. JSON output of the client: only append. */
+/** The progress of one replica in copying its data. JSON output of the client: only append. */
 export interface CopyProgress extends Volume {
   readonly replica: ReplicaId;
   readonly copied_keys: number;
   readonly copied_bytes: number;
-  /** Averages since the first key was copied, and the time left at this rate; absent at the beginning. */
+  /**
+   * Average rates since the first key was copied, and the time left at these rates. Absent until copying
+   * starts.
+   */
   readonly keys_per_second?: number;
   readonly bytes_per_second?: number;
   readonly left_ms?: number;
 }
 
 /**
- * The time that a replica needs for each key and for each byte, unless `anti_entropy_keys_per_second` slows
- * it down. Pages are requested, stored and synced one after the other. Measured with five replicas on two
- * busy processors; replicas with a machine of their own are usually faster.
+ * The time that a replica needs to copy one key and one byte, unless `anti_entropy_keys_per_second` limits
+ * the rate. Pages are requested, stored and synced sequentially. Measured with five replicas on two busy
+ * processors; replicas on dedicated machines are usually faster.
  */
 const COPY_MS = { perKey: 1 / 6, perByte: 1 / 2000 };
 
-/** The names of the counters in `status` for the keys whose copies count towards levels, and their bytes. */
+/**
+ * The names of the `status` counters for the keys and bytes of a keyspace on one replica. The counters
+ * include only keys for which the replica counts towards consistency levels.
+ */
 export function heldCounters(keyspace: string): { readonly keys: string; readonly bytes: string } {
   return { keys: `held_keys_${keyspace}`, bytes: `held_bytes_${keyspace}` };
 }
 
 /**
- * The copies that replicas make for a change from `before` to `after`. Leaves out strong keyspaces. Undefined
- * if the size of no keyspace is known. `running`: the configuration whose replicas count towards levels.
+ * Estimates the data that each replica must copy for a change from `before` to `after`, excluding strong
+ * keyspaces. Returns undefined if no keyspace has a known size. `running` is the configuration whose replicas
+ * currently count towards consistency levels.
  */
 export function plannedCopies(
   { before, after, running = before }: {
@@ -79,7 +86,8 @@ export function plannedCopies(
   if (!isKnown) return undefined;
   const joining = after.members.filter(({ id }) => !before.members.some((member) => member.id === id));
   return [...volumes].map(([replica, { keys, bytes }]) => {
-    // The limit does not apply to a new member, whose answers do not count before it has its keys.
+    // The rate limit does not apply to a new member, whose answers do not count towards any consistency level
+    // until it has copied its keys.
     const isLimited = !joining.some(({ id }) => id === replica);
     const leastMs = isLimited ? 1000 * keys / after.settings.antiEntropyKeysPerSecond : 0;
     const takesMs = Math.max(1, leastMs, keys * COPY_MS.perKey + bytes * COPY_MS.perByte);
@@ -94,7 +102,7 @@ export function plannedCopies(
   });
 }
 
-/** The share of a keyspace that a replica has to copy because it did not have it before. */
+/** The fraction of a keyspace that is newly assigned to a replica and must be copied. */
 export function copiedShare(id: ReplicaId, old: Keyspace, keyspace: Keyspace): number {
   let count = 0;
   for (let place = 0; place < keyspace.placeCount; place++) {
@@ -104,7 +112,7 @@ export function copiedShare(id: ReplicaId, old: Keyspace, keyspace: Keyspace): n
 }
 
 /**
- * The progress of the copies during the step `copy` of a move. Empty in other steps, and while no keyspace
+ * The progress of each replica during the step `copy` of a move. Empty in other steps, and while no keyspace
  * size is known.
  */
 export function copyProgress(
@@ -131,7 +139,10 @@ export function copyProgress(
   });
 }
 
-/** The size of a whole keyspace, from the shares that the replicas hold; undefined if none is known. */
+/**
+ * Estimates the size of a whole keyspace from the shares that the replicas hold; undefined if no replica
+ * reports its share.
+ */
 function volumeOf(keyspace: Keyspace, statuses: readonly Status[]): Volume | undefined {
   const names = heldCounters(keyspace.name);
   let [share, keys, bytes] = [0, 0, 0];

@@ -1,10 +1,10 @@
 /**
  * Tracks dropped keyspaces, whose data stays on disk.
  *
- * If a keyspace is created again, the replicas with its data count towards levels at first. Then its keys
- * move like those of other keyspaces.
+ * If a keyspace is recreated, the replicas that still have its data initially count towards consistency
+ * levels. Its keys then move like those of any other keyspace.
  *
- * The configuration records where the data is. Why: members that joined since the drop do not know the
+ * The configuration records where the data is. Why: members that joined after the drop do not know the
  * keyspace, and could mistake it for a new keyspace.
  * @module
  */
@@ -18,7 +18,7 @@ import { keyspacesOf } from "./keyspace.ts";
 
 type AllDropped = Readonly<Record<string, Dropped>>;
 
-/** The dropped keyspaces after a change, and those that it creates again. */
+/** The dropped keyspaces after a change, including those that the change recreates. */
 export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
   const running = configOf(agreed);
   if (!running.ok) return agreed.dropped ?? {};
@@ -36,13 +36,16 @@ export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
   return { ...agreed.dropped, ...Object.fromEntries(entries) };
 }
 
-/** The keyspaces that are still dropped when no keys move, and the replicas that have left meanwhile. */
+/**
+ * The keyspaces that remain dropped once no move is in progress. Each entry records which of its replicas
+ * have left the cluster.
+ */
 export function stillDropped(dropped: AllDropped, content: ClusterTable): Pick<Agreed, "dropped"> {
   const config = configOf({ content });
   if (!config.ok) return { dropped };
   const { keyspaces, members } = config.value;
   const entries = Object.entries(dropped).filter(([name]) => !keyspaces.has(name)).map(([name, place]) => {
-    // A replica in `place.left` stays there. Why: a replica that was removed and added again has a new
+    // A replica is never removed from `place.left`. Why: a replica that was removed and added again has a new
     // directory.
     const left = place.on.filter((id) =>
       place.left?.includes(id) || !members.some((member) => member.id === id)
@@ -63,7 +66,8 @@ export function droppedProblem({ dropped = {} }: Agreed, { keyspaces }: ClusterC
       return `keyspace "${name}" was dropped, and the replicas still have its data with ${settings}; ` +
         `create it with these settings, or ${remedy}`;
     }
-    // A Raft group needs a majority. In eventual keyspaces, one replica of each write's quorum is enough.
+    // A Raft group needs a majority. In eventual keyspaces, one surviving replica from each write quorum is
+    // enough.
     const quorum = requiredCount("QUORUM", replication);
     const sparedCount = keyspace.mode === "strong" ? replication - quorum : quorum - 1;
     if (left.length > sparedCount) {
@@ -74,7 +78,10 @@ export function droppedProblem({ dropped = {} }: Agreed, { keyspaces }: ClusterC
   return undefined;
 }
 
-/** `counting`, with the keyspaces that `next` creates again, placed where their data is. */
+/**
+ * Returns `counting` plus the keyspaces that `next` recreates, each placed on the replicas that have its
+ * data.
+ */
 export function withDropped(counting: ClusterConfig, next: ClusterConfig, agreed: Agreed): ClusterConfig {
   const again = [...next.keyspaces].flatMap(([name, keyspace]): [string, KeyspaceConfig][] => {
     const place = counting.keyspaces.has(name) ? undefined : droppedPlace(agreed, name);

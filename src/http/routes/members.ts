@@ -1,4 +1,4 @@
-/** Changes the members of a cluster that was started without a cluster file. @module */
+/** The routes that change the members of a cluster that was started without a cluster file. @module */
 import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { refuseField } from "../../transport/codec/fields.ts";
@@ -7,7 +7,7 @@ import { errorResponse, type HttpRequest, jsonResponse } from "../server/exchang
 import { type FieldRules, readFields } from "../server/fields.ts";
 import type { Backend, ChangedView, Route } from "./route.ts";
 
-/** The path at which members exchange their views. */
+/** The path at which members exchange their membership views. */
 export const VIEW_PATH = "/v1/view";
 
 /** The path at which clients of `/kv-store` change the members. */
@@ -120,7 +120,7 @@ const REFUSED: Failure = {
   message: 'this server is changing its members, or belongs to another cluster, or "view" is malformed',
 };
 
-/** With a cluster file, `quartet client` changes the members, as a part of the agreed configuration. */
+/** With a cluster file, the members are part of the agreed configuration, which `quartet client` changes. */
 const FIXED: Failure = {
   code: "conflict",
   message: "the cluster file lists the members; change [[replica]] there, then run quartet client apply",

@@ -18,23 +18,23 @@ export interface ChangedView {
 
 /** Adds and removes members of a cluster that was started without a cluster file. */
 export interface LiveView {
-  /** Sets the replica that serves requests. Called for each new replica. */
+  /** Sets the replica that serves requests. Called each time the process starts a new replica. */
   serve(backend: Backend): void;
-  /** The view of this member, its address, and whether it has no keys. For other members. */
+  /** Describes this member to other members: its membership view, its address, and whether it is empty. */
   describe(): Promise<unknown>;
   /** Finishes the HTTP requests in flight, and makes new ones wait for the next view, for a limited time. */
   prepare(): Promise<void>;
   /**
-   * Applies a view from another member if that view is later than the current view, and resolves when this
-   * member runs with the view. With `isNew` this member joins the cluster with an empty directory, even if
-   * the view is older. False if the view is malformed, or if this member cannot join.
+   * Applies a membership view from another member if it is newer than the current view, and resolves once
+   * this member uses it. With `isNew`, this member joins the cluster with an empty directory, even if the
+   * view is older. Resolves to false if the view is malformed or this member cannot join.
    */
   accept(given: { readonly view: unknown; readonly isNew: boolean }): Promise<boolean>;
-  /** Makes this server and the one at an address members of the same cluster. */
+  /** Makes this server and the server at `address` members of the same cluster. */
   add(address: string): Promise<Result<ChangedView, Failure>>;
   /**
-   * Removes the member at an address. If that member is alive, the other members first get data that they
-   * lack.
+   * Removes the member at `address`. If that member is alive, the other members first receive any of its data
+   * that they lack.
    */
   remove(address: string): Promise<Result<ChangedView, Failure>>;
 }
@@ -48,8 +48,8 @@ export interface Backend {
   /** Sends a request to the local replica. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   /**
-   * Sends a request to any member, including the local one. Returns a failure if another member does not
-   * answer in time. The local member has no timeout.
+   * Sends a request to any member. Returns a failure if a remote member does not answer in time. Requests to
+   * the local member have no timeout.
    */
   askMember(member: string, request: Request, timeoutMs: number): Promise<Result<Reply, Failure>>;
   /** Returns the current status of the replica without waiting. */
@@ -57,7 +57,7 @@ export interface Backend {
   metrics(): ReplicaMetrics & HostMetrics;
 }
 
-/** Metrics that only the host can measure. */
+/** Metrics that only the process hosting the replica can measure. */
 export interface HostMetrics {
   readonly httpConnections: number;
   readonly httpRefused: number;
@@ -71,12 +71,12 @@ export interface HostMetrics {
   readonly peerQueueBytes: Readonly<Record<string, number>>;
 }
 
-/** One method of one path. */
+/** The handler and the OpenAPI description for one method and path. */
 export interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   /** Template of the path, with parameters in braces as in OpenAPI: `/items/{key}`. */
   readonly path: string;
-  /** Whether the path needs no secret. Allowed only for responses without stored data. */
+  /** Whether the route can be used without the secret. Allowed only if responses contain no stored data. */
   readonly isOpen?: true;
   /** Media type that a request must have in `Accept`. Other requests do not match the route. */
   readonly onlyFor?: "text/html";
@@ -88,7 +88,7 @@ export interface Route {
     readonly requestBody?: JsonObject;
     readonly responses: JsonObject;
   };
-  /** Answers a request. `parameters`: the decoded parameters of the path. */
+  /** Answers a request. `parameters` holds the decoded path parameters. */
   answer(
     request: HttpRequest,
     parameters: Readonly<Record<string, string>>,

@@ -1,4 +1,4 @@
-/** Finds the routes of a path. Routes are tried in order, so `/a/b` must come before `/a/{key}`. @module */
+/** Matches a path to its routes. Routes are tried in order, so `/a/b` must come before `/a/{key}`. @module */
 import { decodeEscapes } from "../server/fields.ts";
 import type { Route } from "./route.ts";
 
@@ -33,7 +33,10 @@ export class Router {
     });
   }
 
-  /** Escapes the slashes in the key of a path; undefined if the path has no key, or ends with a slash. */
+  /**
+   * Escapes the slashes in the key part of a path. Returns undefined if the path has no key or ends with a
+   * slash.
+   */
   escapeKey(path: string): string | undefined {
     if (path.endsWith("/")) return undefined;
     for (const { route } of this.#entries) {
@@ -45,8 +48,8 @@ export class Router {
 }
 
 /**
- * The regular expression for a template. A parameter matches one segment that is not empty. `key` can set
- * another pattern for the parameter `key`.
+ * The regular expression for a template. Each parameter matches one non-empty segment. The argument `key`
+ * overrides the pattern for `{key}`.
  */
 function patternOf(template: string, key = "[^/]+"): RegExp {
   const source = template.replaceAll(".", "\\.")

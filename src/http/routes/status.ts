@@ -68,7 +68,7 @@ export function statusRoutes(backend: Backend): Route[] {
       described: {
         summary: "Check that all members are alive",
         responses: responsesOf({ 200: "PeersHealth", 503: "PeersHealth" }, {
-          503: "a member is not alive; `dead` names it",
+          503: "at least one member is down; `dead` lists their ids",
         }),
       },
       answer: () => {

@@ -1,4 +1,8 @@
-/** Transactions and counters of strong keyspaces, with the fields of the wire protocol. @module */
+/**
+ * The routes for transactions and counters in strong keyspaces. Requests have the same fields as in the wire
+ * protocol.
+ * @module
+ */
 import { LEVEL, parametersOf, SESSION, TRACE } from "../pages/openapi_fields.ts";
 import { jsonBody, transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
@@ -17,7 +21,7 @@ const BY = {
 
 /** The routes for transactions and counters. */
 export function transactionRoutes({ ask }: Backend): Route[] {
-  /** Sends the request with these fields to the replica. */
+  /** Reads `fields` from the HTTP request, adds `target`, and sends the resulting request to the replica. */
   const answer = async (
     request: HttpRequest,
     target: Readonly<Record<string, unknown>>,
@@ -28,7 +32,7 @@ export function transactionRoutes({ ask }: Backend): Route[] {
     const read = readFields(request, { fields: [...fields, ...COMMON], body: ["json"] });
     if (!read.ok) return read.failure;
     const { by, trace, ...rest } = Object.fromEntries(read.value);
-    // Text that is not an integer stays text, and is rejected as in the wire protocol.
+    // A `by` that is not an integer is left as text, so the wire protocol parser rejects it.
     const isNumber = typeof by === "string" && /^-?\d{1,16}$/.test(by);
     const parsed = parseAsWire({
       ...rest,

@@ -1,6 +1,6 @@
 /**
- * JSON and binary values over HTTP (`as`). Stored values are always text: JSON in compact form, bytes as
- * base64.
+ * Converts JSON and binary values for the HTTP parameter `as`. Values are always stored as text: JSON in
+ * compact form, and bytes as base64.
  * @module
  */
 import { bytesOfBase64 } from "../../base/bytes.ts";
@@ -14,7 +14,10 @@ import { errorResponse, type HttpRequest, type HttpResponse, malformed } from ".
 import { jsonTextOf, type RequestFields } from "../server/fields.ts";
 import { replyResponse } from "./key_request.ts";
 
-/** Replaces the field `value`, which may be any JSON, with its JSON text. Returns the error if that fails. */
+/**
+ * Replaces the field `value`, which may be any JSON, with its JSON text. Returns an error response on
+ * failure.
+ */
 export function encodeJsonValue(fields: RequestFields, request: HttpRequest): HttpResponse | undefined {
   const value = fields.get("value");
   if (value === undefined) return malformed('"value" is missing; allowed: {"value": any JSON}');
@@ -27,8 +30,8 @@ export function encodeJsonValue(fields: RequestFields, request: HttpRequest): Ht
 }
 
 /**
- * Finds numbers that may lose digits as a double: those with an exponent, or with 16 or more digits,
- * counting the decimal point. Matches within strings are possible.
+ * Matches numbers that may lose precision as a double: numbers with an exponent, or with 16 or more digits,
+ * counting the decimal point. The pattern may also match inside a string.
  */
 const LONG_NUMBER = /(?:^|[[:,\s])-?(?:\d[\d.]{15}|\d[\d.]*[eE])/;
 
@@ -42,8 +45,8 @@ interface SourceJson {
 }
 
 /**
- * Parses JSON so that `JSON.stringify` returns long numbers with all their digits; undefined if the text has
- * no long numbers. Requires: `jsonProblem` has found no problem.
+ * Parses JSON so that `JSON.stringify` preserves all digits of long numbers. Returns undefined if the text
+ * has no long numbers. Requires: `jsonProblem` has accepted the parsed text.
  */
 export function exactJson(text: string): unknown {
   if (!LONG_NUMBER.test(text)) return undefined;
@@ -55,7 +58,7 @@ export function exactJson(text: string): unknown {
   );
 }
 
-/** The error for a field that cannot be stored exactly as JSON. `depthMax`: its maximum nesting. */
+/** Returns an error if a field cannot be stored exactly as JSON, or is nested deeper than `depthMax`. */
 export function jsonProblem(
   fields: RequestFields,
   depthMax: number = HTTP_JSON_DEPTH_MAX,
@@ -90,7 +93,7 @@ function isJson(value: string): boolean {
   return !value.startsWith("\uFEFF") && parseJson(value) !== undefined;
 }
 
-/** A reply whose values are returned as JSON; an error if a value is not JSON. */
+/** Builds a response that contains the values as JSON, or an error if a value is not JSON. */
 export function jsonReply(result: Result<Reply, Failure>): HttpResponse {
   if (result.ok && result.value.kind === "value") {
     const { value, siblings = [] } = result.value;
@@ -101,8 +104,8 @@ export function jsonReply(result: Result<Reply, Failure>): HttpResponse {
 }
 
 /**
- * A reply whose value is returned as bytes; an error if it is not base64. The headers have the session token
- * and, without siblings, the context.
+ * Builds a response that contains the value as bytes, or an error if the value is not base64. The headers
+ * carry the session token and, if there are no siblings, the causal context.
  */
 export function binaryReply(result: Result<Reply, Failure>): HttpResponse {
   if (!result.ok) return errorResponse(binaryFailure(result.failure));
@@ -112,8 +115,8 @@ export function binaryReply(result: Result<Reply, Failure>): HttpResponse {
   if (bytes === undefined) return malformed("the value is not base64; read it with as=text");
   const headers = {
     ...(receipt.session !== undefined && { [SESSION.header!]: receipt.session }),
-    // A reply with siblings has no context. Why: the context would also replace the values that the client
-    // has not received.
+    // The context is omitted if there are siblings. Why: a write with this context would also replace the
+    // values that the client has not received.
     ...(receipt.context !== undefined && siblings === undefined && { [CONTEXT.header!]: receipt.context }),
     ...(receipt.maybe_stale && { "X-Quartet-Maybe-Stale": "true" }),
   };

@@ -9,13 +9,13 @@ import { readFields } from "../server/fields.ts";
 import { parseAsWire, replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
-/** Time from the end of a stream until the browser connects again. */
+/** How long the browser waits before it reconnects after a stream ends. */
 const RETRY_MS = 1000;
 
 /**
- * A watch waits for changes as long as its stream has lasted, within these limits. Why: a watch continues to
- * wait after the client has disconnected. A client that connects again and again would otherwise leave so
- * many watches that the replica answers no more HTTP requests.
+ * The timeout of each watch request equals the age of its stream, clamped to these limits. Why: a watch keeps
+ * waiting after the client has disconnected. A client that reconnects repeatedly would otherwise leave so
+ * many pending watches that the replica stops answering HTTP requests.
  */
 const WAIT_MS_MIN = 1000;
 const WAIT_MS_MAX = WATCH_MS_DEFAULT;
@@ -42,7 +42,7 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       summary: "Watch keys: an event stream with each change",
       description:
         'The data of an event is `{"changes":[…],"next":…}`; with `"reset":true` the current values follow, ' +
-        "because of `after=0` or because changes were missed. An event `progress` has no changes. An event `end` has the `error` that ended the stream. " +
+        "because of `after=0` or because changes were missed. A `progress` event has no changes. An `end` event has the `error` that ended the stream. " +
         "`Last-Event-ID` continues after an event, as browsers do by themselves.",
       parameters: parametersOf(...WATCH_FIELDS),
       responses: {
@@ -58,8 +58,8 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       const parsed = parseAsWire({ op: "watch", keyspace, ...given, after, wait_ms: 0 });
       if (!parsed.ok) return errorResponse(parsed.failure);
       if (parsed.value.op !== "watch") return replyResponse(await ask(parsed.value));
-      // A first request is sent before the stream begins. Why: an error must be the response, and not an
-      // event.
+      // The first watch request is sent before the stream begins. Why: its failure must be reported as an
+      // HTTP error, not as an event.
       const { key, prefix } = parsed.value;
       const first = await ask(parsed.value);
       if (!first.ok && first.failure.code !== "compacted") return errorResponse(first.failure);
@@ -80,8 +80,8 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
 }
 
 /**
- * The events of a watch. No request is repeated after a failure. Why: only this replica is asked, and the
- * client may connect to another replica.
+ * Yields the events of a watch. Failed requests are not retried. Why: a retry could only go to this replica,
+ * whereas the client can connect to another replica.
  */
 async function* eventsOf(
   ask: Backend["ask"],

@@ -7,7 +7,7 @@ export type ChunkedState = "open" | "ended" | "invalid" | "too_large";
 const LINE_BYTES_MAX = 1024;
 const TRAILER_LINES_MAX = 16;
 /**
- * Limit for the extensions and leading zeros of all chunk sizes together. These bytes are ignored, but
+ * Limit on the total bytes of chunk extensions and leading zeros in chunk sizes. These bytes are ignored, but
  * without a limit a client could send megabytes of them with a small body.
  */
 const EXTENSION_BYTES_MAX = 16 * 1024;
@@ -37,12 +37,12 @@ export class ChunkedBody {
     this.#bytesMax = bytesMax;
   }
 
-  /** Size of the array with the decoded bytes. */
+  /** Size of the buffer that holds the decoded bytes. */
   get heldBytes(): number {
     return this.#kept.length;
   }
 
-  /** Decodes bytes. `used` is the number of bytes that were read. Requires: the body is open. */
+  /** Decodes more input. `used` is the number of bytes consumed. Requires: the state is `open`. */
   feed(bytes: Uint8Array): { readonly state: ChunkedState; readonly used: number } {
     let at = 0;
     while (at < bytes.length) {
@@ -79,7 +79,9 @@ export class ChunkedBody {
     this.#keptBytes = needed;
   }
 
-  /** The line that ends with this byte; undefined if the line continues, null if it is invalid. */
+  /**
+   * Adds a byte to the current line. Returns the line if complete, undefined if incomplete, null if invalid.
+   */
   #lineWith(byte: number): string | undefined | null {
     if (this.#isCr) {
       if (byte !== LF) return null;

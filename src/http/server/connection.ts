@@ -1,10 +1,9 @@
 /**
- * One HTTP connection: splits its bytes into requests, answers them in order, and closes if the client is too
+ * One HTTP connection: splits its input into requests, answers them in order, and closes if the client is too
  * slow. The connection does not know the API.
  *
- * The server does not use `node:http`. Why: the limits of that module for time, size and number of requests
- * differ between versions of Deno, and a compiled binary may be based on a version without them. See
- * `DESIGN.md`.
+ * The server does not use `node:http`. Why: that module's limits on time, size and request count differ
+ * between Deno versions, and a binary may be compiled with a version that lacks them. See `DESIGN.md`.
  * @module
  */
 import type { Socket } from "node:net";
@@ -27,18 +26,18 @@ import { encodeHead } from "./response_head.ts";
 
 /** Time limits for a client. */
 export interface Timeouts {
-  /** Limit for the arrival of a request head; also for the time until a new client begins its first one. */
+  /** Time allowed for a request head to arrive, and for a new client to begin its first request. */
   readonly headMs: number;
-  /** Limit for a body. Every `bodyBytesPerSecond` bytes that have arrived add one second. */
+  /** Time allowed for a body to arrive. Every `bodyBytesPerSecond` bytes received add one second. */
   readonly bodyMs: number;
   readonly bodyBytesPerSecond: number;
   /** Limit for the time from a response to the first byte of the next request. */
   readonly idleMs: number;
-  /** After this idle time, the connection may be closed to accept another, if there are too many. */
+  /** Idle time after which a server at its connection limit may close the connection to accept a new one. */
   readonly displaceMs: number;
   /** Limit for the time without progress while a response is sent. */
   readonly stallMs: number;
-  /** Limit for a client to close its side after the last response. */
+  /** Time allowed for a client to close its side after the last response. */
   readonly lingerMs: number;
 }
 
@@ -51,15 +50,15 @@ export interface ConnectionContext {
   /** Decides which client is answered next. */
   readonly turns: AnswerTurns;
   nowMs(): number;
-  /** Checks a request before its body arrives. Returns the error; undefined if none is found. */
+  /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
   refusal(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined;
   answer(asked: HttpRequest): Promise<HttpResponse>;
-  /** Whether one more response may be sent in parts. */
+  /** Whether the server allows another streamed response. */
   mayStream(): boolean;
   /** Called when the memory held for the connection has changed by this many bytes. */
   onHeld(bytes: number): void;
   onClosed(connection: HttpConnection): void;
-  /** Called with an exception that a bug caused. */
+  /** Called when a bug causes an exception. */
   onBug(cause: unknown): void;
 }
 
@@ -67,8 +66,8 @@ export interface ConnectionContext {
 type ResponseTo = Pick<RequestHead, "method" | "isOld">;
 
 /**
- * `waiting`: for a request, for the rest of it, or for the end of a pause. `streaming`: a response is sent in
- * parts. `lingering`: no more requests are answered, and all input is dropped.
+ * `waiting`: a request is not complete yet, or the replica is paused. `streaming`: a response is being
+ * streamed. `lingering`: no more requests are answered, and all input is discarded.
  */
 type State = "waiting" | "answering" | "streaming" | "lingering" | "closed";
 
@@ -81,9 +80,9 @@ const TOO_MANY_STREAMS = errorResponse({
   message: "this replica has too many event streams; close some or use another replica",
 });
 const CONTINUE = encodeText("HTTP/1.1 100 Continue\r\n\r\n");
-/** If more output than this is unsent, the next request or the next part of a response waits. */
+/** While more bytes than this are unsent, the next request or the next part of a stream is delayed. */
 const UNSENT_BYTES_MAX = 64 * 1024;
-/** Reading stops when more input than this waits for the end of a response, or of a pause. */
+/** Reading stops if more bytes than this are buffered during a response or a pause. */
 const AHEAD_BYTES_MAX = 64 * 1024;
 
 /** Reads the requests of one client, and sends the responses. */
@@ -94,7 +93,7 @@ export class HttpConnection {
   #state: State = "waiting";
   #head: RequestHead | undefined;
   #chunks: ChunkedBody | undefined;
-  /** The complete request that waits for its turn. */
+  /** A complete request that is waiting for the scheduler (`AnswerTurns`). */
   #next: { readonly head: RequestHead; readonly request: HttpRequest } | undefined;
   readonly #output: Output;
   /** Number of bytes that have arrived for the current body, including chunk headers. */
@@ -113,12 +112,12 @@ export class HttpConnection {
   #heldBytes = 0;
   /** The expected size of the next response, in bytes; undefined before the first response. */
   #expected: Expected;
-  /** Ends the parts of a response. */
+  /** Aborts the streamed response. */
   #streamEnd: AbortController | undefined;
   /** Wakes a stream that waits until the client has read enough. */
   #onRead: () => void = () => {};
   #lastPart: HttpStream["last"] = () => "";
-  /** The time when the event that ends the stream was sent to a client that does not read. */
+  /** Time at which the `end` event was queued for a client that stopped reading. */
   #toldMs = -Infinity;
 
   constructor(socket: Socket, context: ConnectionContext) {
@@ -134,7 +133,7 @@ export class HttpConnection {
     socket.on("close", () => this.close());
   }
 
-  /** Bytes held for unused input, an incomplete body and unsent output. Small changes are counted late. */
+  /** Bytes held for unparsed input, an incomplete body and unsent output. May lag behind small changes. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -144,12 +143,12 @@ export class HttpConnection {
     return this.#state === "answering" || this.#output.bytes > 0;
   }
 
-  /** Whether a response is sent in parts. */
+  /** Whether a response is being streamed. */
   get isStreaming(): boolean {
     return this.#state === "streaming";
   }
 
-  /** Whether the server still waits for the first request head. */
+  /** Whether the server is still waiting for the first request head. */
   get isSilent(): boolean {
     return this.#isNew && this.#state === "waiting";
   }
@@ -177,7 +176,7 @@ export class HttpConnection {
   /** Continues after a pause of the replica. */
   resume(): void {
     this.#guard(() => {
-      // The client was not slow: the replica left its input waiting.
+      // Restart the timeouts: the pause caused the delay, not the client.
       this.#sinceMs = this.#headSinceMs = this.#context.nowMs();
       this.#advance();
       if (this.#isEnded && this.#state === "waiting") this.#linger();
@@ -194,7 +193,7 @@ export class HttpConnection {
       const stalledMs = nowMs - Math.max(this.#output.sentMs, this.#toldMs);
       if (stalledMs <= timeouts.stallMs) return;
       if (this.#state !== "streaming") return this.close();
-      // The client gets the reason if it reads again soon.
+      // Send the reason, which the client receives if it resumes reading soon.
       this.#toldMs = nowMs;
       return this.#endStream("slow");
     }
@@ -275,7 +274,7 @@ export class HttpConnection {
     this.#isNew = false;
     const { bodyBytesMax } = this.#context;
     const isComplete = head.value.length !== "chunked" && head.value.length <= input.length;
-    // The request is checked before its body arrives. Why: a client without access must not use the memory.
+    // Check the request before its body arrives. Why: an unauthorized client must not consume memory.
     const refusal = isComplete ? undefined : this.#context.refusal(head.value);
     if (refusal !== undefined) return this.#refuseRest(refusal, head.value);
     if (head.value.length !== "chunked" && head.value.length > bodyBytesMax) {
@@ -288,7 +287,7 @@ export class HttpConnection {
     return head.value;
   }
 
-  /** `ResponseTo` for an incomplete or possibly invalid head. Requires: the input begins with this head. */
+  /** Derives `ResponseTo` from an incomplete or invalid head. Requires: the input begins with that head. */
   #begun(): ResponseTo {
     return { method: byteString(this.#input.peek().subarray(0, 5)) === "HEAD " ? "HEAD" : "", isOld: false };
   }
@@ -320,7 +319,7 @@ export class HttpConnection {
     if (this.#context.turns.enter(this.#expected, this.#begin)) this.#begin();
   }
 
-  /** Each connection has its own function. Why: `AnswerTurns` tells clients apart by this function. */
+  /** Starts answering `#next`. An arrow function. Why: `AnswerTurns` identifies a client by its callback. */
   readonly #begin = (): boolean => {
     const next = this.#next;
     this.#next = undefined;
@@ -370,7 +369,7 @@ export class HttpConnection {
       return;
     }
     const body = response.bytes ?? encodeText(response.body);
-    // HEAD of a response in parts: its length is unknown.
+    // For a HEAD request to a streaming route, the content length is unknown.
     const text = encodeHead(response, response.stream ? undefined : body.length, {
       connection: this.#isLast ? "close" : head?.isOld ? "keep-alive" : undefined,
     });
@@ -386,7 +385,7 @@ export class HttpConnection {
     if (!this.#isHeldBack) this.#continue();
   }
 
-  /** Sends a response in parts, each after the client has read enough of the earlier ones. */
+  /** Streams a response. Each part is sent once the client has read enough of the earlier parts. */
   async #stream(response: HttpResponse, stream: HttpStream): Promise<void> {
     const end = this.#streamEnd = new AbortController();
     this.#state = "streaming";
@@ -454,7 +453,7 @@ export class HttpConnection {
   }
 
   /**
-   * Closes the server's side when the last response is sent, and the connection when the client has closed
+   * Half-closes the connection once the last response is sent, and closes it fully once the client has closed
    * its side too.
    */
   #closeIfSent(): void {
@@ -491,6 +490,6 @@ export class HttpConnection {
 }
 
 function tooLarge(bodyBytesMax: number): HttpResponse {
-  const message = `the body has more than ${bodyBytesMax} bytes, the limit that follows from value_bytes_max`;
+  const message = `the body has more than ${bodyBytesMax} bytes, the limit derived from value_bytes_max`;
   return errorResponse({ code: "too_large", message });
 }

@@ -10,7 +10,7 @@ export interface HttpRequest {
   readonly path: string;
   /** The query without its `?`, not decoded; empty if there is none. */
   readonly query: string;
-  /** Headers by name in lower case. */
+  /** The headers, keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Uint8Array;
 }
@@ -21,19 +21,19 @@ export interface HttpResponse {
   /** The media type of the body. */
   readonly type: string;
   readonly body: string;
-  /** A binary body. Then `body` is empty. */
+  /** A binary body. If set, `body` is empty. */
   readonly bytes?: Uint8Array | undefined;
-  /** Additional headers, with their names as sent. */
+  /** Additional headers. Their names are sent unchanged. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** A body that is sent in parts. The connection ends after the last one. */
+  /** A streamed body. The connection closes after the last part. */
   readonly stream?: HttpStream;
 }
 
-/** A body in parts. */
+/** A response body that is streamed in parts. */
 export interface HttpStream {
-  /** The parts. Ends early if the signal is aborted. */
+  /** Yields the parts of the body. Stops early if the signal is aborted. */
   parts(signal: AbortSignal): AsyncIterable<string>;
-  /** The last part if the server ends the stream. `slow`: the client does not read. */
+  /** The last part to send when the server ends the stream. `slow` means that the client stopped reading. */
   last(reason: "slow" | "stopping"): string;
 }
 
@@ -49,13 +49,13 @@ export function jsonTextResponse(status: number, body: string): HttpResponse {
   return { status, type: JSON_TYPE, body };
 }
 
-/** A failure as an object for JSON, always with `definite`. */
+/** Converts a failure to the JSON error object, which always includes `definite`. */
 export function errorBody(failure: Failure): Omit<Failure, "definite"> & { readonly definite: boolean } {
   const { code, message, definite: _, ...details } = failure;
   return { code, message, definite: isDefinite(failure), ...details };
 }
 
-/** A failure as a response. `status` replaces the status of the error code. */
+/** Converts a failure to a response. `status` overrides the default HTTP status of the error code. */
 export function errorResponse(failure: Failure, status: number = ERRORS[failure.code].status): HttpResponse {
   const { code, live, required } = failure;
   const response = jsonResponse(status, { error: errorBody(failure) });

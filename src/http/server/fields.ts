@@ -1,6 +1,6 @@
 /**
- * Reads the fields of an HTTP request from its query, its headers and its body. A field may be in
- * several places if its value is the same text in all of them.
+ * Reads the fields of an HTTP request from its query, headers and body. A field may appear more than once if
+ * it has the same text each time.
  * @module
  */
 import { base64Of, decodeText } from "../../base/bytes.ts";
@@ -26,12 +26,12 @@ type BodyFormat = "json" | "form" | "text" | "bytes";
 export interface FieldRules {
   readonly fields: readonly Field[];
   /**
-   * The formats of the body. The first one is the default without `Content-Type`. `text` and `bytes`: the
-   * whole body is the field `value`, for bytes as base64.
-   * If `bytes` is the only format, the media type does not matter.
+   * The allowed body formats. The first format applies if `Content-Type` is missing. With `text` and `bytes`,
+   * the whole body becomes the field `value`; bytes are encoded as base64. If `bytes` is the only format, the
+   * media type is ignored.
    */
   readonly body: readonly BodyFormat[];
-  /** The field that gets the whole JSON body if it is an array; absent if the body must be an object. */
+  /** The field that receives a JSON array body. Absent if the body must be an object. */
   readonly list?: string;
 }
 
@@ -42,7 +42,7 @@ const TYPES = {
   bytes: "application/octet-stream",
 } as const;
 
-/** Values of Content-Encoding without compression. Some programs send the charset there. */
+/** Content-Encoding values that mean no compression. Some clients put the charset in this header. */
 const PLAIN_CODINGS: ReadonlySet<string> = new Set(["", "identity", "utf-8", "utf8"]);
 
 /** All fields of a request, or the error response. */
@@ -81,7 +81,7 @@ export function jsonTextOf({ body }: HttpRequest): string {
   return text.ok ? text.value : "";
 }
 
-/** The error for a body that is compressed, or only a part of the value. */
+/** Returns an error if the body is compressed or contains only part of the value. */
 function wholenessProblem({ method, headers, body }: HttpRequest): HttpResponse | undefined {
   const range = headers.get("content-range");
   if (range !== undefined && method === "PUT") {
@@ -131,8 +131,8 @@ function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules)
 }
 
 /**
- * The text of a body; undefined if the body is invalid. The format `text` is decoded separately. Why: a value
- * keeps its byte-order mark.
+ * Decodes a body as text; undefined if the body is invalid. The format `text` uses a different decoder. Why:
+ * a byte-order mark in a value must be preserved.
  */
 function bodyText(body: Uint8Array, kind: "json" | "form" | "text"): string | undefined {
   if (kind !== "text") {
@@ -148,9 +148,9 @@ function bodyText(body: Uint8Array, kind: "json" | "form" | "text"): string | un
 }
 
 /**
- * Whether a text body seems to be the JSON object of a put with the wrong media type. Only a type with a
- * charset is suspect. Why: `fetch`, C# and others send every string as `text/plain; charset=utf-8` by
- * default, but `text/plain` alone only if the program asks for it.
+ * Whether a text body looks like the JSON object of a put, sent with the wrong media type. Only media types
+ * with a charset are checked. Why: `fetch`, C# and others send strings as `text/plain; charset=utf-8` by
+ * default, whereas a bare `text/plain` is a deliberate choice.
  */
 function isMislabelled(text: string, type: string | undefined, rules: FieldRules): boolean {
   if (!/;\s*charset=/i.test(type ?? "") || !/^[\uFEFF\s]*\{/.test(text)) return false;
@@ -159,7 +159,10 @@ function isMislabelled(text: string, type: string | undefined, rules: FieldRules
     Object.keys(input).every((name) => isKnown(name, rules));
 }
 
-/** Whether an empty body is an empty value: if only bytes are allowed, or its media type is text or bytes. */
+/**
+ * Whether an empty body means an empty value. True if only bytes are allowed, or if the media type selects
+ * the format `text` or `bytes`.
+ */
 function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
   const type = (headers.get("content-type") ?? "").split(";")[0]!.trim().toLowerCase();
   return body[0] === "bytes" || body.some((kind) => /text|bytes/.test(kind) && TYPES[kind] === type);

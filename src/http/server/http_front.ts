@@ -12,16 +12,16 @@ export type HttpServing = Pick<
   "port" | "connectionCount" | "heldBytes" | "counters" | "onShortage" | "pause" | "resume" | "stop"
 >;
 
-/** The server, and the replica that answers its requests. */
+/** Routes the requests of one HTTP server to the current replica. */
 export class HttpFront {
   #server: HttpServer | undefined;
-  /** The functions of the current replica; undefined while there is none. */
+  /** The options and callbacks of the current replica; undefined between two replicas. */
   #served: HttpServerOptions | undefined;
-  /** Ends the wait that `hold` began; undefined if there is none. */
+  /** The timer that ends a `hold`; undefined if no hold is active. */
   #holdTimer: ReturnType<typeof setTimeout> | undefined;
   /** Resolves when waiting requests must check again whether they may continue. */
   #released = Promise.withResolvers<void>();
-  /** Number of requests that a replica is answering, except those that may replace it. */
+  /** Number of requests in flight, excluding requests that may replace the replica. */
   #busyCount = 0;
   /** Called when `#busyCount` becomes 0. */
   readonly #onIdle = new Set<() => void>();
@@ -32,7 +32,7 @@ export class HttpFront {
     this.#isChange = isChange;
   }
 
-  /** Serves a replica, and starts to listen if necessary. Its errors are those of `HttpServer.start`. */
+  /** Routes requests to a replica, and starts listening if necessary. Throws like `HttpServer.start`. */
   readonly open = async (options: HttpServerOptions): Promise<HttpServing> => {
     const valueBytesMax = (): number => (this.#served ?? options).valueBytesMax;
     this.#server ??= await HttpServer.start({
@@ -51,9 +51,11 @@ export class HttpFront {
   };
 
   /**
-   * Makes new requests wait until `release` is called or `forMs` have passed, and until there is a replica.
-   * Resolves when all earlier requests are answered, or after `forMs`. Requests that may replace the replica
-   * do not count, and wait only if they arrive while there is no replica.
+   * Delays new requests until `release` is called or `forMs` has elapsed, and until a replica is available.
+   * Resolves when all earlier requests are answered, or after `forMs`.
+   *
+   * Requests that may replace the replica are not awaited, and are delayed only while no replica is
+   * available.
    */
   async hold({ forMs }: { readonly forMs: number }): Promise<void> {
     clearTimeout(this.#holdTimer);
@@ -61,7 +63,7 @@ export class HttpFront {
     await this.#idle({ withinMs: forMs });
   }
 
-  /** Ends the wait that `hold` began. */
+  /** Releases the requests that `hold` has delayed. */
   release(): void {
     clearTimeout(this.#holdTimer);
     this.#holdTimer = undefined;
@@ -97,7 +99,7 @@ export class HttpFront {
     };
   }
 
-  /** Resolves when `#busyCount` is 0, or after this time. */
+  /** Resolves when `#busyCount` is 0, or after `withinMs`. */
   async #idle({ withinMs }: { readonly withinMs: number }): Promise<void> {
     if (this.#busyCount === 0) return;
     const idle = Promise.withResolvers<void>();

@@ -17,20 +17,23 @@ import { Listener } from "./listener.ts";
 /** Options of `HttpServer`. */
 export interface HttpServerOptions {
   readonly place: Place;
-  /** Read for each request, because the next replica that `HttpFront` serves may have another limit. */
+  /**
+   * Maximum size of a value. Read on each request, because `HttpFront` may switch to a replica with a
+   * different limit.
+   */
   readonly valueBytesMax: number;
   /**
-   * Limit for connections that are served at the same time. Default and maximum: `HTTP_CONNECTIONS_MAX`.
-   * The host sets a lower limit if the process may open only a few files.
+   * Maximum number of concurrent connections; `HTTP_CONNECTIONS_MAX` is the default and the upper bound. The
+   * host sets a lower value if the process has a low open file limit.
    */
   readonly connectionsMax?: number;
   readonly heldBytesMax?: number;
   readonly timeouts?: Partial<Timeouts>;
-  /** Decides which client is answered next; shared with the clients of the wire protocol. */
+  /** Decides which client is answered next. HTTP clients and wire protocol clients share this scheduler. */
   readonly turns?: AnswerTurns;
-  /** Checks a request before its body arrives. Returns the error; undefined if none is found. */
+  /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
   refusal?(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined;
-  /** Answers a request. The promise rejects only for a bug. */
+  /** Answers a request. The promise rejects only because of a bug. */
   answer(request: HttpRequest): Promise<HttpResponse>;
   /** Called when a request failed because of a bug. The replica continues. */
   onError(cause: unknown): void;
@@ -44,7 +47,9 @@ export interface HttpCounters {
   refused: number;
   /** Number of connections closed because clients used too much memory. */
   evicted: number;
-  /** Number of connections closed to make room for new ones: idle ones, and those without a first request. */
+  /**
+   * Number of connections closed to make room for new ones, because they were idle or had sent no request.
+   */
   displaced: number;
   /** Number of requests that failed because of a bug. */
   internalErrors: number;
@@ -91,7 +96,7 @@ export class HttpServer {
     this.#sweepTimer = setInterval(() => this.#sweep(), SWEEP_MS);
   }
 
-  /** Starts to listen. Its errors are usually those of `Deno.listen`. */
+  /** Starts listening. Usually throws the same errors as `Deno.listen`. */
   static async start(options: HttpServerOptions): Promise<HttpServer> {
     const server = new HttpServer(options);
     try {
@@ -125,7 +130,7 @@ export class HttpServer {
     this.#listener?.onFlood();
   }
 
-  /** Answers no new requests until `resume`. */
+  /** Stops answering new requests until `resume` is called. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -136,9 +141,7 @@ export class HttpServer {
     for (const connection of this.#connections) connection.resume();
   }
 
-  /**
-   * Accepts no more requests, finishes those in flight for at most `drainMs`, then closes all connections.
-   */
+  /** Stops accepting requests, waits up to `drainMs` for requests in flight, then closes all connections. */
   async stop({ drainMs }: { readonly drainMs: number }): Promise<void> {
     const closed = this.#listener!.close();
     const empty = Promise.withResolvers<void>();
@@ -159,7 +162,7 @@ export class HttpServer {
     if (this.#hasRoom()) return void this.#connections.add(connection);
     this.counters.refused++;
     if (this.#refused.size >= this.#refusedMax) {
-      // The oldest connection has most likely received its error, but its client does not close it.
+      // Close the oldest refused connection: its client has most likely received the error already.
       this.#refused.values().next().value!.close();
     }
     this.#refused.add(connection);
@@ -209,9 +212,9 @@ export class HttpServer {
   }
 
   /**
-   * Whether one more client may connect. At the limit, closes the oldest connection without a first request
-   * head, or else the connection that has been idle the longest, if it has been idle for at least
-   * `displaceMs`.
+   * Whether another client may connect. At the connection limit, makes room by closing the oldest connection
+   * that has not sent a request head. Failing that, closes the longest-idle connection if it has been idle
+   * for at least `displaceMs`.
    */
   #hasRoom(): boolean {
     if (this.#connections.size < this.#connectionsMax) return true;
@@ -250,14 +253,14 @@ export class HttpServer {
   }
 
   #sweep(): void {
-    // A paused replica makes its clients wait, so no client is late.
+    // Clients do not time out while the replica is paused.
     if (this.#isPaused) return;
     const nowMs = performance.now();
     this.#listener?.sweep(nowMs);
     if (this.#options.turns === undefined) this.#context.turns.sweep();
     for (const connection of this.#connections) connection.sweep(nowMs);
     for (const connection of this.#refused) connection.sweep(nowMs);
-    // A stop waits only for responses, not until all connections are closed. Why: a client may keep an idle
+    // `stop` waits only for responses, not for all connections to close. Why: a client may keep an idle
     // connection open.
     if (this.#isEmpty && !this.#isBusy()) this.#isEmpty();
   }

@@ -1,4 +1,4 @@
-/** The unused input of one connection. The buffer does no I/O. @module */
+/** Buffers the unparsed input of one connection. The buffer does no I/O. @module */
 
 const NOTHING = new Uint8Array(0);
 const CR = 13;
@@ -33,7 +33,7 @@ export class InputBuffer {
       return;
     }
     const needed = this.length + piece.length;
-    // A piece from `push` is always full, so the buffer never writes into it.
+    // An array adopted from the caller has no spare capacity, so the buffer never writes into it.
     if (this.#begin + needed > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(2 * needed, GROW_BYTES_MIN));
       grown.set(this.#bytes.subarray(this.#begin, this.#end));
@@ -70,9 +70,9 @@ export class InputBuffer {
   }
 
   /**
-   * The length of the request head at the beginning, without the two CRLFs after it; undefined until the
-   * head is complete. A line feed without a carriage return ends the head too. That line feed is part of the
-   * returned length, so that the invalid head is rejected at once.
+   * The length of the request head at the start of the buffer, excluding the two final CRLFs; undefined until
+   * the head is complete. A bare line feed also ends the head. The length then includes the line feed, so
+   * that the parser rejects the head at once.
    */
   headLength(): number | undefined {
     const bytes = this.#bytes;

@@ -1,9 +1,9 @@
 /**
  * Accepts connections at one address.
  *
- * The listener connects to itself after a time without connections, and is replaced if it does not accept.
- * Why: if the process runs out of file descriptors, even for a moment, a `node:net` listener silently stops
- * accepting connections forever.
+ * After a period without connections, the listener probes its own port and replaces the listening socket if
+ * the probe is not accepted. Why: if the process runs out of file descriptors, even briefly, a `node:net`
+ * listener silently stops accepting connections forever.
  * @module
  */
 import { createServer, type Server, type Socket } from "node:net";
@@ -12,7 +12,7 @@ import type { Place } from "../../config/cluster.ts";
 /** The listener is tested after this time without a connection; sooner after a flood of connections. */
 const QUIET_MS = 10_000;
 const QUIET_AFTER_FLOOD_MS = 500;
-/** A test waits for its connection in up to `CHECKS` steps of `CHECK_MS` each. */
+/** A test checks up to `CHECKS` times, `CHECK_MS` apart, whether its probe connection was accepted. */
 const CHECKS = 5;
 const CHECK_MS = 200;
 
@@ -37,7 +37,7 @@ export class Listener {
     this.#server = this.#makeServer();
   }
 
-  /** Starts to listen. Its errors are usually those of `Deno.listen`. */
+  /** Starts listening. Usually throws the same errors as `Deno.listen`. */
   static async start(options: ListenerOptions): Promise<Listener> {
     const { host: hostname, port } = options.place;
     // `Deno.listen` is tried first. Why: callers need the class of the error, such as `AddrInUse`, and errors
@@ -53,7 +53,7 @@ export class Listener {
     return this.#port;
   }
 
-  /** Called when there are too many connections or no free file descriptor. The next test is due sooner. */
+  /** Brings the next test forward. Called when there are too many connections or no free file descriptors. */
   onFlood(): void {
     this.#hadFlood = true;
   }
@@ -64,7 +64,7 @@ export class Listener {
     if (this.#isClosed || this.#isTesting || nowMs - this.#acceptedMs < quietMs) return;
     this.#isTesting = true;
     this.#test().catch(() => {
-      // For example, no file descriptor is free. A later sweep begins another test.
+      // A test can fail, for example if no file descriptor is free. A later sweep retries.
     }).finally(() => this.#isTesting = false);
   }
 

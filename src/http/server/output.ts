@@ -7,8 +7,8 @@ import type { Socket } from "node:net";
 import type { OutputTurns } from "../../transport/connection/output_turns.ts";
 
 /**
- * Maximum size of a piece. Pieces are small. Why: the server sees the progress of a slow client after each
- * piece.
+ * Maximum size of one socket write. Why: the server sees the progress of a slow client only when a write
+ * completes, so writes must be small.
  */
 const PIECE_BYTES = 64 * 1024;
 
@@ -19,8 +19,8 @@ export class Output {
   readonly #onSent: () => void;
   readonly #turns: OutputTurns;
   /**
-   * Invariant: all bytes that the socket has not received yet, in order. In the first array they start at
-   * `#begin`.
+   * Invariant: holds all bytes not yet passed to the socket, in order. In the first array, these bytes start
+   * at `#begin`.
    */
   #queue: Uint8Array[] = [];
   #begin = 0;
@@ -28,7 +28,7 @@ export class Output {
   #bytes = 0;
   #sentMs: number;
 
-  /** `onSent`: called when a piece was sent. */
+  /** `onSent` is called after each successful socket write. */
   constructor(
     socket: Pick<Socket, "write">,
     options: { readonly turns: OutputTurns; nowMs(): number; onSent(): void },
@@ -51,8 +51,8 @@ export class Output {
   }
 
   /**
-   * Sends bytes after all earlier ones. Requires: the caller never changes the bytes, and no other array
-   * shares their buffer.
+   * Queues bytes for sending. Requires: the caller never changes the bytes, and no other array shares their
+   * buffer.
    */
   write(bytes: Uint8Array): void {
     if (this.#bytes === 0) this.#sentMs = this.#nowMs();
@@ -61,7 +61,7 @@ export class Output {
     if (!this.#isWriting) this.#pump();
   }
 
-  /** Drops all bytes that the socket has not received yet. */
+  /** Drops all bytes not yet passed to the socket. */
   clear(): void {
     this.#queue = [];
     this.#begin = this.#bytes = 0;
@@ -86,7 +86,7 @@ export class Output {
     });
   }
 
-  /** Writes the next piece when it is the turn of this connection. */
+  /** Writes the next piece when the output scheduler selects this connection. */
   #writeNext(): void {
     this.#isWriting = true;
     this.#turns.next(PIECE_BYTES, () => {

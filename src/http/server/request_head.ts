@@ -13,7 +13,7 @@ export interface RequestHead {
   readonly method: string;
   readonly path: string;
   readonly query: string;
-  /** Headers by name in lower case. The values of a repeated header are joined with commas. */
+  /** The headers, keyed by lowercase name. The values of a repeated header are joined with commas. */
   readonly headers: ReadonlyMap<string, string>;
   /** Length of the body in bytes, or `chunked`. */
   readonly length: number | "chunked";
@@ -27,7 +27,7 @@ export interface RequestHead {
 
 /** The request line, in printable ASCII. The API checks the method. */
 const REQUEST_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([!"$-~]+) HTTP\/1\.([01])$/;
-/** A target with a host. Clients send this form to proxies. */
+/** A request target in absolute form, which includes the host. Clients send this form to proxies. */
 const ABSOLUTE_FORM = /^https?:\/\/([^/?@]+)([/?].*)?$/i;
 const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 // deno-lint-ignore no-control-regex -- Why: these characters are not allowed.
@@ -48,12 +48,12 @@ const SINGLE = new Set([
   "x-quartet-session",
 ]);
 
-/** Parses all lines of a head, without the empty line after them. A failure is the response to send. */
+/** Parses a request head without its final empty line. On failure, returns the error response to send. */
 export function parseRequestHead(text: string): Result<RequestHead, HttpResponse> {
   const lines = text.split("\r\n");
   const line = REQUEST_LINE.exec(lines[0]!);
-  // The target is copied. Why: a substring keeps the whole head in memory, and a value in the query may
-  // be stored.
+  // The target is copied. Why: a value from the query may be stored, and a substring would keep the whole
+  // head in memory.
   const target = line === null ? undefined : parseTarget(byteString(encodeText(line[2]!)));
   if (line === null || target === undefined) return refuse(requestLineProblem(lines[0]!));
   if (lines.length - 1 > HTTP_FIELDS_MAX) {
@@ -68,7 +68,7 @@ export function parseRequestHead(text: string): Result<RequestHead, HttpResponse
   }
   const isOld = minor === "0";
   if (!isOld && !headers.has("host")) return refuse("the header Host is missing");
-  // The host of the target overrides the header (RFC 9112, 3.2.2).
+  // A host in the request target overrides the Host header (RFC 9112, 3.2.2).
   if (target.host !== undefined) headers.set("host", target.host);
   const length = bodyLength(headers, isOld);
   if (!length.ok) return length;

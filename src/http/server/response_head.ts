@@ -29,7 +29,7 @@ const REASONS: Readonly<Record<number, string>> = {
 let dateSecond = 0;
 let date = "";
 
-/** The value of `Date`, formatted at most once a second. */
+/** The value of the `Date` header, formatted at most once a second. */
 function dateText(): string {
   const second = Math.floor(Date.now() / 1000);
   if (second !== dateSecond) {
@@ -40,14 +40,14 @@ function dateText(): string {
 }
 
 /**
- * A header value may contain only printable ASCII. Why: the low byte of another character could be a line
+ * A header value may contain only printable ASCII. Why: the low byte of a non-ASCII character could be a line
  * break.
  */
 const HEADER_VALUE = /^[\x20-\x7e]*$/;
 
 /**
- * All lines of a head in ASCII, with the empty line at the end. Throws `TypeError` if a value in `headers` is
- * not printable ASCII: other characters could add lines to the head.
+ * Encodes a response head in ASCII, including the final empty line. Throws `TypeError` if a value in
+ * `headers` is not printable ASCII, because such a value could inject header lines.
  */
 export function encodeHead(
   { status, type, headers }: HttpResponse,
@@ -55,7 +55,8 @@ export function encodeHead(
   bodyBytes: number | undefined,
   { connection }: { readonly connection: "close" | "keep-alive" | undefined },
 ): string {
-  // A 304 response omits these headers. Why: they would describe the client's cached copy (RFC 9110, 15.4.5).
+  // A 304 response omits Content-Type and Content-Length. Why: these headers would describe the client's
+  // cached copy (RFC 9110, 15.4.5).
   const length = bodyBytes === undefined ? "" : `Content-Length: ${bodyBytes}\r\n`;
   const content = status === 304 ? "" : `Content-Type: ${type}\r\n${length}`;
   let head = `HTTP/1.1 ${status} ${REASONS[status] ?? "Status"}\r\n${content}Date: ${dateText()}\r\n` +
