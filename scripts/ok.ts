@@ -1,4 +1,4 @@
-/** `deno task ok`: all checks before a change is pushed. @module */
+/** `deno task ok`: runs all checks that must pass before a change is pushed. @module */
 import { print, printError } from "./print.ts";
 import { runDeno } from "./repository.ts";
 import { answerWords } from "./task.ts";
@@ -15,7 +15,11 @@ const STEPS = [
     advice: "correct the findings above; `deno lint --fix` corrects some of them",
   },
   { name: "types", args: ["check", "--quiet"], advice: "fix the type errors above" },
-  { name: "tidy", args: ["run", "-A", "scripts/tidy.ts"], advice: "each line above says how to correct it" },
+  {
+    name: "tidy",
+    args: ["run", "-A", "scripts/tidy.ts"],
+    advice: "each line above names a problem and its fix",
+  },
   {
     name: "quick tests",
     args: ["run", "-A", "scripts/test.ts"],

@@ -1,6 +1,6 @@
 /**
- * `deno task package`: makes the npm package `dist/npm`, with the client library, its types, clusters for
- * tests, and the command `quartet`.
+ * `deno task package`: builds the npm package `dist/npm`, which contains the client library, its types,
+ * helpers that start test clusters, and the `quartet` command.
  * @module
  */
 import { basename, dirname, join } from "@std/path";
@@ -23,7 +23,7 @@ const DENO_VERSION = "2.8.3";
 
 const { ".": CLIENT, "./testing": TESTING } = deno.exports;
 
-/** The bundles: the path in the package, the source, and the text before the code. */
+/** For each bundle: its path in the package, its entry point, and the text to prepend to its code. */
 const BUNDLES = [
   { path: "main.js", source: "main.ts", head: "" },
   { path: "bin/quartet.js", source: "scripts/package/command.ts", head: "#!/usr/bin/env node\n" },
@@ -44,7 +44,7 @@ function manifest(): Record<string, unknown> {
   return {
     name,
     version,
-    description: "Client and command of quartet, a replicated key-value store",
+    description: "Client library and command-line tool for quartet, a replicated key-value store",
     license: "MIT",
     type: "module",
     engines: { ["node"]: ">=20" },
@@ -57,13 +57,13 @@ function manifest(): Record<string, unknown> {
         default: "./lib/needs_deno.js",
       },
     },
-    // The dependency is optional. Why: the client library does not need Deno, which takes 100 MB.
-    // `--omit=optional` omits it.
+    // The dependency is optional, so `--omit=optional` skips it. Why: the client library does not need Deno,
+    // which takes 100 MB.
     optionalDependencies: { deno: DENO_VERSION },
   };
 }
 
-/** Makes the package in `directory`, which is replaced. Throws `CompileError`. */
+/** Builds the package in `directory`, replacing any previous contents. Throws `CompileError`. */
 export async function makePackage(directory: string): Promise<void> {
   ignoreMissing(() => Deno.removeSync(directory, { recursive: true }));
   for (const { path, source, head } of BUNDLES) {
@@ -77,7 +77,7 @@ export async function makePackage(directory: string): Promise<void> {
   await Deno.chmod(join(directory, "bin/quartet.js"), 0o755);
   await Deno.writeTextFile(join(directory, "lib/needs_deno.js"), NEEDS_DENO);
   const problem = await writeDeclarations(join(directory, "types"));
-  if (problem !== undefined) throw new CompileError(`the types could not be made:\n${problem}`);
+  if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
   await Deno.writeTextFile(join(directory, "package.json"), `${JSON.stringify(manifest(), null, 2)}\n`);
   await Deno.copyFile(join(ROOT, "LICENSE"), join(directory, "LICENSE"));
   await Deno.copyFile(join(ROOT, "scripts/package/readme.md"), join(directory, "README.md"));

@@ -14,9 +14,9 @@ import { atHome } from "./report/test_results.ts";
 import { ROOT } from "./repository.ts";
 import { testFilesIn } from "./test.ts";
 
-/** Runs the chosen parts, and prints a line before each. */
+/** Runs the selected stages of the report, and prints a progress line before each stage. */
 async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Promise<ReportData> {
-  // This step comes first. Why: the page must name the commit on which the tests began.
+  // Reads the commit first. Why: the report must name the commit that was checked out when the tests began.
   const surroundings = lookAround(output);
   const stepCount = isPlanted ? 4 : 3;
   print(`report 1/${stepCount}  tests`);

@@ -8,7 +8,10 @@ export const ROOT = fromFileUrl(new URL("..", import.meta.url));
 /** The path of the main module: `main.ts` in the repository, `main.js` in the npm package. */
 export const PROGRAM = `${ROOT}main.${import.meta.url.endsWith(".js") ? "js" : "ts"}`;
 
-/** The short commit hash, or `unknown`. With `+` if tracked files other than `except` may have changed. */
+/**
+ * Returns the short commit hash, or `unknown`. Appends `+` if tracked files other than `except` may have
+ * changed.
+ */
 export function commitName(except: readonly string[] = []): string {
   const git = (...args: string[]): Deno.CommandOutput | undefined =>
     attempt(() => new Deno.Command("git", { args, cwd: ROOT, stderr: "null" }).outputSync());

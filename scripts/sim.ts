@@ -34,7 +34,7 @@ same code. The exit code is 1 when a checker finds a violation. With FIRST..LAST
                                      run code with a planted bug, as an example of a failure
 
 Bugs that can be planted: ${BUG_NAMES.join(", ")}.
-The scenario of a seed then has the faults that the first bug needs to have an effect. Not every seed shows every bug:
+The scenario of a seed then has the faults that the first bug needs to have an effect. Not every seed exposes every bug:
 \`deno task soak --planted\` counts the seeds until a checker finds the bug.
 `;
 
@@ -42,7 +42,7 @@ const FLAGS: Flags = {
   toml: { help: "print the scenario" },
   shrink: { help: "shrink a failure" },
   strong: { help: "make every keyspace strong" },
-  moves: { help: "change the members and copies" },
+  moves: { help: "change the members and replication factors" },
   planted: { value: "BUG,…", help: "plant bugs" },
   help: { help: "show this text", short: "h" },
 };
@@ -59,7 +59,7 @@ async function sim(args: readonly string[]): Promise<number> {
   if (range !== undefined) {
     const [flag] = flags.keys();
     if (flag !== undefined) {
-      throw new UsageError(`--${flag} is not possible with the range ${name}; use a single seed`);
+      throw new UsageError(`--${flag} cannot be used with the range ${name}; use a single seed`);
     }
     return runSeeds(range, { line: print, note: printError });
   }
@@ -91,7 +91,7 @@ function scenarioFor(name: string, flags: DrawFlags): Scenario | Promise<Scenari
   if (/^\d{1,15}$/.test(name)) return drawScenario(Number(name), drawOptionsOf(flags));
   const flag = flags.isStrong ? "strong" : flags.isMoving ? "moves" : undefined;
   if (flag === undefined) return scenarioOf(name);
-  throw new UsageError(`--${flag} ${name}: only possible with a seed, not with a file`);
+  throw new UsageError(`--${flag} ${name}: this flag requires a seed, not a file`);
 }
 
 function plantedIn(text: string | undefined): readonly BugName[] {

@@ -1,8 +1,8 @@
 /**
- * Makes correct and wrong requests that inject faults, and checks the answers.
+ * Generates valid and invalid fault injection requests, and checks the responses.
  *
- * Correct requests must not disturb the polite clients, so the requested faults are weak or short, or affect
- * only the member that never runs. Wrong requests have one invalid field.
+ * Valid requests must not disturb the well-behaved clients, so the requested faults are mild or short, or
+ * affect only the member that is never started. Each invalid request has one invalid field.
  * @module
  */
 import { FAULT_DELAY_MS_MAX, FAULT_MS_MAX, FAULT_SKEW_MS_MAX } from "../../src/protocol/limits.ts";
@@ -10,11 +10,11 @@ import { isFields, parseJson } from "../../src/transport/codec/fields.ts";
 import { between, draw, type Fields, oneOf, type Pattern, text } from "./pattern.ts";
 
 /**
- * A member that never runs, so that an attacker can pose as this peer. The last member in the order of the
- * ids holds no copies.
+ * A member that is never started, so that an attacker can pose as this peer. The member stores no keys,
+ * because its id sorts last.
  */
 export const ABSENT_ID = "r5";
-/** The maximum duration of the faults in correct requests. */
+/** The maximum duration of a fault in a valid request. */
 const SHORT_MS = 200;
 
 const set = (fault: Pattern, msMax = SHORT_MS): Fields => (
@@ -28,7 +28,7 @@ const CORRECT = oneOf(
   { op: "fault", action: oneOf("list", "list", "heal") },
   set(CUT),
   set({ kind: "delay", delay_ms: between(1, 3) }),
-  // The probability is so small that practically no line is lost.
+  // The probability is so small that practically no message is dropped.
   set({ kind: "drop", percent: 1e-9 }),
   PAUSE,
   set({ kind: "skew", skew_ms: oneOf(between(1, 50), between(-50, -1)) }),
@@ -50,8 +50,8 @@ const WRONG = oneOf(
 );
 
 /**
- * A request whose id begins with `correct` or `wrong`, or with `changed` for a correct request that will be
- * mutated.
+ * A fault injection request whose id begins with `word`: `correct` for a valid request, `wrong` for an
+ * invalid request, or `changed` for a valid request that will be mutated.
  */
 export const faultThatIs = (word: "correct" | "wrong" | "changed"): Pattern => (random) => ({
   id: text(word, " ", between(0, 999)),
@@ -59,7 +59,8 @@ export const faultThatIs = (word: "correct" | "wrong" | "changed"): Pattern => (
 });
 
 /**
- * The error in an answer; undefined if none is found. The id in the answer tells which answer is expected.
+ * Checks the response to a fault injection request, whose id tells which response is expected. Returns a
+ * description of the problem, or undefined if the response is acceptable.
  */
 export function faultObjection(line: string, config: { readonly faults: boolean }): string | undefined {
   const answer = parseJson(line);

@@ -1,5 +1,5 @@
 /**
- * Attacks one cluster: starts the replicas, runs the attackers and the polite clients, and checks the
+ * Attacks one cluster: starts the replicas, runs the attackers and the well-behaved clients, and checks the
  * replicas afterwards.
  * @module
  */
@@ -26,7 +26,7 @@ import { Vitals } from "./vitals.ts";
 export interface FuzzRun {
   readonly hasSecret: boolean;
   readonly hasFaults: boolean;
-  /** The binary of the replicas; default: the one in `QUARTET_BINARY`, or else the sources. */
+  /** The binary that the replicas run. Defaults to `QUARTET_BINARY` if set, otherwise to the sources. */
   readonly binary?: string;
   readonly seconds: number;
   readonly seed: number;
@@ -37,12 +37,12 @@ export interface FuzzRun {
 
 const REPLICA_IDS = ["r1", "r2", "r3", "r4"];
 /**
- * The share of the run that is the warm-up, up to `WARM_UP_MAX_S`. The attacks are the same, but memory and
- * latency are not checked.
+ * The fraction of the run spent on the warm-up, capped at `WARM_UP_MAX_S`. Attacks run as usual during the
+ * warm-up, but memory and latency are not checked.
  */
 const WARM_UP_SHARE = 0.4;
 const WARM_UP_MAX_S = 180;
-/** Quiet and attacked phases alternate, so that other programs on the machine affect both similarly. */
+/** Phases with and without attacks alternate, so that background load affects both kinds similarly. */
 const QUIET_S = 2;
 const ATTACKED_S = 6;
 const PROGRESS_EVERY_S = 10;
@@ -108,7 +108,7 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   await Promise.all([...asking, attacker.end(), probe.end()]);
 
   const complaints = [...cluster.deaths.map((death) => `a replica died: ${death}`), ...record.complaints];
-  if (attacker.hasFailed) complaints.push("the thread of the attackers failed, so the run proves nothing");
+  if (attacker.hasFailed) complaints.push("the attacker thread failed, so the run proves nothing");
   if (cluster.deaths.length === 0) complaints.push(...await findDamage(caller, config, replicas, clients));
   const spent = attacker.last ?? new Budget().spent;
   const disk = probe.hasFailed ? undefined : probe.last;

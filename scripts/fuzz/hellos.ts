@@ -1,4 +1,7 @@
-/** Valid and invalid hellos, the first lines that attackers send on a connection. @module */
+/**
+ * Valid and invalid hellos. A hello is the handshake line that an attacker sends first on a connection.
+ * @module
+ */
 import type { Random } from "../../src/base/random.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { clientHello, peerHello, type Self } from "../../src/transport/handshake.ts";
@@ -13,7 +16,7 @@ interface Meeting {
   readonly server: ServerHello;
 }
 
-/** The member that never runs, as the sender of a hello. */
+/** The handshake identity of `ABSENT_ID`, the member that is never started. */
 function selfOf(config: ClusterConfig): Self {
   return {
     id: ABSENT_ID,
@@ -25,7 +28,7 @@ function selfOf(config: ClusterConfig): Self {
   };
 }
 
-/** A valid hello of a client, or of the member that never runs. */
+/** A valid hello from a client, or from the peer `ABSENT_ID`. */
 export function helloAs(role: "client" | "peer", { config, server }: Omit<Meeting, "random">): string {
   const [self, nonce] = [selfOf(config), drawNonce()];
   const hello = role === "client" ? clientHello(server, nonce, self.hmac) : peerHello(self, server, nonce);

@@ -1,6 +1,6 @@
 /**
- * One raw connection of an attacker to the wire port or the HTTP port of a replica. A network error ends the
- * connection without an exception.
+ * A raw connection from an attacker to a replica's wire protocol port or HTTP port. A network error closes
+ * the connection without throwing.
  * @module
  */
 import type { Place } from "../../src/config/cluster.ts";
@@ -11,11 +11,11 @@ const CONNECT_TIMEOUT_MS = 5000;
 const LASTS_MS_MAX = 30_000;
 const PIECE_BYTES = 64 * 1024;
 
-/** Sends any bytes. The caller decides whether to read the answers. */
+/** A connection that sends arbitrary bytes. The caller decides whether to read the responses. */
 export class HostileConnection {
-  /** Whether one of the two sides has closed the connection, or an error has ended it. */
+  /** Whether either side has closed the connection, or the connection has failed. */
   isLost = false;
-  /** The latest text given to `send`. Examples of wrong answers contain its beginning. */
+  /** The last text passed to `send`. The report of a wrong response quotes the beginning of this text. */
   lastSent = "";
   readonly #socket: Deno.TcpConn;
   readonly #budget: Budget;
@@ -30,8 +30,9 @@ export class HostileConnection {
   }
 
   /**
-   * Opens a connection; undefined if the replica does not accept it. A refused connection is not a violation
-   * here, because the polite clients check whether the replica is available.
+   * Opens a connection, or resolves to undefined if the replica does not accept the connection. A refused
+   * connection is not a violation here, because the well-behaved clients check whether the replica is
+   * available.
    */
   static async open({ host, port }: Place, budget: Budget): Promise<HostileConnection | undefined> {
     try {
@@ -43,7 +44,7 @@ export class HostileConnection {
     }
   }
 
-  /** Sends the content within the limits of the budget. */
+  /** Sends the content, subject to the attackers' shared rate limit. */
   async send(content: string | Uint8Array): Promise<void> {
     const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
     if (typeof content === "string") this.lastSent = content;

@@ -33,12 +33,12 @@ export const GUARDED = oneOf(
   { method: oneOf("GET", "POST", "PUT", "DELETE", "OPTIONS", "ALL", "TRACE"), path: ODD_PATH },
 );
 
-/** The header line with the secret; empty if there is none. */
+/** The `Authorization` header line for the secret; empty if there is no secret. */
 export function proofOf(secret: string | undefined): string {
   return secret === undefined ? "" : `Authorization: Bearer ${secret}\r\n`;
 }
 
-/** One complete request. `proof` is empty or a header line with a secret. */
+/** Generates one complete HTTP request. `proof` is an `Authorization` header line, or empty. */
 export function drawHttp(random: Random, request: Pattern, proof: string): string {
   const { method, path, type, body = "" } = draw(random, request) as Readonly<Record<string, string>>;
   const fields = text(
@@ -96,7 +96,7 @@ export const SMUGGLED = text(
   HEALTH,
 );
 
-/** Requests that take much time or memory if the parser is not careful. */
+/** Requests that would cost a naive parser a lot of time or memory. */
 export function costly(proof: string): Pattern {
   const head = (line: string): string => `${line} HTTP/1.1\r\nHost: localhost\r\n${proof}`;
   const put = (body: Pattern): Pattern => (random) => {

@@ -7,12 +7,12 @@ import type { Vitals } from "./vitals.ts";
 
 /** The measurements and violations from the attack on one cluster. */
 export interface Observations {
-  /** Deaths of replicas, wrong answers, and other events that are always violations. */
+  /** Replica crashes, wrong answers, and other events that are always violations. */
   readonly complaints: readonly string[];
   readonly spent: Spent;
   readonly polite: Pick<PoliteRecord, "requestCount" | "undoneCount" | "undone" | "latencies">;
   readonly vitals: Pick<Vitals, "standstill" | "load" | "rssBytes">;
-  /** The measurements of the disk; undefined if the thread that takes them failed. */
+  /** The disk measurements; undefined if the disk probe failed. */
   readonly disk: DiskRecord | undefined;
 }
 
@@ -31,16 +31,18 @@ export interface Summary
     Readonly<Record<Phases, Quantiles>> {
   readonly rss: Readonly<Record<string, Growth>>;
   readonly disk: DiskRecord | null;
-  /** Properties that this run could not check because of the machine. */
+  /** Properties that this run could not check because the machine was too slow. */
   readonly unproved: readonly string[];
   readonly violations: readonly string[];
 }
 
 /** Runs of at least this many seconds have strict limits. */
 const STRICT_FROM_S = 30;
-/** If the disk stalls for a larger share of the time, the latencies say little about the replicas. */
+/**
+ * If the disk stalls for more than this fraction of the time, the latencies say little about the replicas.
+ */
 const STALLED_SHARE_MAX = 0.01;
-/** If the p99 latency of the quiet phases is lower, the latency limit is computed from this value. */
+/** A lower bound for the baseline of the latency limit. The baseline is the p99 latency without attacks. */
 const QUIET_US_MIN = 1000;
 const SHOWN_MAX = 20;
 
@@ -75,12 +77,12 @@ export function judge(seen: Observations, seconds: number): Summary {
       `${kind} (${count} times): ${example}`
     ),
   ];
-  if (disk === undefined) violations.push("the disk probe failed, so the stalls of the disk are unknown");
+  if (disk === undefined) violations.push("the disk probe failed, so disk stalls could not be detected");
   if (measured.quiet.count === 0 || measured.attacked.count === 0) {
     violations.push("no latency was measured under attack or without an attack, so the run proves nothing");
   }
-  // The allowed share stays below 1 even if the main thread was late. Why: a run in which most requests fail
-  // proves nothing (HAZARD H24).
+  // The allowed fraction of failed requests stays below 1 even if the main thread was starved of CPU time.
+  // Why: a run in which most requests fail proves nothing (HAZARD H24).
   const undoneShareMax = isStrict ? 0 : standstill.count > 0 ? 0.5 : 0.02;
   const undoneCount = polite.undoneCount - excused.size;
   if (undoneCount > undoneShareMax * polite.requestCount) {
@@ -117,8 +119,8 @@ export function judge(seen: Observations, seconds: number): Summary {
 }
 
 /**
- * The resident memory at the start, at the end and at its peak. The start and the end are medians of the
- * first and last tenth of the samples. Why: garbage collection changes single values.
+ * The resident memory at the start, at the end and at its peak. The start and end values are medians of the
+ * first and last tenth of the samples. Why: garbage collection makes individual samples noisy.
  */
 export function growthOf(sizes: readonly number[]): Growth {
   const window = Math.max(1, Math.floor(sizes.length / 10));

@@ -1,10 +1,13 @@
-/** Latencies of polite requests, with and without the requests that a stall of the disk delayed. @module */
+/**
+ * Request latencies of the well-behaved clients, with and without the requests that a disk stall delayed.
+ * @module
+ */
 import { Histogram } from "../bench/histogram.ts";
 import type { Span } from "./disk_probe.ts";
 
-/** A polite request that failed. */
+/** A failed request from a well-behaved client. */
 export interface Undone extends Span {
-  /** Whether a replica answered with a timeout. A stall of the disk excuses only these failures. */
+  /** Whether the replica answered with a timeout. Only timeouts can be attributed to a disk stall. */
   readonly isLate: boolean;
   readonly text: string;
 }
@@ -31,8 +34,8 @@ export function isExplained({ began_ms, ended_ms }: Span, stalls: readonly Span[
 }
 
 /**
- * The latencies in all phases of one kind. Slow requests are stored individually. Why: a stall is reported
- * only after it has ended.
+ * The latencies of all phases with attacks, or of all phases without attacks. Slow requests are stored
+ * individually. Why: a disk stall is reported only after the stall has ended.
  */
 export class Latencies {
   readonly #quick = new Histogram();
@@ -43,7 +46,7 @@ export class Latencies {
     else this.#slow.push(span);
   }
 
-  /** The quantiles without the slow requests that these stalls explain. */
+  /** Computes the quantiles, excluding slow requests that can be attributed to the given disk stalls. */
   quantiles(stalls: readonly Span[] = []): Quantiles {
     const times = new Histogram(this.#quick);
     for (const span of this.#slow) if (!isExplained(span, stalls)) times.add(1000 * lengthMs([span]));
@@ -57,5 +60,5 @@ export class Latencies {
   }
 }
 
-/** Latencies in the form of the report. */
+/** The request count and latency quantiles that the report shows. */
 export type Quantiles = Readonly<Record<"count" | "p50_us" | "p99_us" | "p999_us" | "max_us", number>>;

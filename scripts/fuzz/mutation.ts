@@ -1,5 +1,5 @@
 /**
- * Lines that are usually invalid: valid lines with random changes, and texts that are difficult to parse.
+ * Generates mostly invalid input: valid lines with random mutations, and text that is difficult to parse.
  * @module
  */
 import type { Random } from "../../src/base/random.ts";

@@ -1,4 +1,4 @@
-/** Patterns of JSON and text with random parts. @module */
+/** Templates, called patterns, that generate JSON and text with random parts. @module */
 import type { Random } from "../../src/base/random.ts";
 
 /** A JSON object whose fields are patterns. */
@@ -7,7 +7,8 @@ export interface Fields {
 }
 
 /**
- * JSON with functions that return random values or further patterns. A field that is undefined is left out.
+ * A JSON value that may contain functions, which return random values or further patterns. Undefined fields
+ * are omitted.
  */
 export type Pattern =
   | null
@@ -27,7 +28,10 @@ export function draw(random: Random, pattern: Pattern): unknown {
   return Object.fromEntries(Object.entries(pattern).map(([name, field]) => [name, draw(random, field)]));
 }
 
-/** A random text that matches the pattern. Strings are unchanged, undefined is left out, the rest is JSON. */
+/**
+ * Generates random text from the pattern. A string is returned unchanged, undefined becomes the empty string,
+ * and any other value is encoded as JSON.
+ */
 export function drawText(random: Random, pattern: Pattern): string {
   const value = draw(random, pattern);
   return typeof value === "string" ? value : JSON.stringify(value) ?? "";

@@ -1,4 +1,7 @@
-/** Polite clients, which send only valid requests, one at a time. All answers must be correct. @module */
+/**
+ * Well-behaved ("polite") clients, which send only valid requests, one at a time, and check every answer.
+ * @module
+ */
 import { fail, ok, type Result } from "../../src/base/failure.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Caller } from "../../src/client/caller.ts";
@@ -13,15 +16,15 @@ const KEY_COUNT = 16;
 /** A replica that does not answer within this time is considered hung. */
 export const ANSWER_WITHIN_MS = 5000;
 /**
- * The maximum number of failed requests that are stored. Further failures are only counted, and a stall of
- * the disk does not excuse them.
+ * The maximum number of failed requests that are stored. Further failures are only counted, and are never
+ * attributed to a disk stall.
  */
 const UNDONE_MAX = 10_000;
 
-/** The results of all polite clients. */
+/** The combined results of all well-behaved clients. */
 export class PoliteRecord {
   isOver = false;
-  /** Undefined during the warm-up, in which no latency is recorded. */
+  /** The current phase; undefined during the warm-up, when no latency is recorded. */
   phase: "quiet" | "attacked" | undefined;
   requestCount = 0;
   /** The number of failed requests. `undone` contains the earliest ones. */
@@ -32,7 +35,7 @@ export class PoliteRecord {
   readonly latencies = { quiet: new Latencies(), attacked: new Latencies() };
 }
 
-/** The values that a get of this key may return. Only one client writes the key. */
+/** Tracks the values that a get of one key may return. Only one client writes the key. */
 export class KnownKey {
   #acked: string | undefined;
   /** The values of all puts since `#acked` whose outcome is unknown. */
@@ -44,8 +47,8 @@ export class KnownKey {
   }
 
   /**
-   * Records the result of a put. A value is not allowed after a definite failure: no client may ever see it
-   * (HAZARD H15).
+   * Records the result of a put. If the put definitely failed, no client may ever read its value (HAZARD
+   * H15).
    */
   onPut(value: string, result: Result<unknown, Failure>): void {
     if (result.ok) [this.#acked, this.#unknown] = [value, []];
@@ -63,7 +66,7 @@ export interface PoliteOptions {
   readonly random: Random;
 }
 
-/** One client with its own keys and one coordinator, over the wire protocol or HTTP. */
+/** A client that sends requests for its own keys to one coordinator, over the wire protocol or HTTP. */
 export class PoliteClient {
   readonly keys = new Map<string, KnownKey>();
   readonly #options: PoliteOptions;
@@ -105,7 +108,7 @@ export class PoliteClient {
       `${record.phase ?? "warming up"}: ${text}`;
     if (!result.ok && result.failure.code !== "not_found") {
       const { code, message } = result.failure;
-      // A stall of the disk does not excuse a replica that does not answer at all.
+      // If the replica does not answer at all, the failure is never attributed to a disk stall.
       const isLate = code === "timeout" && span.ended_ms - began_ms < ANSWER_WITHIN_MS;
       record.undoneCount++;
       if (record.undone.length < UNDONE_MAX) {

@@ -1,4 +1,4 @@
-/** The report on one cluster as text. @module */
+/** Formats the fuzzing results for one cluster as text. @module */
 import { lengthMs, type Quantiles } from "./latencies.ts";
 import type { Summary } from "./judge.ts";
 
@@ -18,11 +18,11 @@ export function reportLines(name: string, summary: Summary, directory: string): 
     Object.entries(attacks).sort().map(([kind, count]) => `${kind} ${count}`).join(", "),
     ...sizes,
     `polite requests: ${summary.requests}, failed: ${summary.requests_not_done}, ` +
-    `of these explained by stalls of the disk: ${summary.requests_excused}`,
+    `failed because of disk stalls: ${summary.requests_excused}`,
     `polite, no attack:    ${latency(summary.quiet)}`,
     `polite under attack:  ${latency(summary.attacked)}`,
     ...(stalls.length === 0 ? [] : [
-      "without requests that a stall of the disk delayed (the limits apply to these values):",
+      "excluding requests delayed by a disk stall (the limits apply to these values):",
       `  no attack:          ${latency(summary.quiet_without_stalls)}`,
       `  under attack:       ${latency(summary.attacked_without_stalls)}`,
     ]),

@@ -1,7 +1,7 @@
-/** Runs a file in a separate thread, and stores its last report. @module */
+/** Runs a module in a worker thread, and stores the last report that the thread posted. @module */
 import { Worker } from "node:worker_threads";
 
-/** Runs a file of this folder in a thread until `end`. */
+/** Runs a module from this folder in a worker thread until `end` is called. */
 export class Thread<Report> {
   last: Report | undefined;
   /** Whether an error ended the thread. The reports of the thread then prove nothing. */

@@ -10,7 +10,7 @@ import { sleep } from "./budget.ts";
 
 const EVERY_MS = 250;
 const STATUS_EVERY = 4;
-/** If a timer is later than this, the machine has too little processor time. */
+/** If a timer fires more than this many milliseconds late, the machine is short of CPU time. */
 const LATE_MS = 200;
 
 /** The measurements of one run. */
@@ -37,7 +37,7 @@ export class Vitals {
     this.#complaints = complaints;
   }
 
-  /** Discards the memory sizes of the warm-up. */
+  /** Discards the memory samples taken during the warm-up. */
   forgetSizes(): void {
     this.rssBytes = {};
   }
@@ -56,7 +56,7 @@ export class Vitals {
       try {
         (this.rssBytes[id] ??= []).push(usageOf(this.#cluster.pid(id)).rssBytes);
       } catch (error) {
-        // The replica has just died, which the cluster reports.
+        // The replica has just exited. `LocalCluster` reports the crash.
         if (!(error instanceof Deno.errors.NotFound)) throw error;
       }
     }

@@ -4,14 +4,17 @@ import { REPAIR_KEYS_MAX } from "../../src/protocol/limits.ts";
 import { stampOf } from "../../src/versions/stamp.ts";
 import { between, drawText, list, maybe, oneOf, type Pattern, repeat, text } from "./pattern.ts";
 
-/** The size limit of a value, which is small. Why: lines over the limit must be cheap to send. */
+/**
+ * The value size limit of the fuzzed cluster. The limit is small. Why: lines that exceed the limit must be
+ * cheap to send.
+ */
 export const VALUE_BYTES_MAX = 256 * 1024;
 /**
- * Byte keys from this number upwards have values up to the size limit. All other keys have small values, to
- * limit the size of the store.
+ * Numeric keys from this number upwards hold values of up to `VALUE_BYTES_MAX`. All other keys hold small
+ * values, to limit the size of the store.
  */
 export const LARGE_KEY_FIRST = 252;
-/** The maximum size of the values of all other keys. */
+/** The maximum value size for text keys, and for numeric keys below `LARGE_KEY_FIRST`. */
 export const SMALL_VALUE_BYTES_MAX = 16 * 1024;
 
 export const SMALL_BYTE_KEY = between(0, LARGE_KEY_FIRST - 1);
@@ -91,7 +94,7 @@ function messagesFor(keyspace: string, key: Pattern): Pattern {
 }
 
 const TEXT_KEY = text("key ", between(0, 63), " ", WORD);
-/** A well-formed request of a client. */
+/** A well-formed client request. */
 export const REQUEST = oneOf(requestsFor(undefined, SMALL_BYTE_KEY), requestsFor("items", TEXT_KEY));
-/** A well-formed message of a peer. */
+/** A well-formed peer message. */
 export const MESSAGE = oneOf(messagesFor("main", SMALL_BYTE_KEY), messagesFor("items", TEXT_KEY));

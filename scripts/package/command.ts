@@ -1,6 +1,6 @@
 /**
- * The command `quartet` of the npm package. Runs the bundled program with the Deno that runs this command. On
- * Node, uses the optional dependency `deno`, or else the `deno` in PATH.
+ * The `quartet` command of the npm package, which runs the bundled program on Deno. Uses the current runtime
+ * if that is Deno, otherwise the optional dependency `deno`, or else the `deno` in PATH.
  * @module
  */
 import { spawn } from "node:child_process";
@@ -12,7 +12,7 @@ import { runArguments } from "../../src/cli/local/program.ts";
 /** The exit code if the program cannot be started, as in shells. */
 const EXIT_MISSING = 127;
 
-/** The path of Deno, or its name in PATH. */
+/** Returns the path of the Deno executable, or `deno` to have the executable looked up in PATH. */
 function findDeno(): string {
   // Set if the command itself runs on Deno, for example after `deno install -g npm:quartet-kv`.
   if (process.versions.deno !== undefined) return process.execPath;
@@ -25,7 +25,7 @@ function findDeno(): string {
 
 const main = fileURLToPath(new URL("../main.js", import.meta.url));
 const args = [...runArguments(main), ...process.argv.slice(2)];
-// The program shows `QUARTET_COMMAND` in its advice.
+// The program uses `QUARTET_COMMAND` as its own name when it suggests commands to the user.
 const env = {
   ...process.env,
   QUARTET_COMMAND: process.env.npm_command === "exec" ? "npx quartet" : "quartet",

@@ -1,4 +1,4 @@
-/** Makes the types of the npm package with `deno pack`. @module */
+/** Generates the type declarations of the npm package with `deno pack`. @module */
 import { join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { runDeno } from "../compile/binary.ts";
@@ -12,8 +12,8 @@ const DISPOSE = "[Symbol.asyncDispose](): Promise<void>;";
 const DISPOSABLE = / implements AsyncDisposable \{/g;
 
 /**
- * Writes a declaration file for each source whose types the entries of the package need. Resolves to the
- * problem, if there is one.
+ * Writes a declaration file for each source file whose types the package's entry points need. Resolves to an
+ * error message, or to undefined on success.
  */
 export async function writeDeclarations(directory: string): Promise<string | undefined> {
   const copy = await Deno.makeTempDir({ prefix: "quartet-types-" });
@@ -37,7 +37,7 @@ export async function writeDeclarations(directory: string): Promise<string | und
   }
 }
 
-/** The path of the declaration file of an entry, such as `./src/entry.ts`. */
+/** The path of the declaration file for an entry point such as `./src/entry.ts`. */
 export function declarationOf(entry: string): string {
   return entry.replace(/^\.\//, "").replace(/\.ts$/, ".d.ts");
 }

@@ -1,7 +1,7 @@
 /**
- * Provides Node with the part of the `Deno` namespace that the client library uses, and exports the real
- * `Deno` on Deno. The bundle of the npm package imports `Deno` from this file, so that the sources need no
- * second network and file layer.
+ * On Node, provides the part of the `Deno` namespace that the client library uses; on Deno, exports the real
+ * namespace. The npm bundle imports `Deno` from this file, so that the sources need no separate network and
+ * file code for Node.
  * @module
  */
 import { readFile, stat } from "node:fs/promises";
@@ -20,7 +20,7 @@ class ConnectionRefused extends Error {
   override readonly name: string = "ConnectionRefused";
 }
 
-/** The Deno errors for error codes of Node. */
+/** Maps Node error codes to Deno error classes. */
 const ERRORS: Readonly<Record<string, typeof NotFound>> = {
   ENOENT: NotFound,
   ECONNREFUSED: ConnectionRefused,
@@ -54,7 +54,7 @@ class TcpConn {
     this.#socket = socket;
     socket.on("data", (chunk) => {
       this.#chunks.push(chunk);
-      // Resumed when the data has been read.
+      // `read` resumes the socket once all buffered data has been consumed.
       socket.pause();
       this.#wake();
     });

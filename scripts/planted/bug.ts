@@ -1,4 +1,8 @@
-/** The description of a planted bug: its source changes, and the scenario options for its runs. @module */
+/**
+ * Describes a planted (deliberately injected) bug: its source changes, and the scenario options that expose
+ * the bug.
+ * @module
+ */
 import type { JudgeName } from "../../src/checker/verdict.ts";
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 
@@ -16,11 +20,11 @@ export interface Bug {
   readonly draw?: DrawOptions;
   /** A seed with which a checker found the bug. Tests begin their search with this seed to save time. */
   readonly seed?: number;
-  /** This checker must find the bug, even if another checker finds it first. */
+  /** The checker that must detect the bug. Detection by another checker does not count. */
   readonly judge?: JudgeName;
   /**
-   * Set if random runs almost never trigger the bug. The transcripts in `tests/consensus` or the transfers in
-   * `tests/sim` trigger it instead.
+   * Set if random runs almost never trigger the bug. The transcript tests in `tests/consensus` or the
+   * transfer tests in `tests/sim` trigger the bug instead.
    */
   readonly isRare?: true;
   /** The test file that finds the bug. Set if the simulator does not run the changed code, or hides the bug. */

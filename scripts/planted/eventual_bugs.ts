@@ -2,9 +2,9 @@
 import type { Bug, SourceChange } from "./bug.ts";
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 
-/** Only anti-entropy repairs copies. */
+/** Anti-entropy is the only mechanism that repairs stale replicas. */
 const COMPARED_ONLY: DrawOptions = { readRepair: "off", hintedHandoff: false, antiEntropy: true };
-/** Clients read and write at ONE with sessions, and reads repair nothing. */
+/** Clients read and write at ONE with sessions, and read repair is off. */
 const SESSIONS: DrawOptions = { levels: [["ONE"], ["ONE"]], readRepair: "off", sessions: true };
 const WRITES = "replica/eventual/writes.ts";
 const FRAMES = "replica/eventual/frames.ts";

@@ -1,8 +1,8 @@
-/** Bugs in changes of the members and replication factors of a running cluster. @module */
+/** Bugs in the code that changes the members and replication factors of a running cluster. @module */
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 import type { Bug } from "./bug.ts";
 
-/** Keys move while clients read and write at levels that overlap. */
+/** Keys move between replicas while clients read and write with overlapping quorums. */
 const MOVES: DrawOptions = {
   moves: true,
   levels: [["QUORUM"], ["QUORUM"]],
@@ -31,7 +31,7 @@ export const MOVE_BUGS = {
     }],
     draw: MOVES,
   },
-  /** Former replicas delete their keys before the others have all of their writes. */
+  /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
     seed: 98,
     changes: [{
@@ -42,7 +42,10 @@ export const MOVE_BUGS = {
     }],
     draw: MOVES,
   },
-  /** A replica rejects old versions of keys that move to it, although it does not have these versions yet. */
+  /**
+   * A new replica of a key rejects old versions of the key, although the replica does not have these versions
+   * yet.
+   */
   former_floor_kept: {
     seed: 18,
     changes: [{
@@ -52,7 +55,7 @@ export const MOVE_BUGS = {
     }],
     draw: { ...MOVES, ...TOMBSTONES },
   },
-  /** The copies of a cancelled move are not deleted. */
+  /** Data that was copied for a move is not deleted when the move is cancelled. */
   cancelled_copies_stay: {
     seed: 13,
     changes: [{
@@ -62,7 +65,7 @@ export const MOVE_BUGS = {
     }],
     draw: MOVES,
   },
-  /** Former replicas of a strong keyspace stop while its group still needs their votes. */
+  /** Former replicas of a strong keyspace stop while the Raft group still needs their votes. */
   group_left_early: {
     changes: [{
       file: "placement/changes.ts",
@@ -92,7 +95,7 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/former_replicas_test.ts",
   },
-  /** A step ends before each replica has compared its copies with all others. */
+  /** A step of a move ends before each replica has compared its data with every other replica. */
   compared_with_some: {
     changes: [{
       file: "placement/changes.ts",
@@ -101,7 +104,7 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/changes_test.ts",
   },
-  /** A step ends although a replica still runs with an earlier configuration. */
+  /** A step of a move ends although a replica still runs with an earlier configuration. */
   earlier_step_is_enough: {
     changes: [{
       file: "placement/changes.ts",
@@ -114,7 +117,7 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/changes_test.ts",
   },
-  /** A member that was declared gone still takes part after the copies are made. */
+  /** A member that was declared permanently lost still takes part in a move after the `copy` step. */
   gone_still_counts: {
     changes: [{
       file: "config/agreed.ts",
@@ -123,7 +126,7 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/changes_test.ts",
   },
-  /** A replica votes on a change before its vote is on disk. */
+  /** A replica sends its vote on a configuration change before the vote is on disk. */
   voted_before_disk: {
     changes: [{
       file: "cli/replica/agreed_configuration.ts",
@@ -137,7 +140,7 @@ export const MOVE_BUGS = {
     changes: [{ file: "transport/handshake.ts", find: `if (here === there) continue;`, put: `continue;` }],
     test: "tests/transport/handshake_test.ts",
   },
-  /** A proof about tombstones uses reports from different steps of a move. */
+  /** The check that tombstones are safe to remove combines reports from different steps of a move. */
   proof_of_two_steps: {
     changes: [{
       file: "replica/tombstones/collected_space.ts",
@@ -155,7 +158,9 @@ export const MOVE_BUGS = {
     }],
     test: "tests/replica/tombstones/proof_test.ts",
   },
-  /** A comparison with a member still counts after the member has lost its data directory. */
+  /**
+   * An anti-entropy comparison with a member is still trusted after the member has lost its data directory.
+   */
   lost_directory_compared: {
     changes: [{
       file: "replica/tombstones/proof.ts",

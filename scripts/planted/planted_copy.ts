@@ -4,10 +4,13 @@ import { ROOT } from "../repository.ts";
 import type { SourceChange } from "./bug.ts";
 import { type BugName, bugOf } from "./bugs.ts";
 
-/** This environment variable tells a script that it runs in a copy, where its bugs are already planted. */
+/**
+ * The environment variable that tells a script that it runs in a copy of the code with the bugs already
+ * planted.
+ */
 const MARK = "QUARTET_PLANTED";
 
-/** The files and directories in a copy. */
+/** The files and directories that are copied by default. */
 const PARTS = ["deno.json", "main.ts", "src", "scripts", "tests"];
 
 /** One copy of the code. Disposing deletes the copy. */
@@ -20,8 +23,8 @@ export class PlantedCopy implements AsyncDisposable {
   }
 
   /**
-   * Copies these parts of the code and plants the bugs. Throws if a change does not match exactly once. To run
-   * scripts, all parts are needed.
+   * Copies the given files and directories, and plants the bugs. Throws if a change does not match exactly
+   * once. Scripts can run in the copy only if all of `PARTS` is copied.
    */
   static async make(names: Iterable<BugName>, parts: readonly string[] = PARTS): Promise<PlantedCopy> {
     const root = await Deno.makeTempDir({ prefix: "quartet-planted-" });
@@ -63,7 +66,7 @@ export class PlantedCopy implements AsyncDisposable {
   }
 }
 
-/** Whether this process runs in a copy. */
+/** Whether this process runs in a copy of the code that has planted bugs. */
 export function isPlantedHere(): boolean {
   return Deno.env.get(MARK) !== undefined;
 }

@@ -12,7 +12,8 @@ export const PLANTED_SEEDS_MAX = 200;
 export interface PlantedRow {
   readonly bug: BugName;
   /**
-   * For each first seed, the number of seeds until a checker found the bug; null after `PLANTED_SEEDS_MAX`.
+   * For each starting seed, the number of seeds tried until a checker found the bug; null if the bug was not
+   * found within `PLANTED_SEEDS_MAX` seeds.
    */
   readonly counts: readonly (number | null)[];
   /** The median of `counts`; null if most searches did not find the bug. */
@@ -20,7 +21,7 @@ export interface PlantedRow {
   readonly judges: readonly string[];
 }
 
-/** Plants a bug, and searches from each first seed on for a run in which a checker finds it. */
+/** Plants a bug. From each starting seed, tries consecutive seeds until a checker finds the bug. */
 export async function lookForPlanted(bug: BugName, starts: readonly number[]): Promise<PlantedRow> {
   await using copy = await PlantedCopy.make([bug], ["src"]);
   const planted = await copy.import<{ readonly simulate: typeof simulate }>("src/sim/simulation.ts");
@@ -42,7 +43,8 @@ export function hasEscaped({ counts }: PlantedRow): boolean {
 }
 
 /**
- * The first run from seed `from` on in which a checker finds the bug; undefined after `PLANTED_SEEDS_MAX`.
+ * Returns the first run, starting at seed `from`, in which a checker finds the bug; undefined if the bug is
+ * not found within `PLANTED_SEEDS_MAX` seeds.
  */
 async function firstNoticed(
   bug: BugName,
@@ -54,7 +56,8 @@ async function firstNoticed(
   for (let seed = from; seed < from + PLANTED_SEEDS_MAX; seed++) {
     const result = await simulatePlanted(seed, draw);
     if (judge !== undefined && !result.findings.some((finding) => finding.judge === judge)) continue;
-    // Too few successful requests are not a violation. A run that also fails without the bug proves nothing.
+    // Skips runs whose only finding is that too few requests succeeded, and runs that also fail without the
+    // bug.
     if (result.findings.every(({ kind }) => kind === PROVES_NOTHING)) continue;
     if ((await simulate(seed, draw)).findings.length === 0) return result;
   }

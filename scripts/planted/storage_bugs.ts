@@ -1,4 +1,4 @@
-/** Bugs in the storage engine, its log and recovery, and the identity of a directory. @module */
+/** Bugs in the storage engine, its WAL and recovery, and the identity of a data directory. @module */
 import type { Bug } from "./bug.ts";
 
 const ENGINE = "storage/engine.ts";

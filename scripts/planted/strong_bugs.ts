@@ -15,7 +15,7 @@ export const STRONG_BUGS = {
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
       put: "const isFree = true;",
     }, {
-      // Not a bug: without this change, two elections at the same time are too rare.
+      // This change is not a bug; it makes concurrent elections frequent enough to expose the bug.
       file: "consensus/following.ts",
       find: "if (this.#rival !== undefined && rival >= this.#rival) return false;",
       put: "if (rival !== undefined) return false;",

@@ -1,4 +1,4 @@
-/** Runs the parts of a report, each in a separate process, and parses their results. @module */
+/** Runs each stage of a test report in a separate process, and parses the results. @module */
 import { join } from "@std/path";
 import { ROOT, runDeno } from "../repository.ts";
 import type { PlantedRow } from "../planted/search.ts";
@@ -6,13 +6,13 @@ import type { SoakSummary } from "../soak/soak_tally.ts";
 import type { Ended, Scores } from "./report_data.ts";
 import { parseTestResults, type TestResult } from "./test_results.ts";
 
-/** Thrown if the user interrupts a part. In this case, no page is written. */
+/** Thrown if the user interrupts a stage of the report. No report is written in that case. */
 export class InterruptedError extends Error {
   override readonly name = "InterruptedError";
   readonly exitCode: number;
 
   constructor(exitCode: number) {
-    super("interrupted: no page was written");
+    super("interrupted: no report was written");
     this.exitCode = exitCode;
   }
 }

@@ -1,7 +1,7 @@
 /** Reads the table of hazards in `src/README.md`, and finds the tests of each hazard. @module */
 import type { TestResult } from "./test_results.ts";
 
-/** Parses the numbers of the hazards, such as `H7`, in the table of a page. */
+/** Extracts the hazard numbers, such as `H7`, from the table in a Markdown page. */
 export function parseHazards(page: string): string[] {
   return [...page.matchAll(/^\| (H\d+) \| [^|]* \|$/gm)].map(([, number]) => number!);
 }

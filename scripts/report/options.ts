@@ -2,13 +2,13 @@
 import { type Flags, parseArguments, UsageError } from "../../src/cli/text/arguments.ts";
 import { flagLines } from "../../src/cli/text/help_text.ts";
 
-/** The parts of the report to run, and the path of the page. */
+/** The stages of the report to run, and the path of the report file. */
 export interface ReportOptions {
   readonly isHelp: boolean;
   /** The number of simulated runs. */
   readonly seeds: number;
   readonly isPlanted: boolean;
-  /** A part of the path or name of the tests to run; undefined for all tests. */
+  /** Runs only tests whose path or name contains this text. If undefined, all tests run. */
   readonly filter: string | undefined;
   readonly output: string;
 }
@@ -16,9 +16,9 @@ export interface ReportOptions {
 const FLAGS: Flags = {
   seeds: { value: "N", help: "simulated runs (default 2000)" },
   planted: { help: "plant the known bugs (default)" },
-  "no-planted": { help: "plant no bugs; the report says so" },
-  tests: { value: "FILTER", help: "only tests that match, as in deno task test; the report says so" },
-  output: { value: "FILE", help: "path of the page (default tests/REPORT.md)" },
+  "no-planted": { help: "skip the planted bugs; the report notes the omission" },
+  tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
+  output: { value: "FILE", help: "path of the report (default tests/REPORT.md)" },
   help: { help: "show this text", short: "h" },
 };
 
@@ -51,7 +51,7 @@ export function reportHelp(): string {
 
 ${flagLines(FLAGS).join("\n")}
 
-Takes some minutes. The page names the commit, so commit first. Exits with 1 if anything failed; the first lines of the page
+Takes a few minutes. The page names the commit, so commit first. Exits with 1 if anything failed; the first lines of the page
 name the failures.
 
   deno task report

@@ -1,4 +1,4 @@
-/** Writes a report as a short Markdown page. The same data always result in the same page. @module */
+/** Renders a report as a short Markdown page. The same data always produces the same page. @module */
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
 import { plainText, table } from "./markdown_table.ts";
@@ -7,10 +7,13 @@ import { omissionsOf, problemsOf, type ReportData, type Scores } from "./report_
 import { TEST_KINDS } from "./test_kind.ts";
 import { plainName, type TestResult, whyIgnored } from "./test_results.ts";
 
-/** The maximum number of failed runs in the page. */
+/** The maximum number of failed runs that the report lists. */
 const FAILED_SHOWN_MAX = 20;
 
-/** The maximum number of found planted bugs in the page. The bugs that took the most seeds are shown. */
+/**
+ * The maximum number of detected planted bugs that the report lists. The bugs that took the most seeds are
+ * listed.
+ */
 const SLOWEST_SHOWN = 5;
 
 /** The text of the page. */

@@ -20,7 +20,7 @@ export interface Scores {
     readonly problems: readonly string[];
     readonly requests: number;
     readonly unanswered: number;
-    /** The number of messages between replicas, without forwarded requests and their answers. */
+    /** The number of messages between replicas, excluding forwarded requests and their answers. */
     readonly messages: number;
     readonly median_ms: number;
     readonly p99_ms: number;
@@ -36,13 +36,13 @@ export interface KindResult extends TestResult {
 /** The data of one report. */
 export interface ReportData {
   readonly surroundings: Surroundings;
-  /** A part of the path or name of the tests that ran; undefined for all tests. */
+  /** Only tests whose path or name contains this text were run. If undefined, all tests were run. */
   readonly filter: string | undefined;
   readonly tests: Ended<readonly KindResult[]>;
   readonly testSeconds: number;
   readonly soak: Ended<SoakSummary>;
   readonly scores: Ended<Scores>;
-  /** The results of the planted bugs; undefined if this part did not run. */
+  /** The results of the search for planted bugs; undefined if the search was skipped. */
   readonly planted: Ended<readonly PlantedRow[]> | undefined;
   readonly hazards: readonly { readonly number: string; readonly guards: readonly TestResult[] }[];
 }
@@ -66,7 +66,7 @@ export function problemsOf({ tests, soak, scores, planted }: ReportData): string
       : []),
     ...(worse.length > 0 ? [`${worse.length} of ${scores.value.scores.length} scored scenarios failed`] : []),
     ...(worse.length === 0 && scores.exitCode !== 0
-      ? [`the scores ended with exit code ${scores.exitCode}, but no scenario failed`]
+      ? [`the scoring run ended with exit code ${scores.exitCode}, but no scenario failed`]
       : []),
     ...(escaped.length > 0 ? [`planted bugs were missed: ${escaped.map(({ bug }) => bug).join(", ")}`] : []),
     ...(planted !== undefined && escaped.length === 0 && planted.exitCode !== 0

@@ -1,4 +1,4 @@
-/** The time, the machine and the commit of a report. @module */
+/** Records when, on which machine and at which commit a report was generated. @module */
 import { cpus } from "node:os";
 import { QUARTET_VERSION } from "../../src/base/quartet_version.ts";
 import { commitName } from "../repository.ts";
@@ -7,7 +7,7 @@ import { commitName } from "../repository.ts";
 export interface Surroundings {
   /** The time of the report, such as `2026-11-20 10:31 UTC`. */
   readonly madeAt: string;
-  /** The commit, in the form of `commitName`. A changed report file does not add a `+`. */
+  /** The commit, as formatted by `commitName`. Changes to the report file itself do not add a `+`. */
   readonly commit: string;
   readonly quartet: string;
   readonly deno: string;

@@ -1,4 +1,4 @@
-/** The kinds of tests in a report, and the kind of a test file. @module */
+/** Classifies test files into the kinds of tests that a report lists. @module */
 
 /** The kinds of tests that `deno task test` runs, in the order of `tests/README.md`. */
 export const TEST_KINDS = ["unit", "transcript", "property", "simulation", "cluster", "structure"] as const;

@@ -16,8 +16,8 @@ const CASE = /<testcase name="([^"]*)" classname="([^"]*)"[^>]*?(?:\/>|>([\s\S]*
 const ENTITIES: Readonly<Record<string, string>> = { lt: "<", gt: ">", amp: "&", quot: '"', apos: "'" };
 
 /**
- * Parses a JUnit file. The results are sorted by test file. No XML library is used. Why: Deno writes all of
- * these files in the same form.
+ * Parses a JUnit file, and sorts the results by test file. No XML library is used. Why: Deno always writes
+ * JUnit files in the same format.
  */
 export function parseTestResults(xml: string): TestResult[] {
   const cases = [...xml.matchAll(CASE)].map(([, name = "", file = "", inside = ""]): TestResult => ({
@@ -38,10 +38,11 @@ export function parseTestResults(xml: string): TestResult[] {
 }
 
 /**
- * Assigns each result to its test file, if this file is found. `testFiles` maps paths to texts.
+ * Assigns each result to its test file, if that file can be found. `testFiles` maps paths to file contents.
  *
- * Why: Deno reports the file that calls `Deno.test`, which may be in the harness. The test belongs to the
- * file that contains the longest suffix of its name, because the beginning may be computed.
+ * Why: Deno reports the file that calls `Deno.test`, which may be in the harness. A test is assigned to the
+ * file that contains the longest suffix of the test's name, because the beginning of the name may be
+ * computed.
  */
 export function atHome(results: readonly TestResult[], testFiles: ReadonlyMap<string, string>): TestResult[] {
   const homeOf = ({ file, name }: TestResult): string => {

@@ -1,4 +1,7 @@
-/** The flags of `deno task sim` and `deno task soak` that change the scenario drawn from a seed. @module */
+/**
+ * The flags of `deno task sim` and `deno task soak` that change the scenario generated from a seed.
+ * @module
+ */
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 import { type BugName, drawFor } from "../planted/bugs.ts";
 
@@ -8,11 +11,14 @@ export interface DrawFlags {
   readonly isStrong?: boolean;
   /** Whether the members and replication factors change. */
   readonly isMoving?: boolean;
-  /** The bugs that are planted in this code. The scenario has the faults that the first bug needs. */
+  /**
+   * The bugs that are planted in the running code. The scenario includes the faults that expose the first
+   * bug.
+   */
   readonly bugs?: readonly BugName[];
 }
 
-/** The options with which the scenario is drawn. */
+/** Converts the flags to options for the scenario generator. */
 export function drawOptionsOf({ isStrong, isMoving, bugs: [bug] = [] }: DrawFlags): DrawOptions {
   return {
     ...(bug && drawFor(bug)),

@@ -67,13 +67,13 @@ export async function keepFailure(
   };
 }
 
-/** One line for the user about a failed run. */
+/** Returns a one-line summary of a failed run after shrinking. */
 export function describeKept({ directory, stepCount, faultCount, runCount }: KeptFailure): string {
   const left = `${counted(stepCount, "step")} and ${counted(faultCount, "fault")}`;
   return `shrunk in ${counted(runCount, "run")} to ${left}; see ${directory}/README.txt`;
 }
 
-/** The content of README.txt. */
+/** The data from which README.txt is generated. */
 interface Readme {
   readonly finding: Finding;
   readonly command: string;
@@ -97,7 +97,7 @@ Original:   ${counts(whole)}
 Shrunk:     ${counts(small)}
 Run again:  ${command}
 ${isDrawn ? `            (the original run: deno task sim ${whole.scenario.seed}${flagText(flags)})\n` : ""}
-timeline.html   start here: the requests and answers of all clients, for any browser
+timeline.html   start here: the requests and answers of all clients; open it in a browser
 scenario.toml   the requests and faults; you can edit them
 events.ndjson   every message, request and fault, by time
 history.ndjson  the operations of the clients and the final state of the replicas, for deno task client check
