@@ -36,7 +36,7 @@ const MEMTABLE_SHARE = 1 / 6;
 const VALUES_SHARE = 1 / 4;
 const BLOCKS_SHARE = 1 / 4;
 
-/** The flag `isNew` of an entry whose key may have older entries. */
+/** The value of `isNew` for a key that may have older entries. */
 const MAY_BE_OLDER = false;
 
 /** Options of `Entries`. */
@@ -51,7 +51,7 @@ export class Entries implements StoreView {
   readonly #merge: Merge;
   #derive: Derivation | undefined;
   /**
-   * Derived entries as they were last saved. Why: reading all of them again for each table would take too
+   * The derived entries as they were last saved. Why: reading all of them again at each flush would take too
    * long.
    */
   #savedDerived: ReadonlyMap<ByteString, Uint8Array> | undefined;
@@ -81,7 +81,7 @@ export class Entries implements StoreView {
     );
   }
 
-  /** Loads derived data, and updates it with each later write. `isWhole`: no entries were lost. */
+  /** Loads derived data, and updates it with each later write. `isWhole` means that no entries were lost. */
   attach(derive: Derivation, { isWhole = true } = {}): void {
     derive.onOpened(this, { isWhole });
     this.#derive = derive;
@@ -133,7 +133,7 @@ export class Entries implements StoreView {
     const { begin, end, passedMax = Infinity } = range;
     const cursor = this.from(this.#gaps.skip(begin));
     let passed = 0;
-    // Stops one key before the limit. Why: `readPage` ends the page at the last key that it may pass.
+    // Stops one key before the limit. Why: `readPage` ends the page at the last key that it may skip.
     while (
       passed < passedMax - 1 && cursor.key !== undefined && cursor.key < end && cursor.value === DELETED
     ) {
@@ -165,7 +165,8 @@ export class Entries implements StoreView {
   }
 
   /**
-   * A cursor over all entries from `begin` on, including removed keys. Requires: no change while it is used.
+   * A cursor over all entries from `begin` on, including removed keys. Requires: the entries do not change
+   * while the cursor is in use.
    */
   from(begin: ByteString): Cursor {
     const newest = [this.#memtable.from(begin)];
@@ -174,8 +175,8 @@ export class Entries implements StoreView {
   }
 
   /**
-   * Merges a write into the entries. Requires: all earlier writes are merged, and this one is in the log:
-   * synced by a commit, or read by recovery.
+   * Merges a write into the entries. Requires: all earlier writes are merged, and this write is in the WAL,
+   * either synced by a commit or read by recovery.
    */
   apply({ key, value }: StoreWrite): StoreChange {
     const slot = this.#memtable.find(key);
@@ -190,12 +191,12 @@ export class Entries implements StoreView {
     return { old, new: merged };
   }
 
-  /** Sets or removes an entry, without a merge and without an update of derived data. */
+  /** Sets or removes an entry without merging it or updating derived data. */
   put(key: ByteString, value: Uint8Array | undefined): void {
     this.#set(key, this.#memtable.find(key), value, MAY_BE_OLDER);
   }
 
-  /** Sets or removes the value of a key. `isNew`: no older entry has the key. */
+  /** Sets or removes the value of a key. `isNew` means that the key has no older entry. */
   #set(key: ByteString, slot: Slot | undefined, value: Uint8Array | undefined, isNew: boolean): void {
     const memtable = this.#memtable;
     if (value !== undefined) this.#gaps.onSet(key);
@@ -215,16 +216,16 @@ export class Entries implements StoreView {
   }
 
   /**
-   * Begins a new memtable. The old one is still read, until `thaw`. Returns false if there is nothing to
-   * write. Requires: no memtable is frozen.
+   * Freezes the memtable and starts a new one. Reads still use the frozen memtable until `thaw`. Returns
+   * false if there is nothing to flush. Requires: no memtable is frozen.
    */
   freeze(): boolean {
     // The derived data of an empty store is not saved. Why: no table may be written before the first
     // manifest.
     if (this.#memtable.count === 0 && this.levels.all.length === 0) return false;
     if (this.#derive !== undefined) this.#saveDerived(this.#derive.saved());
-    // Checked after the derived data is saved. Why: derived data can change without other entries, for
-    // example after damage.
+    // The count is checked after the derived data is saved. Why: derived data can change even if no other
+    // entry does, for example after corruption.
     if (this.#memtable.count === 0) return false;
     this.#frozen = this.#memtable;
     this.#memtable = new Memtable();
@@ -232,8 +233,8 @@ export class Entries implements StoreView {
   }
 
   /**
-   * Writes the frozen memtable, if any, to a table. Returns undefined if the work was ended early. In that
-   * case, and after an error, the memtable stays frozen. The caller adds the table with `thaw`.
+   * Writes the frozen memtable, if any, to a table, which the caller adds with `thaw`. Returns undefined if
+   * the flush was cancelled. After a cancellation or an error, the memtable stays frozen.
    */
   async flush(
     disk: Disk,

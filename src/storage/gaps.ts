@@ -1,8 +1,8 @@
 /**
  * Remembers ranges in which all keys are removed, so that scans can skip them.
  *
- * Why: until a compaction, a scan reads past each removed key. The consumer of a queue would read past all
- * earlier items each time, and other requests would wait.
+ * Why: a scan has to read past each removed key until a compaction drops it. The consumer of a queue would
+ * read past all consumed items each time, and other requests would have to wait.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -11,10 +11,10 @@ import type { KeyRange } from "../ports.ts";
 /** A range is remembered if a scan has read past this many removed keys. */
 const PASSED_MIN = 256;
 
-/** The number of ranges that are remembered. */
+/** The maximum number of ranges that are remembered. */
 const COUNT_MAX = 8;
 
-/** Some ranges without entries. */
+/** Key ranges that are known to contain no values. */
 export class Gaps {
   /** Invariant: no key in these ranges has a value. */
   readonly #gaps: { begin: ByteString; end: ByteString }[] = [];
@@ -24,7 +24,10 @@ export class Gaps {
     return this.#around(begin)?.end ?? begin;
   }
 
-  /** Remembers a range without entries, in which a scan from `skip(begin)` on has passed removed keys. */
+  /**
+   * Records that a range contains no values. `passedCount` is the number of removed keys that the scan read
+   * past, starting at `skip(begin)`.
+   */
   add({ begin, end }: KeyRange, passedCount: number): void {
     const gap = this.#around(begin);
     if (gap !== undefined) {

@@ -99,9 +99,11 @@ export async function openIdentity(
 }
 
 /**
- * The owner of a directory with the files `names`, from the bytes of its identity files; undefined if the
- * directory is unused. Throws `DirectoryError` if the owner is not `who`, and `CorruptionError` if no copy of
- * the identity is valid, if valid copies differ, or if a directory with a store has no copy.
+ * Returns the owner that the identity files name, or undefined if the directory is unused. `names` lists the
+ * files in the directory.
+ *
+ * Throws `DirectoryError` if the owner is not `who`, and `CorruptionError` if no copy of the identity is
+ * valid, if valid copies differ, or if the directory has a store but no identity.
  */
 export function checkOwner(
   files: ReadonlyMap<string, Uint8Array>,
@@ -133,8 +135,8 @@ function ownerOf(
 }
 
 /**
- * The owner in the valid copies. Throws if no copy is valid or if valid copies differ. Requires: at least one
- * copy.
+ * Returns the owner that the valid copies name. Throws if no copy is valid or if valid copies differ.
+ * Requires: at least one copy exists.
  */
 function ownerInCopies(copies: ReadonlyMap<string, Result<Owner, Damage>>): Owner {
   let owner: Owner | undefined;
@@ -147,7 +149,7 @@ function ownerInCopies(copies: ReadonlyMap<string, Result<Owner, Damage>>): Owne
     } else owner = copy.value;
   }
   if (owner) return owner;
-  assert(damage !== undefined, "no copy of the identity");
+  assert(damage !== undefined, "expected at least one copy of the identity");
   throw new CorruptionError(damage);
 }
 
@@ -155,7 +157,7 @@ function text(owner: Owner): string {
   return JSON.stringify(owner);
 }
 
-/** The owner in the content of an identity file. */
+/** Parses the owner from the content of an identity file. */
 export function parseOwner(
   file: string,
   sealed: Result<Readonly<Record<string, unknown>>, Damage>,

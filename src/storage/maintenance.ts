@@ -19,9 +19,7 @@ import type { Wal } from "./log/wal.ts";
 /** Number of ticks before work is retried after the disk was full. */
 const RETRY_TICKS = 50;
 
-/**
- * Number of old segments at which the memtable is written, however small it is. Why: a start replays the log.
- */
+/** With this many old segments, even a small memtable is flushed. Why: startup has to replay them. */
 const OLD_SEGMENTS_MAX = 4;
 
 /** With more tables than this in level 0, commits are delayed, so that compactions can keep up. */
@@ -42,16 +40,16 @@ const BASE_MEMTABLES = 16;
 const TABLES_MAX = 128;
 
 /**
- * Number of bytes in a compaction step for each byte that was written to the log during the pause before it.
+ * The bytes that a compaction step processes for each byte written to the WAL since the previous step.
  * `urgent` applies when level 0 has many tables.
  */
 const COMPACTION_PACE = { usual: 20, urgent: 50 };
-/** The same ratio for a flush, which writes a memtable to a table. */
+/** The bytes that a flush step processes for each byte written to the WAL since the previous step. */
 const FLUSH_PACE = 10;
 
 /**
- * Smallest and largest size of a step of background work. Steps are small. Why: requests wait for the end of
- * a step.
+ * Minimum and maximum size of a step of background work. Steps are small. Why: requests have to wait until
+ * the current step ends.
  */
 const STEP_BYTES = 128 * 1024;
 const STEP_BYTES_MAX = 2 * 1024 * 1024;
@@ -66,7 +64,7 @@ export interface MaintenanceOptions {
   readonly bitsPerKey: number;
   /** Greater than the number of any table. */
   readonly nextTable: number;
-  /** The number of ticks in which all tables are read once. */
+  /** The length of a scrub period in ticks. Each table is read once per period. */
   readonly scrubTicks?: number;
   /** Sequence number of the last merged frame. */
   applied(): number;
@@ -90,7 +88,7 @@ export interface MaintenanceCounters {
 /** Cached values that are computed from the tables. Why: most commits need these values. */
 interface Outlook {
   readonly levels: Levels;
-  /** The memtable is written when it replaces or removes more bytes of older values than this. */
+  /** The memtable is flushed when it replaces or removes more than this many bytes of older values. */
   readonly hiddenBytesMax: number;
   readonly isJobDue: boolean;
 }
@@ -112,7 +110,7 @@ export class Maintenance {
   #switching: Promise<void> = Promise.resolve();
   #flushing: Promise<void> | undefined;
   #compacting: Promise<void> | undefined;
-  /** The removal of obsolete tables. */
+  /** The running removal of obsolete tables, if any. */
   #removing: Promise<void> | undefined;
   /** The last frame in the frozen memtable, and the current segment when the memtable was frozen. */
   #frozen:
@@ -130,7 +128,7 @@ export class Maintenance {
   readonly #obsolete: Table[] = [];
   /** The names of unfinished tables that could not be removed because the disk was full. */
   readonly #left: string[] = [];
-  /** Callers of `room`, which check again when background work has ended. */
+  /** Wakes the callers of `room`, so that they check again when a background task ends. */
   #waiting: (() => void)[] = [];
 
   constructor(options: MaintenanceOptions) {
@@ -146,8 +144,8 @@ export class Maintenance {
   }
 
   /**
-   * Whether writes must wait: the memtable has reached twice the size at which it should be written, and
-   * cannot be frozen yet.
+   * Whether writes must wait, because the memtable has reached twice its flush threshold and cannot be frozen
+   * yet.
    */
   get isStalled(): boolean {
     const { entries } = this.#options;
@@ -155,16 +153,16 @@ export class Maintenance {
   }
 
   /**
-   * Delay of the next commit. Why: otherwise compactions could fall behind, until writes must wait for a
-   * whole compaction.
+   * The delay of the next commit. Why: without a delay, compactions could fall so far behind that writes
+   * would have to wait for a whole compaction.
    */
   get delayMs(): number {
-    // The count is capped. Why: a start can write any number of tables to level 0.
+    // The count is capped. Why: recovery can write any number of tables to level 0.
     const count = Math.min(this.#options.entries.levels.levels[0]!.length, NEWEST_TABLES_STOP);
     return SLOW_MS * Math.max(0, count - NEWEST_TABLES_SLOW);
   }
 
-  /** Resolves when the running attempt to write a memtable to a table ends; undefined if none is running. */
+  /** Resolves when the running flush ends. Undefined if no flush is running. */
   get flushed(): Promise<void> | undefined {
     return this.#flushing;
   }
@@ -185,11 +183,11 @@ export class Maintenance {
   }
 
   /**
-   * Records a new segment in the manifest. For the first segment after a start, also records `sequence`, the
+   * Records a new segment in the manifest. For the first segment after startup, also records `sequence`, the
    * number of its first frame. Throws `DiskFullError`.
    *
-   * Requires: the segment's file exists, and no frame is written to it yet. Why: recovery must notice when a
-   * used segment is missing or truncated.
+   * Requires: the segment's file exists, and no frame has been written to it yet. Why: recovery must notice
+   * when a used segment is missing or truncated.
    */
   async admit(segment: number, sequence: number): Promise<void> {
     if (this.#manifest.last === segment) return;
@@ -238,7 +236,9 @@ export class Maintenance {
     if (!this.#isStopped) this.#scrub.tick();
   }
 
-  /** Starts work that is due. `needsRoom`: the disk is full, so old segments should be freed. */
+  /**
+   * Starts the work that is due. `needsRoom` means that the disk is full and old segments should be freed.
+   */
   tick(needsRoom: boolean): void {
     this.#tickCount++;
     this.#needsRoom = needsRoom;
@@ -250,19 +250,19 @@ export class Maintenance {
     if (this.#obsolete.length + this.#left.length > 0 && !this.#isStopped) this.#discard([]);
   }
 
-  /** Ends running work early, and starts no more. */
+  /** Cancels running tasks and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
     this.#wake();
   }
 
-  /** Stops the work, and resolves when none is running. */
+  /** Cancels all background tasks, and resolves when they have ended. */
   async close(): Promise<void> {
     this.stop();
     await this.#flushing;
     await this.#compacting;
     await this.#removing;
-    // The next start removes the files of these tables.
+    // The files of these tables are removed at the next startup.
     for (const table of this.#obsolete.splice(0)) table.close();
   }
 
@@ -325,8 +325,8 @@ export class Maintenance {
   async #flush(): Promise<void> {
     const { disk, entries, wal } = this.#options;
     const { applied, position } = this.#frozen!;
-    // Why: an unfinished segment takes space that the table may need, and frees that space when the disk is
-    // full.
+    // Why: a segment that is being created takes space that the table may need. If the disk fills up, the
+    // unfinished segment is removed.
     if (this.#needsRoom) await wal.settle();
     const options = { ...this.#writing, sequence: applied };
     const change = await entries.flush(disk, options, this.#steps(FLUSH_PACE));
@@ -371,10 +371,10 @@ export class Maintenance {
   }
 
   /**
-   * Removes tables that the manifest does not name, unless a snapshot reads them. Later ticks try again.
+   * Removes obsolete tables. A table that a snapshot still reads is removed on a later tick.
    *
-   * Only one removal runs at a time. Why: `close` waits for that removal, and the next start may remove the
-   * same files.
+   * Only one removal runs at a time. Why: `close` must wait for every removal, because the next startup may
+   * remove the same files.
    */
   #discard(tables: readonly Table[]): Promise<void> {
     this.#obsolete.push(...tables);
@@ -403,8 +403,8 @@ export class Maintenance {
   }
 
   /**
-   * Lets other events run before each step. The step has `pace` bytes for each byte that was written to the
-   * log in the meantime, within limits, so that background work keeps up with writes.
+   * Yields to the event loop before each step. Within limits, a step processes `pace` bytes for each byte
+   * written to the WAL during the pause, so that background work keeps up with writes.
    */
   #steps(pace: number): NextStep {
     const { disk, loggedBytes } = this.#options;
@@ -428,7 +428,7 @@ export class Maintenance {
     });
   }
 
-  /** Changes the tables, first in the manifest on disk. If the disk is full, the new tables are removed. */
+  /** Applies a change to the manifest, then in memory. If the disk is full, removes the new tables. */
   async #change(change: LevelsChange, log: Partial<Manifest> = {}): Promise<void> {
     const { entries } = this.#options;
     try {
@@ -467,7 +467,7 @@ export class Maintenance {
 }
 
 /**
- * Divides the hidden bytes of the merged tables among the new ones, without the bytes that the merge dropped.
+ * Divides the `hiddenBytes` of the merged tables, minus the bytes that were dropped, among the new tables.
  */
 function spreadHidden(removed: readonly Table[], added: readonly Table[]): void {
   const total = { hidden: 0, entries: 0 };
@@ -486,7 +486,7 @@ function areDisjoint(tables: readonly Table[]): boolean {
   return sorted.every((table, index) => index === 0 || sorted[index - 1]!.last < table.first);
 }
 
-/** The entries of all tables of a job. */
+/** A cursor over all input tables of a compaction. */
 function cursorOf({ upper, lower }: Job<Table>): MergeCursor {
   const begin = "" as ByteString;
   // The blocks are not cached. Why: these tables are replaced soon, and their blocks would displace useful

@@ -12,13 +12,13 @@ import { readSealed, writeSealed } from "./sealed_file.ts";
 export const MANIFEST = "manifest";
 
 /**
- * The format that is written. Earlier formats can still be read: format 1 has a checkpoint in place of
- * tables, format 2 has no values that expire, no transactions in logs, and no removal of moved keys, and
- * format 3 has no tag.
+ * The format that this build writes. Earlier formats can still be read. Format 1 has a checkpoint instead of
+ * tables. Format 2 lacks expiring values, transactions in logs, and the removal of moved keys. Format 3 lacks
+ * `tag`.
  */
 const FORMAT = 4;
 
-/** The store is the tables plus the frames of the log after them. */
+/** Describes the store: its tables, and the WAL frames that were written after them. */
 export interface Manifest {
   /** The table numbers of each level; level 0 begins with the newest table. */
   readonly tables: readonly (readonly number[])[];
@@ -26,11 +26,14 @@ export interface Manifest {
   readonly segment: number;
   /** Sequence number of the first frame in `segment`. */
   readonly sequence: number;
-  /** The tables contain the frames up to this sequence number; recovery only checks them. */
+  /**
+   * The tables contain all frames up to this sequence number. Recovery checks these frames but does not apply
+   * them.
+   */
   readonly applied: number;
   /** Whether `segment` exists and may contain frames. If not, the tables contain all writes. */
   readonly started: boolean;
-  /** The random number for the frames of the log (`frame.ts`). Absent in directories of earlier formats. */
+  /** The random number that is mixed into each WAL frame (see `frame.ts`). Absent in earlier formats. */
   readonly tag?: number;
   /**
    * The last segment that may contain frames, and the size of each segment from `segment` to `last`. Absent
@@ -38,7 +41,7 @@ export interface Manifest {
    */
   readonly last?: number;
   readonly size?: number;
-  /** Set by a clean stop: the sequence number of the next frame. */
+  /** The sequence number of the next frame. Set only by a clean shutdown. */
   readonly end?: number;
   /** The checkpoint of a directory in format 1, which has no tables. */
   readonly checkpoint?: number;

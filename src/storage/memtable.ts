@@ -5,20 +5,20 @@ import { DELETED } from "./deleted.ts";
 import { type KeyCursor, SortedKeys } from "./sorted_keys.ts";
 
 /**
- * Approximate memory of an entry besides its key and value: a map entry, three objects, and a reference in
- * the sorted keys.
+ * Approximate memory overhead of an entry, excluding its key and value: a map entry, three objects, and a
+ * reference in the sorted keys.
  */
 export const ENTRY_MEMORY_BYTES = 300;
 
 /** Keys are sorted when this many new ones are waiting, or when they are read in order. */
 const UNSORTED_MAX = 1024;
 
-/** The entry of one key, as an object. Why: a write that replaces a value then looks up the key only once. */
+/** The entry of one key. Why: with one object per key, an overwrite needs only one lookup. */
 export interface Slot {
   readonly key: ByteString;
   /** `DELETED` for a removed key. */
   readonly value: Uint8Array;
-  /** True only if no older entry has the key. The key can then be forgotten when it is removed. */
+  /** True only if the key has no older entry. Removing such a key needs no `DELETED` marker. */
   readonly isNew: boolean;
   /** Whether the key was written again after it was added. */
   readonly isRewritten: boolean;
@@ -37,8 +37,8 @@ export class Memtable {
   readonly #slots = new Map<ByteString, OwnSlot>();
   readonly #sorted = new SortedKeys();
   /**
-   * The slots that were added since `#sorted` was last complete. Why: many keys, such as those of writes in
-   * progress, are dropped after milliseconds and never need to be sorted.
+   * The slots that were added since the last sort. Why: many keys, such as those of writes in progress, are
+   * dropped after milliseconds and never need to be sorted.
    */
   #unsorted: OwnSlot[] = [];
   #dataBytes = 0;
@@ -90,7 +90,7 @@ export class Memtable {
     own.isRewritten = true;
   }
 
-  /** Forgets a key. Requires: no older entry has it. */
+  /** Drops a key without leaving a `DELETED` marker. Requires: the key has no older entry. */
   drop(key: ByteString): void {
     const slot = this.#slots.get(key);
     if (slot === undefined) return;
@@ -102,7 +102,10 @@ export class Memtable {
     slot.value = DELETED;
   }
 
-  /** A cursor at the first key that is not less than `begin`. Requires: no change while it is used. */
+  /**
+   * A cursor at the first key that is not less than `begin`. Requires: the memtable does not change while the
+   * cursor is in use.
+   */
   from(begin: ByteString): MemtableCursor {
     this.#sort();
     return new MemtableCursor(this.#sorted.from(begin), this.#slots);

@@ -13,12 +13,12 @@ import type { Disk } from "../ports.ts";
 import { CorruptionError, type Damage } from "./corruption.ts";
 import { readAll, removeIfThere, writeAll } from "./transfer.ts";
 
-/** The format of a file whose kind has only one format. */
+/** The default format version, for kinds of files that have only one version. */
 const FORMAT = 1;
 /** Size limit of a sealed file. A larger file is corrupt, and is not read completely. */
 const BYTES_MAX = 1024 * 1024;
 
-/** The text of a sealed file. */
+/** Encodes `content` as the text of a sealed file. */
 export function seal(kind: string, content: Readonly<Record<string, unknown>>, format = FORMAT): string {
   const json = JSON.stringify(content);
   return `quartet ${kind} ${format} ${crc32(encodeText(json)).toString(16).padStart(8, "0")}\n${json}\n`;
@@ -75,7 +75,7 @@ export async function readSealed(
     return unseal(file, kind, await readAll(handle, BYTES_MAX + 1), formatMax);
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
-    // The disk cannot read the file, but there may be a copy.
+    // The file is unreadable. The failure is returned, because the caller may have a second copy.
     return fail(error);
   } finally {
     handle.close();

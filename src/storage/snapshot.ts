@@ -1,9 +1,9 @@
 /**
- * The entries of a store at one moment, which can be read in pages while writes continue.
+ * The entries of a store at one point in time, which can be read in pages while writes continue.
  *
- * A snapshot keeps the memtables and tables of that moment. Only the current memtable still changes. The
- * snapshot keeps the old value of each key that changes there, which takes at most about the memory of one
- * memtable.
+ * A snapshot keeps the memtables and tables that existed when it was taken. Of these, only the current
+ * memtable still changes. The snapshot saves the old value of each key that changes in that memtable, which
+ * takes at most about as much memory as one memtable.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -26,7 +26,7 @@ export interface SnapshotSources {
   readonly levels: Levels;
 }
 
-/** The entries at one moment. */
+/** A read-only view of the entries at one point in time. */
 export class Snapshot implements StoreSnapshot {
   readonly #sources: SnapshotSources;
   readonly #counters: ReadCounters;
@@ -51,7 +51,7 @@ export class Snapshot implements StoreSnapshot {
     if (memtable === this.#sources.memtable && this.#changed.get(key) === ABSENT) this.#changed.drop(key);
   }
 
-  /** Memory of the old values. */
+  /** The memory used by the saved old values. */
   get bytes(): number {
     return this.#changed.bytes;
   }

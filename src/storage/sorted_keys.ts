@@ -1,4 +1,4 @@
-/** A sorted set of keys, stored in small chunks, so that adding a key moves few others. @module */
+/** A sorted set of keys, stored in small chunks so that an insertion shifts only a few keys. @module */
 import type { ByteString } from "../base/bytes.ts";
 
 /** Size at which a chunk is split. */
@@ -39,7 +39,9 @@ export class SortedKeys {
     if (chunk.length === 0) this.#chunks.splice(index, 1);
   }
 
-  /** A cursor at the first key from `begin` on. Requires: no change while the cursor is used. */
+  /**
+   * A cursor at the first key from `begin` on. Requires: the set does not change while the cursor is in use.
+   */
   from(begin: ByteString): KeyCursor {
     const chunk = Math.max(0, this.#chunkAfter(begin) - 1);
     return new KeyCursor(this.#chunks, chunk, lowerBound(this.#chunks[chunk] ?? [], begin));

@@ -14,7 +14,7 @@ import type { ReadCounters, Table, TableCursor } from "../table/table.ts";
 /** Number of levels. Each may be ten times larger than the one before, so seven are enough for any disk. */
 export const LEVEL_COUNT = 7;
 
-/** A change of the tables. */
+/** A change to the set of tables. */
 export interface LevelsChange {
   readonly removed: readonly Table[];
   readonly added: readonly Table[];
@@ -22,7 +22,7 @@ export interface LevelsChange {
   readonly level: number;
 }
 
-/** All tables at one moment. Never modified. */
+/** The immutable set of all tables at one point in time. */
 export class Levels {
   readonly levels: readonly (readonly Table[])[];
   /** The tables of all levels. */
@@ -45,7 +45,7 @@ export class Levels {
     return undefined;
   }
 
-  /** Whether a table may contain this key. False only if none does. */
+  /** Whether any table may contain this key. False positives are possible; false negatives are not. */
   mayContain(key: ByteString): boolean {
     const hash = hashOf(key);
     return this.#around(key).some((table) => table.mayContain(hash));
@@ -66,7 +66,7 @@ export class Levels {
     return around;
   }
 
-  /** Cursors from `begin` on for a `MergeCursor`, the newest first. */
+  /** Returns the input cursors for a `MergeCursor`, positioned at `begin`, newest first. */
   from(begin: ByteString): Cursor[] {
     const [newest = [], ...sorted] = this.levels;
     const cursors: Cursor[] = newest.filter(({ last }) => last >= begin).map((table) => table.from(begin));
@@ -102,7 +102,7 @@ export class LevelCursor implements Cursor {
   #at: number;
   #cursor: TableCursor | undefined;
 
-  /** `isOnce`: the blocks are not worth caching. */
+  /** `isOnce` means that the blocks are read only once, and so are not cached. */
   constructor(tables: readonly Table[], begin: ByteString, { isOnce = false } = {}) {
     this.#tables = tables;
     this.#isOnce = isOnce;

@@ -1,14 +1,14 @@
 /**
  * Chooses the next compaction from the sizes and key ranges of the tables. Does no I/O.
  *
- * **Idea.** The last level usually has most of the data. Each level before it may have a tenth of the size of
- * the next level. The last level whose limit is at most `baseBytes` is the base level: level 0 is merged into
- * it, and the levels in between are usually empty. So a byte is rewritten a few times for each level, and
- * replaced values take about a tenth of the space. Small entries can hide large old values, so the size limit
- * of a level also applies to the bytes that it hides.
+ * **Idea.** The last level usually holds most of the data. Each earlier level is limited to a tenth of the
+ * size of the next level. The last level whose limit is at most `baseBytes` is the base level: level 0 is
+ * merged into it, and the levels in between are usually empty. So a byte is rewritten a few times per level,
+ * and overwritten values take about a tenth of the space. Small entries can hide (replace or remove) large
+ * old values, so the size limit of a level also applies to the bytes that it hides.
  *
  * **References.** O'Neil et al., "The Log-Structured Merge-Tree" (1996); Dong et al., "Optimizing Space
- * Amplification in RocksDB" (2017), on sizes that follow from the last level.
+ * Amplification in RocksDB" (2017), on deriving level sizes from the size of the last level.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -19,7 +19,7 @@ const FACTOR = 10;
 /** Number of tables at which level 0 is merged. */
 export const NEWEST_TABLES_MAX = 4;
 
-/** A table as the picker sees it. */
+/** The properties of a table that are needed to choose a compaction. */
 export interface TableSpan {
   readonly number: number;
   readonly bytes: number;
@@ -31,7 +31,7 @@ export interface TableSpan {
 
 /** Tables to merge into `level`. */
 export interface Job<T extends TableSpan> {
-  /** Newer tables: those of level 0, the newest first, or one table of another level. */
+  /** The newer input tables: all of level 0, newest first, or one table of another level. */
   readonly upper: readonly T[];
   /**
    * The tables of `level` whose key ranges overlap with the range from the first to the last key of `upper`.
@@ -57,14 +57,14 @@ export function pickJob<T extends TableSpan>(
   }
   if (urgency < 1) return undefined;
   // Level 0 is not always merged into `base`. Why: after many deletes, levels between 0 and `base` may still
-  // have tables. These tables are older than level 0, so level 0 must not be merged into a level after them.
+  // have tables. These tables are older than level 0, so level 0 must not be merged into a deeper level.
   const used = levels.findIndex((tables, level) => level > 0 && tables.length > 0);
   if (urgent === 0) return jobOf(levels[0]!, levels, used < 0 ? base : Math.min(used, base));
   const jobs = levels[urgent]!.map((table) => jobOf([table], levels, urgent + 1));
   return jobs.reduce((best, job) => costOf(job) < costOf(best) ? job : best);
 }
 
-/** The number of bytes that level 0 may hide in older tables before it is merged. */
+/** Level 0 is compacted when it replaces or removes more than this many bytes of older tables. */
 export function hiddenBytesMax(
   levels: readonly (readonly TableSpan[])[],
   { baseBytes }: { readonly baseBytes: number },
@@ -123,7 +123,10 @@ function costOf({ upper, lower }: Job<TableSpan>): number {
   return sizeOf(lower) / weightOf(upper);
 }
 
-/** The size of some tables, or the number of bytes that they hide if that is greater. */
+/**
+ * The total size of the tables, or the bytes of older values that they replace or remove, whichever is
+ * greater.
+ */
 function weightOf(tables: readonly TableSpan[]): number {
   return Math.max(sizeOf(tables), hiddenBy(tables));
 }

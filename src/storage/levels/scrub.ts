@@ -1,20 +1,20 @@
 /**
- * Reads all tables once per period, to find damage while other replicas still have intact copies.
+ * Reads all tables once per period, to find corruption while other replicas still have intact copies.
  *
  * The work of a period is spread evenly over its ticks, so a tick usually takes little time. Tables that are
- * added during a period are read in the next one: their blocks have just been written.
+ * added during a period are read in the next period, because their blocks have just been written.
  * @module
  */
 import type { Table } from "../table/table.ts";
 
-/** An iterator without elements. */
+/** An empty iterator. */
 const NOTHING: Iterator<number> = { next: () => ({ done: true, value: undefined }) };
 
-/** The scrub of one store. */
+/** Verifies the tables of one store in the background. */
 export class Scrub {
   readonly #tables: () => readonly Table[];
   readonly #ticks: number;
-  /** The tables that this period has not read yet, the current table, and its remaining blocks. */
+  /** The tables that are still to be read in this period, the current table, and its remaining blocks. */
   #left: Table[] = [];
   #table: Table | undefined;
   #blocks = NOTHING;

@@ -1,4 +1,4 @@
-/** Writes sorted entries to new tables, in steps, so that other work continues. @module */
+/** Writes sorted entries to new tables in small steps, so that other work can run in between. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { type Disk, DiskFullError } from "../../ports.ts";
 import type { Cursor } from "../cursor.ts";
@@ -10,17 +10,17 @@ import { removeIfThere } from "../transfer.ts";
 const ENTRY_BYTES = 512;
 
 /**
- * Called before each step of long work. Resolves to the size of the step in bytes, or to undefined if the
- * work should end early.
+ * Called before each step of a long-running task. Resolves to the size of the step in bytes, or to undefined
+ * to cancel the task.
  */
 export type NextStep = () => Promise<number | undefined>;
 
 /** Options of `writeTables`. */
 export interface WriteOptions {
   readonly bitsPerKey: number;
-  /** The last frame of the log that the entries include. */
+  /** The sequence number of the last WAL frame that the entries include. */
   readonly sequence: number;
-  /** Size at which the next table begins. */
+  /** A new table is started when the current table reaches this size. */
   readonly tableBytes: number;
   /** Whether no older table has these keys, so that removed keys need not be stored. */
   readonly isOldest: boolean;
@@ -31,9 +31,8 @@ export interface WriteOptions {
 }
 
 /**
- * Writes the entries of a cursor durably, and returns the numbers of the new tables, or undefined if the work
- * was ended early. After an early end, and before `DiskFullError` is thrown, all new files are removed if
- * possible.
+ * Writes the entries of a cursor durably. Returns the numbers of the new tables, or undefined if `nextStep`
+ * cancels the task. After a cancellation or a `DiskFullError`, the new files are removed if possible.
  */
 export async function writeTables(
   disk: Disk,

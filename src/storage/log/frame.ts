@@ -1,8 +1,8 @@
 /**
- * Encodes and decodes frames without I/O: groups of writes with one checksum, the unit of log segments and
- * checkpoints. FORMAT.md shows the bytes.
+ * Encodes and decodes frames, without I/O. A frame is a group of writes with one checksum, and is the unit of
+ * WAL segments and checkpoints.
  *
- * Disk format: only append.
+ * FORMAT.md shows the byte layout. Disk format: only append.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -10,7 +10,7 @@ import { type ByteString, byteString } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { smallCopy } from "../../base/small_copy.ts";
 
-/** Size of a frame's header, and so of a frame without writes. */
+/** Size of a frame header, which is also the size of an empty frame. */
 export const FRAME_HEADER_BYTES = 32;
 
 /** Alignment of frames, which speeds up the search for the next valid frame. */
@@ -24,14 +24,14 @@ const WORD = 0x1_0000_0000;
 /** The fields of a frame's header. */
 export interface FrameHeader {
   /**
-   * Number of the file that the frame was written to. A recycled segment may still contain frames with its
-   * old number.
+   * Number of the file that the frame was written to. A recycled segment may still contain frames that carry
+   * the segment's previous number.
    */
   readonly segment: number;
   readonly sequence: number;
   /**
    * The writes of all frames up to this sequence number were on disk before this frame was written. In the
-   * last frame of a checkpoint, this is the number of its entries.
+   * last frame of a checkpoint, the field holds the number of entries in the checkpoint instead.
    */
   readonly syncedUntil: number;
 }
@@ -131,7 +131,7 @@ export class FrameEncoder {
   }
 }
 
-/** Finds and reads the frames in some bytes of a file. */
+/** Finds and reads the frames in a buffer that holds all or part of a file. */
 export class FrameReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -167,7 +167,7 @@ export class FrameReader {
     };
   }
 
-  /** All valid frames from `offset` on, with their offsets; skips other bytes between them. */
+  /** Yields all valid frames from `offset` on, with their offsets. Skips invalid bytes between frames. */
   *places(offset: number): Generator<{ readonly at: number; readonly frame: Frame }> {
     let at = offset + (FRAME_ALIGNMENT_BYTES - offset % FRAME_ALIGNMENT_BYTES) % FRAME_ALIGNMENT_BYTES;
     while (at + FRAME_HEADER_BYTES <= this.#view.byteLength) {

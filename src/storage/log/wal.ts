@@ -17,18 +17,18 @@ import { FILE_HEADER_BYTES, fileHeader } from "../file_header.ts";
 import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import { writeAll, writeWhatFits } from "../transfer.ts";
 
-/** File name of a free segment in directories of earlier versions. */
+/** The file name that earlier versions used for a free segment. */
 export const SPARE = "spare";
 /** File name of a new segment while it is being filled with zeros. */
 export const UNFINISHED_SEGMENT = "segment.tmp";
 
 const LOG_PREFIX = "log-";
-/** Maximum number of free segments. Why: one table can release several old segments at once. */
+/** Maximum number of free segments. Why: one flush can release several old segments at once. */
 const FREE_MAX = 5;
 const FILL_BYTES = 1024 * 1024;
 /**
- * After the disk was too full for a new segment, the next attempt waits one tick per `REST_BYTES` written, up
- * to `REST_TICKS_MAX`. Why: otherwise the log would write to a nearly full disk all the time.
+ * If the disk fills up while a segment is being created, the next attempt waits one tick per `REST_BYTES`
+ * written, up to `REST_TICKS_MAX`. Why: otherwise the WAL would keep writing to a nearly full disk.
  */
 const REST_BYTES = 64 * 1024;
 const REST_TICKS_MAX = 50;
@@ -68,8 +68,8 @@ export interface Position {
 }
 
 /**
- * The result of an append. `refused`: the disk was full. `torn`: only a part of the frame was written; its
- * beginning was overwritten to make it invalid, and the file must still be synced.
+ * The result of an append. `refused` means that the disk was full. `torn` means that only part of the frame
+ * was written; the frame was then invalidated by overwriting its start, and the file must still be synced.
  */
 export type Appended = "written" | "refused" | "torn";
 
@@ -79,7 +79,7 @@ export interface WalOptions {
   readonly segmentBytes: number;
   /** Number of the first new segment. Requires: greater than any segment number ever used. */
   readonly firstSegment: number;
-  /** The segments of the last run's log, which `release` frees. */
+  /** The segments left from the previous run. `release` frees them. */
   readonly oldSegments: readonly number[];
   /** Segments whose writes are in tables. */
   readonly freeSegments: readonly number[];
@@ -143,7 +143,8 @@ export class Wal {
   }
 
   /**
-   * Whether `prepare` should try again. Called at each tick after the disk was too full for the next segment.
+   * Whether it is time to retry `prepare`. Called on each tick after the disk was too full for the next
+   * segment.
    */
   mayRetry(): boolean {
     return this.#next !== undefined || this.#free.length > 0 || --this.#restTicks < 0;
@@ -206,7 +207,7 @@ export class Wal {
     while (this.#free.length > FREE_MAX && await this.#removeFree()) mark("wal: free segment removed");
   }
 
-  /** Removes the free segments to make room on the disk. False if none was removed. */
+  /** Removes the free segments to make room on the disk. Returns false if none was removed. */
   async dropFree(): Promise<boolean> {
     let isAny = false;
     while (await this.#removeFree()) isAny = true;
@@ -229,7 +230,9 @@ export class Wal {
     this.#next?.file.close();
   }
 
-  /** Removes a free segment. False if there is none, or if a full disk has no room even for a removal. */
+  /**
+   * Removes a free segment. Returns false if there is none, or if the disk is too full even to remove a file.
+   */
   async #removeFree(): Promise<boolean> {
     const free = this.#free.pop();
     if (free === undefined) return false;
@@ -256,7 +259,7 @@ export class Wal {
     for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
       const file = await this.#disk.open(logName(free));
       if (await file.size() === this.#segmentBytes) {
-        // Why: the file may be from a copied directory that is still in the page cache (HAZARD H5).
+        // Why: the directory may be a fresh copy that exists only in the page cache (HAZARD H5).
         await file.sync();
         try {
           await this.#disk.rename(logName(free), name);
@@ -268,7 +271,7 @@ export class Wal {
         }
         return file;
       }
-      // The segment has another size, for example because `segment_bytes` was changed.
+      // The segment has a different size, for example because `segment_bytes` was changed.
       mark("wal: free segment of another size removed");
       file.close();
       this.#free.push(free);
@@ -287,7 +290,8 @@ export class Wal {
         this.#restTicks = Math.min(REST_TICKS_MAX, Math.floor((end + bytes.length) / REST_BYTES));
         writeAll(file, bytes, end);
         end += bytes.length;
-        // A running log syncs after each piece. Why: a commit's sync must not wait for the whole segment.
+        // Once the WAL is in use, each chunk is synced. Why: the sync of a commit must not have to wait for
+        // the whole segment to reach the disk.
         if (this.#current || end === this.#segmentBytes) await file.sync();
         bytes.fill(0, 0, FILE_HEADER_BYTES);
       }

@@ -37,8 +37,8 @@ export interface CheckpointHandlers {
  * Calls `onEntry` for each entry of a checkpoint. Throws `CorruptionError` unless the file is complete and
  * intact.
  *
- * Reads the file in parts. Why: reading the whole file at once could double the memory that a start needs,
- * and a replica that accepted a write might be unable to start again.
+ * Reads the file in chunks. Why: reading the whole file at once could double the memory needed at startup, so
+ * a replica that accepted a write might be unable to restart.
  */
 export async function readCheckpoint(
   disk: Disk,
@@ -70,8 +70,8 @@ async function readFrames(
   for (let sequence = 1;;) {
     const frame = reader.at(at);
     if (!frame && begin + part.length < fileBytes) {
-      // The frame may continue after this part. The next part starts with this frame, and is larger if this
-      // part already started with it.
+      // The frame may extend beyond this chunk, so the next chunk starts at the frame. If this chunk already
+      // started there, the next chunk is twice as large.
       const bytesMax = at === 0 ? 2 * part.length : PART_BYTES;
       begin += at;
       at = 0;

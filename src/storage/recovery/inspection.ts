@@ -16,7 +16,7 @@ import { Table } from "../table/table.ts";
 import { tableName } from "../table/table_writer.ts";
 import { logName, logNumbers } from "../log/wal.ts";
 
-/** Limit on the memory of the caches. The memory for the entries of the log is not limited. */
+/** Memory limit for the caches. It does not apply to the entries that are replayed from the WAL. */
 const MEMORY_BYTES = 64 * 1024 * 1024;
 
 /**
@@ -82,7 +82,7 @@ export async function checkTable(
         throw damage(
           footer.filter.offset,
           "a filter with all keys of the table",
-          `no bits for entry ${count}`,
+          `a filter that lacks entry ${count}`,
         );
       }
       last = key;
@@ -104,8 +104,8 @@ export async function checkTable(
 }
 
 /**
- * The tables of a level whose keys do not all come after those of the table before them. In level 0, keys may
- * overlap.
+ * Reports each table of a level whose keys do not all come after the keys of the previous table. Level 0 is
+ * exempt, because its tables may overlap.
  */
 export function findOverlaps(level: number, tables: readonly TableSummary[]): Damage[] {
   if (level === 0) return [];
@@ -143,7 +143,7 @@ export interface LogSummary {
   /** Sequence numbers of the first frame and of the next frame to be written. */
   readonly begin: number;
   readonly end: number;
-  /** Number of writes that are in no table yet. */
+  /** Number of writes that are not yet in a table. */
   readonly writeCount: number;
   /** Whether the log ends with an incomplete commit. */
   readonly isCut: boolean;

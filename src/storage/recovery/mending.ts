@@ -41,7 +41,7 @@ export interface MendingOptions {
   readonly disk: Disk;
   readonly bitsPerKey: number;
   /**
-   * Tables that are known to be damaged. In other tables, only damage at the beginning or the end is found.
+   * The tables that are known to be damaged. Other tables are checked only at the start and end of the file.
    */
   readonly damaged: readonly string[];
   open(number: number): Promise<Table>;
@@ -111,8 +111,8 @@ interface Intact {
 }
 
 /**
- * Like `findIntact`, but reads a table again before a part of it counts as lost. Why: a disk can fail for a
- * moment, perhaps on all replicas at once, and intact data must not be given up then.
+ * Like `findIntact`, but reads the table a second time before treating any keys as lost. Why: a disk can fail
+ * briefly, perhaps on all replicas at once, and such a failure must not cause intact data to be discarded.
  */
 async function findLasting(disk: Disk, number: number, bounds: KeyRange): Promise<Intact> {
   const found = await findIntact(disk, number, bounds);
@@ -196,7 +196,7 @@ async function findIntact(disk: Disk, number: number, bounds: KeyRange): Promise
 }
 
 function endDamage(number: number, size: number): CorruptionError {
-  const damage = { file: tableName(number), expected: "intact blocks", found: "damaged ones" };
+  const damage = { file: tableName(number), expected: "intact blocks", found: "damaged blocks" };
   return new CorruptionError({ ...damage, offset: size });
 }
 
@@ -223,7 +223,10 @@ async function indexOf(
   }
 }
 
-/** Writes the intact entries of some tables to a new one. Returns no table if there are no entries. */
+/**
+ * Writes the intact entries of the damaged tables to a new table. Returns an empty list if there are no
+ * entries.
+ */
 async function rewrite(
   found: readonly Intact[],
   older: readonly Table[],
@@ -255,7 +258,7 @@ async function rewrite(
 
 const STEP_BYTES = 1024 * 1024;
 
-/** Steps through the entries of some blocks. */
+/** Iterates over the entries of the given blocks. */
 class PlacesCursor implements Cursor {
   readonly #read: (place: Place) => Block;
   readonly #places: Iterator<Place>;

@@ -34,13 +34,13 @@ export interface OpeningOptions {
   readonly derive?: Derivation | undefined;
   readonly log: Log;
   readonly entropy: Entropy;
-  /** Size of a log segment. Requires: room for the largest allowed value and 16 KiB more. */
+  /** Size of a WAL segment. Requires: a segment can hold the largest allowed value plus 16 KiB. */
   readonly segmentBytes: number;
   /** Whether values may be written again under other keys, so that each entry must fit in a segment. */
   readonly isRewritten?: boolean;
   /** Memory for memtables and caches. */
   readonly memoryBytes: number;
-  /** Size of the bloom filters. */
+  /** Size of the bloom filters, in bits per key. */
   readonly bitsPerKey: number;
   /** Tables that are known to be damaged. */
   readonly damaged?: readonly string[];
@@ -62,10 +62,10 @@ export interface Opened {
   readonly nextTable: number;
 }
 
-/** Largest growth of an entry that is written again, for example when an old owed record becomes a hint. */
+/** The most that an entry can grow when it is rewritten, for example when a legacy record becomes a hint. */
 const REWRITE_BYTES_MAX = 64;
 
-/** Opens a directory. Throws as `Engine.open` does. */
+/** Opens a data directory. Throws the same errors as `Engine.open`. */
 export async function openDirectory(options: OpeningOptions): Promise<Opened> {
   const { disk, segmentBytes, derive, log, entropy } = options;
   const entries = new Entries(options);
@@ -85,7 +85,7 @@ export async function openDirectory(options: OpeningOptions): Promise<Opened> {
     // here.
     if (recovered.damages.length > 0) replaceLost(entries, recovered, options);
     await spill.write(recovered.sequence - 1);
-    // Why: the directory may be a copy that is still in the page cache (HAZARD H5).
+    // Why: the directory may be a fresh copy that exists only in the page cache (HAZARD H5).
     for (const table of entries.levels.all) await table.sync();
     if (options.isRewritten) refuseSmallSegments(entries, segmentBytes);
     const { sequence, nextSegment: segment, segments, manifest: before } = recovered;
@@ -163,11 +163,11 @@ function replaceLost(
   );
 }
 
-/** Writes the memtable to a table during the start. */
+/** Flushes the memtable to tables at startup. */
 class Spill {
   readonly #entries: Entries;
   readonly #options: OpeningOptions;
-  /** The size of the last memtable. */
+  /** The size of the most recently frozen memtable. */
   #last = { bytes: 0, count: 0 };
   nextTable: number;
 
@@ -203,7 +203,9 @@ class Spill {
     }
   }
 
-  /** The error if the disk is too full for this start, with the space that is needed, if known. */
+  /**
+   * Builds the error for a disk that is too full at startup. The message estimates the space that is needed.
+   */
   noRoom(): DiskFullError {
     const { bytes, count } = this.#last;
     if (count === 0) {
@@ -234,7 +236,7 @@ function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
 }
 
 /**
- * Writes the manifest of this start. If the disk is full, removes free segments from the disk and from
+ * Writes the new manifest at startup. If the disk is full, removes free segments from the disk and from
  * `free`.
  */
 async function replaceManifest(disk: Disk, manifest: Manifest, free: number[]): Promise<void> {
@@ -267,7 +269,7 @@ async function setAsideUnnamed(
 async function removeUnnamedTables(disk: Disk): Promise<void> {
   const names = await disk.list();
   const manifest = await readManifest(disk, names);
-  // Without a manifest, tables may be all that is left of the data: `recover` refuses them.
+  // Without a manifest, the tables may be all that is left of the data. `recover` rejects such a directory.
   if (manifest === undefined) return;
   const named = manifest.tables.flat();
   for (const table of tableNumbers(names)) {
@@ -277,7 +279,7 @@ async function removeUnnamedTables(disk: Disk): Promise<void> {
   }
 }
 
-/** Removes a segment whose writes are in tables. False if there is none. */
+/** Removes a segment whose writes are all in tables. Returns false if there is no such segment. */
 async function removeFreeSegment(disk: Disk): Promise<boolean> {
   const names = await disk.list();
   const { segment = 0 } = await readManifest(disk, names) ?? {};

@@ -23,7 +23,7 @@ import { logName, logNumbers } from "../log/wal.ts";
 /** Limit on the numbers in file names. Why: frames and blocks store their file's number in four bytes. */
 const NUMBER_END = 4_000_000_000;
 
-/** The result of opening tables without damage. */
+/** The result of opening tables when none of them is damaged. */
 const INTACT = { lost: [], damages: [] };
 
 /** The result of recovery. */
@@ -76,7 +76,7 @@ export async function recover(
     mark("recovery: data of format 1 read");
     if (!names.includes(checkpointName(checkpoint))) throw missingFile(checkpointName(checkpoint));
     await readCheckpoint(disk, checkpoint, {
-      // Format 1 stores derived data in another form, so that data is rebuilt below.
+      // Format 1 stores derived data differently, so the derived data is skipped here and rebuilt below.
       onEntry: (key, value) => {
         if (derive?.isOwn(key) !== true) entries.put(key, value);
       },
@@ -91,15 +91,15 @@ export async function recover(
     if (entries.isFull) await onFull(replay.sequence - 1);
   }
   const { sequence } = replay;
-  // Includes segments without frames. Why: the next start needs these segments if this start ends before it
-  // replaces the manifest.
+  // Includes segments without frames. Why: if the process stops before it replaces the manifest, the next
+  // recovery needs these segments.
   const named = logSegments.filter((number) =>
     replay.segments.includes(number) || number <= (manifest.last ?? 0)
   );
   return { manifest, sequence, segments: named, nextSegment, lost, damages };
 }
 
-/** Opens tables, none of which may be damaged. */
+/** Returns a function that opens all tables and throws if it finds damage. */
 function openAll(disk: Disk): NonNullable<RecoveryOptions["openTables"]> {
   return async (entries, numbers) => {
     const tables = await entries.open(disk, numbers.flat());
@@ -109,9 +109,9 @@ function openAll(disk: Disk): NonNullable<RecoveryOptions["openTables"]> {
 }
 
 /**
- * Throws `CorruptionError` when a segment is missing or truncated, for example by an interrupted copy of the
- * directory: acknowledged writes may be lost with it (HAZARD H29). A segment gets its full size before its
- * first frame.
+ * Throws `CorruptionError` if a segment is missing or truncated, for example after an interrupted copy of the
+ * directory, because acknowledged writes may be lost (HAZARD H29). A segment is preallocated to its full size
+ * before its first frame is written.
  */
 async function refuseTruncatedSegments(
   disk: Disk,
@@ -123,7 +123,7 @@ async function refuseTruncatedSegments(
   }
   const sizes = new Map<number, number>();
   for (const number of numbers) {
-    // A later segment has no frames of this log.
+    // Segments after `last` contain no frames that need to be replayed.
     if (size !== undefined && number > last) continue;
     const file = await disk.open(logName(number));
     sizes.set(number, await file.size());
@@ -190,7 +190,7 @@ class Replay {
     for (let i = 0; i < numbers.length; i++) {
       const candidate = await this.#read(numbers[i]!);
       const candidateEnd = await this.#apply(candidate);
-      // The log continues in this segment only if its first frame is the next one.
+      // The log continues in this segment only if its first frame has the next sequence number.
       if (last && candidateEnd === FILE_HEADER_BYTES) {
         mark("recovery: next segment not used yet");
         await this.#judge({ last, end, next: candidate, later: numbers.slice(i + 1) });
@@ -228,8 +228,8 @@ class Replay {
   }
 
   /**
-   * Checks the header only of segments that the replay uses. Why: damage in a segment without frames loses
-   * nothing.
+   * Records that the replay uses a segment, and checks its header. Other segments are not checked. Why:
+   * damage in a segment without frames loses no data.
    */
   #addSegment(segment: Segment): void {
     segment.checkHeader();
@@ -247,14 +247,15 @@ class Replay {
     readonly next: Segment | undefined;
     readonly later: readonly number[];
   }): Promise<void> {
-    // After a clean stop the end is known. Without a tag, values in old segments may look like later frames.
+    // After a clean shutdown, the end of the log is known and no search is needed. If the manifest has no
+    // `tag`, a search could mistake values in recycled segments for later frames.
     if (this.sequence === this.#manifest.end) return;
     let isCut = last.reader.looksStarted(end, this.sequence);
     // If the missing frame did not fit in `last`, it was the first one of the next segment.
     const [place, offset] = isCut || !next ? [last, end] : [next, FILE_HEADER_BYTES];
     isCut ||= place.reader.looksStarted(offset, this.sequence);
     let frameCount = 0;
-    // All frames in the tables were synced, and a clean stop synced all frames.
+    // All frames that the tables contain were synced, and a clean shutdown syncs all frames.
     const { applied, end: closedAt = 0 } = this.#manifest;
     let syncedUntil = Math.max(applied, closedAt - 1);
     const search = (segment: Segment, from: number): void => {
@@ -330,8 +331,8 @@ function refuseLargeNumbers(names: readonly string[]): void {
 }
 
 /**
- * Throws `CorruptionError` if a directory has lost its manifest: the first start writes the manifest before
- * any frame or table. In format 1, an unfinished first start may leave a checkpoint with the derived data of
+ * Throws `CorruptionError` if a directory has lost its manifest. A new store writes its manifest before any
+ * frame or table. In format 1, an interrupted first startup may leave a checkpoint with the derived data of
  * an empty store. Requires: the directory has no manifest.
  */
 export async function refuseOrphanFrames(

@@ -1,12 +1,11 @@
 /**
- * Encodes and decodes blocks without I/O: the parts of a table, each with its own checksum. FORMAT.md shows
- * the bytes.
+ * Encodes and decodes blocks, without I/O. A table consists of blocks, each with its own checksum.
  *
  * A data block holds sorted entries; the index of a table has the same form. A key is stored without the
  * prefix that it shares with the previous key. Every 16th key is stored whole, and the end of the block lists
  * the offsets of these keys for a binary search.
  *
- * Disk format: only append.
+ * FORMAT.md shows the byte layout. Disk format: only append.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -20,7 +19,7 @@ export const BLOCK_HEADER_BYTES = 16;
 
 /** Size of an entry's header: shared length, length of the rest of the key, length of the value. */
 const ENTRY_HEADER_BYTES = 8;
-/** The length of a value that marks a removed key. */
+/** The special value length that marks a removed key. */
 const DELETED_LENGTH = 0xffff_ffff;
 /** The interval between keys that are stored whole. */
 const WHOLE_KEY_EVERY = 16;
@@ -128,7 +127,9 @@ export class BlockBuilder {
 /** One block in memory. Requires: `checkBlock` has accepted the bytes. */
 export class Block {
   readonly bytes: Uint8Array;
-  /** The number in the header: the number of whole keys, or of hashes in a filter. */
+  /**
+   * The count in the header: the number of whole keys or, in a filter block, the number of hash functions.
+   */
   readonly count: number;
   readonly #view: DataView;
   /** Offset of the list of whole keys, which is the end of the entries. */
@@ -157,7 +158,7 @@ export class Block {
     let at = this.#wholeKeyAt(whole);
     // The next whole key, if any, is greater than `key`.
     const stop = this.#wholeKeyAt(whole + 1);
-    /** The number of bytes that `key` has in common with the entry before `at`, which is less than `key`. */
+    /** The length of the prefix that `key` shares with the previous entry. That entry is less than `key`. */
     let common = 0;
     while (at < stop) {
       const shared = view.getUint16(at);
@@ -167,7 +168,7 @@ export class Block {
       at = begin + rest + (length === DELETED_LENGTH ? 0 : length);
       // Like the previous entry, this entry is less than `key` in the byte at `common`.
       if (shared > common) continue;
-      // The previous entry has the byte at `shared` in common with `key`, and this entry is greater there.
+      // The previous entry matches `key` in the byte at `shared`, and this entry has a greater byte there.
       if (shared < common) return undefined;
       const end = Math.min(rest, key.length - shared);
       let i = 0;
@@ -190,7 +191,7 @@ export class Block {
     return cursor;
   }
 
-  /** Index of the last whole key that is not greater than `key`, or of the first one. */
+  /** Index of the last whole key that is not greater than `key`, or 0 if there is none. */
   #lastWholeBefore(key: ByteString): number {
     let begin = 0;
     let end = this.count;
@@ -202,7 +203,7 @@ export class Block {
     return begin;
   }
 
-  /** Offset of a whole key; the end of the entries for an index after the last one. */
+  /** The offset of a whole key, or the end of the entries if `index` is out of range. */
   #wholeKeyAt(index: number): number {
     return index < this.count ? this.#view.getUint32(this.#end + 4 * index) : this.#end;
   }
