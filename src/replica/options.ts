@@ -29,10 +29,10 @@ export interface ReplicaOptions {
   readonly hostStatus?: () => Pick<Status, "digest" | "machine" | "storage" | "faults">;
   /** The memory use of the process or of V8's heap, and its limit; undefined if there is no limit. */
   readonly memory?: () => MemoryUse | undefined;
-  /** The warnings for operators, shared with the host, which adds its own. */
+  /** The warnings for operators. The host adds its own warnings to the same object. */
   readonly warnings?: Warnings;
   /** Strong keyspaces to recover from this replica alone (`--accept-loss`). */
   readonly acceptLoss?: readonly string[];
-  /** Observes the groups of strong keyspaces, by keyspace; for the simulator. */
+  /** Returns an observer for the Raft group of a strong keyspace. Used by the simulator. */
   readonly witness?: (keyspace: string) => RaftWitness<Command>;
 }

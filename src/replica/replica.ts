@@ -289,7 +289,7 @@ export class Replica {
         break;
       case "stored":
         this.#queue.onStored(event.ticket, event.result);
-        // The next commit includes the writes that arrived during the last one.
+        // The next commit includes the writes that arrived during the previous commit.
         this.#frames.close();
         break;
       case "turn":
@@ -348,7 +348,7 @@ export class Replica {
     }
   }
 
-  /** Reads the state on disk. Then the replica is ready. */
+  /** Reads the state on disk and marks the replica as ready. */
   #recover(): void {
     const ceiling = this.#core.store.get(CEILING_KEY);
     this.#clock.recover(ceiling && decodeStamp(ceiling));
@@ -390,7 +390,7 @@ export class Replica {
   }
 
   /**
-   * Raises the clock ceiling if it is due. Why: after a restart the local clock should not lag behind the
+   * Raises the clock ceiling if necessary. Why: after a restart the local clock should not lag behind the
    * stored stamps.
    */
   #onObserved(): void {
@@ -436,7 +436,7 @@ export class Replica {
     }
   }
 
-  /** Request counts and durations since the start, and the current load. */
+  /** Request counts and durations since startup, and the current load. */
   metrics(): ReplicaMetrics {
     const { meter, waitingBytes } = this.#queue;
     return { ...meter.read(), requestsInFlight: meter.inFlight, storeBytesWaiting: waitingBytes };

@@ -57,7 +57,7 @@ const COUNTERS = {
   txn: "transactions",
 } as const;
 
-/** Requests for the group of a strong keyspace, not for its keys. */
+/** Requests that address the Raft group of a strong keyspace rather than its keys. */
 const FOR_LEADERS: readonly string[] = ["register", "transfer"];
 
 /** The requests that a strong keyspace serves only at level LINEARIZABLE. */
@@ -104,7 +104,10 @@ export class Requests {
     this.#parts = parts;
   }
 
-  /** The reason why this replica refuses most requests; undefined if there is none. */
+  /**
+   * The failure with which this replica refuses most requests while it is starting or after a peer has
+   * rejected it; otherwise undefined.
+   */
   get refusal(): Failure | undefined {
     if (this.#rejection !== undefined) return failures.rejected(this.#rejection);
     return this.#parts.isReady() ? undefined : failures.starting(this.#core.selfId);
@@ -143,7 +146,8 @@ export class Requests {
     if (request.op === "inspect") {
       const group = this.#parts.groups.get(keyspace.name);
       const inspect = (): void => this.#inspect(id, keyspace, request);
-      // Applied entries reach the store with a delay, so store them first, unless the disk is full.
+      // Applied entries reach the store with a delay, so flush them before inspecting, unless the disk is
+      // full.
       return group === undefined ? inspect() : group.storeState(inspect);
     }
     if (isAtLevel(request)) this.#core.counters.add(COUNTERS[request.op], 1);
@@ -165,7 +169,7 @@ export class Requests {
   }
 
   /**
-   * Coordinates a request without forwarding it again. `from`: the replica that passed the request on, which
+   * Coordinates a request without forwarding it again. `from` is the replica that forwarded the request, and
    * may be this replica.
    */
   coordinate(id: RequestId, request: ForwardedRequest, from: ReplicaId): void {
@@ -201,7 +205,7 @@ export class Requests {
       if (needed !== undefined) return this.#parts.scans.start(id, keyspace, level, request, needed);
       return this.#core.queue.refuse(id, compacted(this.#core.selfId, undefined));
     }
-    // All other requests were refused, because they need a strong keyspace.
+    // Other kinds of request need a strong keyspace, so `#parse` has already refused them.
     if (isForKey(request)) this.#coordinate(id, request, target, trace, { mayForward });
   }
 
@@ -224,8 +228,8 @@ export class Requests {
   }
 
   /**
-   * Forwards a request that this replica should not coordinate, or refuses it if there is no coordinator.
-   * False if this replica should coordinate it.
+   * Forwards a request that this replica should not coordinate, or refuses the request if there is no
+   * coordinator. Returns false if this replica should coordinate the request.
    */
   #forward(id: RequestId, request: KeyRequest, target: Target, trace: Trace | undefined): boolean {
     const { keyspace, key, level } = target;
@@ -356,14 +360,15 @@ export class Requests {
       if (bytes > limit) {
         const message =
           `the value and the expected value take ${bytes} bytes together; value_bytes_max is ${limit}; ` +
-          "expect the version instead";
+          "use the version as the condition instead";
         return { code: "too_large", message };
       }
     }
     if (!value.isWellFormed()) {
       return { code: "malformed_request", message: "the value contains a lone surrogate" };
     }
-    // A UTF-16 code unit takes at most three bytes in UTF-8, so a length of a third of the limit always fits.
+    // A UTF-16 code unit takes at most three bytes in UTF-8, so a string of up to a third of the limit always
+    // fits.
     const bytes = value.length * 3 <= limit ? 0 : utf8Length(value);
     if (bytes <= limit) return undefined;
     return { code: "too_large", message: `the value has ${bytes} bytes; value_bytes_max is ${limit}` };
@@ -374,8 +379,8 @@ export class Requests {
     const forwards = this.#parts.forwards.load;
     const strong = this.#parts.strong.load;
     const count = writes.count + this.#parts.reads.load + forwards.count + strong.count;
-    // One limit applies to the sum. Why: copies and forwarded requests share the same send queues, which are
-    // limited in bytes.
+    // One limit applies to the total. Why: replicated writes and forwarded requests share the same send
+    // queues, which have a size limit.
     const bytes = writes.bytes + forwards.bytes + strong.bytes;
     const { selfId } = this.#core;
     if (count >= REQUESTS_IN_FLIGHT_MAX) {
@@ -421,7 +426,7 @@ function isForLogs(request: Request): boolean {
   return FOR_LEADERS.includes(request.op) || "expect" in request || "once" in request;
 }
 
-/** The level of a request that names none. In strong keyspaces the default level is only for reads. */
+/** The level of a request that specifies no level. In strong keyspaces the default applies only to reads. */
 function defaultLevelOf({ config: { mode, defaultLevel } }: Keyspace, { op }: Request): Level {
   return mode === "strong" && LOGGED.includes(op) ? "LINEARIZABLE" : defaultLevel;
 }

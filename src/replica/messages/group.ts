@@ -9,7 +9,7 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Origin } from "../../versions/version.ts";
 import type { Command, Outcome } from "./command.ts";
 
-/** Asks whether the receiver belongs to a group. Only a replica without a group answers. */
+/** Asks whether the receiver belongs to a Raft group. Only a replica that belongs to no group answers. */
 export interface FoundQuestion {
   readonly kind: "found";
 }
@@ -28,7 +28,7 @@ export type SnapshotValue = readonly [
   expires?: number,
 ];
 
-/** A part of a snapshot. The next part follows after the acknowledgement. */
+/** One part of a snapshot. The next part is sent once this part is acknowledged. */
 export interface SnapshotPart {
   readonly kind: "snapshot";
   readonly term: number;
@@ -41,8 +41,8 @@ export interface SnapshotPart {
   /** The state that the snapshot represents. */
   readonly applied: AppliedRecord;
   /**
-   * When the snapshot began, the sender's log had all entries after this one: a member that has committed
-   * this entry needs no snapshot.
+   * When the snapshot began, the sender's log had all entries after this index. A member that has committed
+   * up to this index needs no snapshot.
    */
   readonly kept_from?: number;
   /** Whether this is the last part. */
@@ -50,8 +50,8 @@ export interface SnapshotPart {
 }
 
 /**
- * Answers a part of a snapshot: the part is on disk, unless `storing` or `needless` is set. `needless`: the
- * sender does not need the snapshot.
+ * Acknowledges a part of a snapshot. The part is on disk, unless `storing` or `needless` is set. `needless`
+ * means that the sender does not need the snapshot.
  */
 export interface SnapshotTaken {
   readonly kind: "snapshot_taken";
@@ -94,15 +94,15 @@ export interface CopyMark {
 }
 
 /**
- * A message between replicas of a strong keyspace. A member name includes the data directory, so a replica
- * with a new directory ignores messages to its old member (HAZARD H17).
+ * A message between replicas of a strong keyspace. A member name identifies the data directory too, so a
+ * replica with a new directory ignores messages addressed to its old member name (HAZARD H17).
  */
 export interface GroupMessage {
   readonly type: "group";
   readonly keyspace: string;
   /** Identifies the group; empty if the sender belongs to none. */
   readonly group: string;
-  /** Identifies the last forced recovery: later ones have greater numbers. Absent before the first. */
+  /** Identifies the last forced recovery, and increases with each recovery. Absent if there has been none. */
   readonly generation?: number;
   readonly from: MemberName;
   readonly to: readonly MemberName[];
@@ -113,13 +113,13 @@ export interface GroupMessage {
   readonly damaged?: true;
 }
 
-/** Whether the message answers another one. */
+/** Whether the message is a response to another message. */
 export function isGroupAnswer({ body: { kind } }: GroupMessage): boolean {
   return kind === "vote" || kind === "appended" || kind === "free" || kind === "snapshot_taken" ||
     kind === "snapshot_wanted";
 }
 
-/** A heartbeat: an append without entries. Its answer confirms the given round of reads. */
+/** A heartbeat: an append without entries. The response confirms leadership for the reads in `round`. */
 export function signOfLife(
   { term, round = 0 }: { readonly term: number; readonly round?: number },
 ): Append<Command> {
@@ -138,14 +138,14 @@ export interface AppliedRecord {
   readonly index: number;
   readonly term: number;
   readonly membership: Membership;
-  /** The leader as of the entry `index`, and the last stamp up to that entry. */
+  /** The leader that was in office at entry `index`, and the last stamp up to that entry. */
   readonly leader: Origin;
   readonly stamp: Stamp;
   /** Present while the state is incomplete: the stored values may belong to two different states. */
   readonly isTorn?: true;
   /**
-   * The totals of the stored values. Ignored in messages. May be absent, for example in records of older
-   * versions.
+   * The count and hash of the stored values. Ignored in messages. May be absent, for example in records
+   * written by older quartet versions.
    */
   readonly values?: ValuesRecord;
 }
@@ -162,13 +162,15 @@ export const NOTHING_APPLIED: AppliedRecord = {
 /** The state of one registered client, as stored and sent. */
 export interface ClientRecord {
   readonly client: string;
-  /** The time of the client's last command, counted in commands of registered clients. */
+  /**
+   * The logical time of the client's last command. Each command from a registered client advances this time.
+   */
   readonly heardAt: number;
-  /** The time of the client's registration, counted in the same way. */
+  /** The logical time at which the client registered, on the same scale as `heardAt`. */
   readonly since: number;
   /**
-   * Outcomes below this sequence number are no longer kept: the client has confirmed them, or they exceeded
-   * a limit.
+   * Outcomes below this sequence number are no longer kept, because the client has acknowledged them or a
+   * limit was exceeded.
    */
   readonly ackedBelow: number;
 }

@@ -1,4 +1,4 @@
-/** The answering side of anti-entropy passes, which keeps no state between questions. @module */
+/** The responding side of anti-entropy passes, which keeps no state between requests. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -19,7 +19,7 @@ interface Claim {
   readonly digest: string;
 }
 
-/** Answers the passes of peers. */
+/** Answers the requests of anti-entropy passes that peers have started. */
 export class RepairAnswers {
   readonly #repair: RepairCore;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
@@ -38,7 +38,7 @@ export class RepairAnswers {
     if (keyspace === undefined) return;
     const comparison = this.#repair.treeWith(from, keyspace).compare(message, message.hashes);
     if (comparison === undefined) {
-      return this.refuse(from, message.round, failures.malformed("the ranges do not fit this keyspace"));
+      return this.refuse(from, message.round, failures.malformed("the ranges are invalid for this keyspace"));
     }
     const { epoch, collecting: { promise } } = this.#repair.core;
     this.#repair.send(from, {
@@ -108,8 +108,8 @@ export class RepairAnswers {
     if (keyspace === undefined) return;
     const { core } = this.#repair;
     const { round } = message;
-    // Versions for an earlier data directory are refused. Why: these versions may be older than deletes whose
-    // tombstones have already been removed (HAZARD H14).
+    // Versions that were sent to an earlier data directory of this replica are refused. Why: these versions
+    // may be older than deletes whose tombstones have already been removed (HAZARD H14).
     if (message.epoch !== core.epoch && (message.epoch !== undefined || core.promises.kept > 0)) {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
@@ -126,7 +126,7 @@ export class RepairAnswers {
     });
   }
 
-  /** Refuses a question. */
+  /** Refuses a peer's request. */
   refuse(to: ReplicaId, round: number, { code, message }: Failure): void {
     this.#repair.core.queue.send([to], { type: "refused", round, code, message });
   }
@@ -147,8 +147,9 @@ export class RepairAnswers {
   }
 
   /**
-   * Lazily yields the listed keys, and the local keys in the range that the peer asks for, in order. Why: an
-   * answer may have room for only a few keys, and reading the others would cost needless scans.
+   * Yields the keys in the peer's list and the local keys in the requested range, in order. The keys are read
+   * lazily. Why: an answer may have room for only a few keys, and reading the others would cost needless
+   * scans.
    */
   *#keysToCompare(
     from: ReplicaId,
@@ -191,7 +192,8 @@ export class RepairAnswers {
   }
 
   /**
-   * The side that lacks versions of a key. If both do, the side that receives versions sends its own back.
+   * Which replica lacks versions of a key. If both lack some, the replica that receives versions first sends
+   * its own versions back.
    */
   #lackOf(
     keyspace: Keyspace,
@@ -199,7 +201,8 @@ export class RepairAnswers {
     claim: Claim | undefined,
     record: Uint8Array | undefined,
   ): "none" | "theirs" | "ours" {
-    // If this replica lacks the key, and the peer has no version after the floor, the key was deleted.
+    // If this replica lacks the key, and the peer has no version newer than the floor (`Promises.floorOf`),
+    // the key was deleted.
     const isGone = claim !== undefined && claim.stamp <= this.#repair.core.promises.floorOf(keyspace.name);
     if (record === undefined) return claim === undefined || isGone ? "none" : "ours";
     if (claim === undefined) return "theirs";

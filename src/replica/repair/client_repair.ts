@@ -1,4 +1,7 @@
-/** A client's `repair` request: runs passes with the peers, one after the other, and then answers. @module */
+/**
+ * A client's `repair` request: runs an anti-entropy pass with each peer in turn, and then replies.
+ * @module
+ */
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -20,15 +23,13 @@ export interface RepairTarget {
 export interface RepairRunOptions {
   readonly selfId: ReplicaId;
   readonly isDryRun: boolean;
-  /**
-   * Whether a dry run stops when the answer cannot list further keys, and does not wait for busy peers.
-   */
+  /** Whether a dry run stops once the reply lists the maximum number of keys, and skips busy peers. */
   readonly isBrief: boolean;
   /** Whether the request covers all keyspaces. */
   readonly isWhole: boolean;
   readonly nowMs: number;
   readonly peers: readonly RepairTarget[];
-  /** The reason why a peer cannot be compared; undefined if it can. */
+  /** The reason why no pass with a peer is possible; undefined if a pass is possible. */
   readonly obstacleTo: (peer: ReplicaId) => string | undefined;
   readonly begin: (pass: BegunPass) => void;
   readonly onOver: (reply: Reply) => void;
@@ -48,7 +49,7 @@ export class RepairRun {
     this.#left = [...options.peers];
   }
 
-  /** Whether the request was answered. Answers it if its deadline has passed. */
+  /** Whether the request has been answered. If its deadline has passed, answers the request first. */
   isOver(nowMs: number): boolean {
     if (!this.#isOver && nowMs - this.#options.nowMs > REPAIR_MS_MAX) {
       mark("repairs: request timed out before all passes");
@@ -60,7 +61,7 @@ export class RepairRun {
     return this.#isOver;
   }
 
-  /** Continues with the next peer when it is due. Answers the client if none is left. */
+  /** Starts the pass with the next peer when that pass is due. Replies to the client if no peer is left. */
   tick(nowMs: number): void {
     if (nowMs < this.#nextMs) return;
     const [target] = this.#left;

@@ -1,7 +1,7 @@
 /**
- * Counts the keys that this replica copies during a move while its copies of them do not count towards
- * levels. Each step of a move restarts the replica, so the counts are stored, and kept until this replica has
- * such copies in a later step.
+ * Counts the keys that this replica copies during a move, while its copies do not yet count towards
+ * consistency levels. Each step of a move restarts the replica, so the counts are stored on disk until a
+ * later step assigns new keys to this replica.
  * @module
  */
 import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";
@@ -22,16 +22,19 @@ interface Counts {
   readonly move: string;
   readonly keys: number;
   readonly bytes: number;
-  /** The time from the first copied key to the last one, without the time of restarts. */
+  /** The time from the first copied key to the last, excluding restarts. */
   readonly ms: number;
 }
 
-/** The copied keys of one replica. */
+/** Counts the keys and bytes that this replica copies during a move. */
 export class Copied {
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
   readonly #selfId: ReplicaId;
-  /** Identifies the current step; undefined if all copies on this replica count towards levels. */
+  /**
+   * Identifies the current step of the move; undefined if all copies on this replica count towards
+   * consistency levels.
+   */
   readonly #move: string | undefined;
   #counts: Counts = { move: "", keys: 0, bytes: 0, ms: 0 };
   #countedMs: number | undefined;
@@ -62,7 +65,7 @@ export class Copied {
     } else if (this.#move !== undefined) this.#counts = { ...this.#counts, move: this.#move };
   }
 
-  /** Counts a new record from a peer, if the copy does not count towards levels. */
+  /** Counts a new record from a peer, if the move assigns its key to this replica. */
   add(keyspace: Keyspace, key: ByteString, record: Uint8Array): void {
     if (this.#move === undefined || !keyspace.isGainedBy(this.#selfId, key)) return;
     const { monotonicMs } = this.#queue.now;
@@ -87,7 +90,7 @@ export class Copied {
     if (this.#queue.now.monotonicMs - this.#savedMs >= SAVE_INTERVAL_MS) this.save();
   }
 
-  /** Stores new counts. */
+  /** Stores the counts if they have changed. */
   save(): void {
     if (this.#isSaved || this.#queue.isDiskFull) return;
     this.#isSaved = true;

@@ -20,8 +20,8 @@ import type { AntiEntropyMessage, Entry } from "../messages/copies.ts";
 import type { Copied } from "./copied.ts";
 
 /**
- * The size limit of the keys and values in one message with several keys, which is larger than a stored
- * batch. Why: each page costs a round trip.
+ * The size limit for the keys and values in a message with several keys. The limit is larger than the limit
+ * for a batch of store writes. Why: each page costs a round trip.
  */
 const PAGE_BYTES_MAX = 4 * REPAIR_PAGE_BYTES_MAX;
 
@@ -36,7 +36,7 @@ export interface Stored {
   readonly richer: readonly ByteString[];
   /** The number of keys whose versions exceed the size limit of this replica. */
   readonly refusedCount: number;
-  /** The number of keys that changed here. */
+  /** The number of keys that changed on this replica. */
   readonly changedCount: number;
 }
 
@@ -99,7 +99,10 @@ export class RepairCore {
     return Math.min(PAGE_BYTES_MAX, this.core.config.settings.valueBytesMax + PAGE_SLACK_BYTES);
   }
 
-  /** The entries of the first `count` keys: as many as fit into one message. A larger entry is sent alone. */
+  /**
+   * Reads as many keys as fit into one message, and returns their entries and the number of keys read. An
+   * entry that exceeds the size limit is returned alone.
+   */
   readEntries(
     keyspace: Keyspace,
     keys: readonly ByteString[],
@@ -203,7 +206,7 @@ export function bytesOf(message: AntiEntropyMessage): number {
   return bytes;
 }
 
-/** Splits writes into batches [begin, end) of up to `bytesMax` bytes, or of one write. */
+/** Splits writes into batches [begin, end) of up to `bytesMax` bytes. A larger write forms its own batch. */
 function* batchesOf(writes: readonly StoreWrite[], bytesMax: number): Iterable<[number, number]> {
   let begin = 0;
   let bytes = 0;

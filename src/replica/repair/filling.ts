@@ -6,21 +6,21 @@
  * Each data directory has an id, its epoch. Each peer reports the epochs that it has seen for this replica,
  * and whether the cluster may have changed since its bootstrap. The first condition that becomes true
  * decides:
- * - More than half of the peers, if any, know no other epoch and no change: the replica is new, and its
- *   answers count. During a move the condition must also hold for the former members, since new ones know
- *   nothing.
+ * - There are no peers, or a majority of them report neither another epoch nor a change: the replica is new,
+ *   and its answers count. During a move the condition must also hold for the former members, since new
+ *   members know nothing about the cluster's history.
  * - A peer knows an earlier epoch: the replica has lost its data directory.
  * - A peer reports a change: the replica may be a new member.
  *
  * In the last two cases the replica fetches all of its keys from the others before its answers count. The
- * majority includes only peers. Why: this replica remembers nothing, and otherwise two majorities could have
- * only this replica in common.
+ * majority includes only peers. Why: otherwise two majorities could have only this replica in common, and
+ * this replica may have lost its state.
  *
  * The result is stored together with the layout (`layout.ts`). Later restarts do not repeat the decision.
  * After a change of the layout, the replica fetches the keys that it may lack. A keyspace that most members
  * do not know is new, and has no keys to fetch.
  *
- * Keys are fetched from former replicas too, since one of them may be the only one that has a key. Once one
+ * Keys are fetched from former replicas too, since a key may exist only on a former replica. Once one
  * replica is complete under the current layout, the current replicas together have all keys, and the other
  * members are not needed.
  *
@@ -63,7 +63,9 @@ const PAGE_TIMEOUT_MS = 2000;
 /** The maximum number of requests for one page whose answers are accepted. */
 const ROUNDS_MAX = 16;
 
-/** Stores the state that must be on disk before the answers of a new or filled directory count. */
+/**
+ * Stores the state that must be on disk before a new or rebuilt replica counts towards consistency levels.
+ */
 type Settle = (directory: { readonly isFilled: boolean }, done: (begun: Begun) => void) => void;
 
 interface Source {
@@ -71,8 +73,8 @@ interface Source {
   readonly peer: ReplicaId;
   after: WireKey | undefined;
   /**
-   * The requests for the page after `after`; an answer to any of them is accepted. Why: with a slow link or
-   * disk every page may take longer than the timeout.
+   * The ids of the requests for the next page. An answer to any of these requests is accepted. Why: with a
+   * slow link or disk, every page may take longer than the timeout.
    */
   readonly rounds: Set<number>;
   askedMs: number;
@@ -110,19 +112,19 @@ export class Filling {
   #isTooLargeNoted = false;
   readonly #layout: Layout;
   readonly #keyspaces: readonly Keyspace[];
-  /** The layout that was stored before the start; undefined if there was none. */
+  /** The layout that was on disk at startup; undefined if there was none. */
   #before: Layout | undefined;
   #isSettled = false;
   /** Keyspaces in which this replica can lack only writes that no quorum has acknowledged. */
   readonly #late = new Set<Keyspace>();
-  /** The change of each keyspace since the stored layout. */
+  /** How each keyspace differs from the stored layout. */
   #moves: ReadonlyMap<Keyspace, Move> = new Map();
   /** Whether former replicas may have writes that only their replacements fetch; see `Move`. */
   #isPartial = false;
-  /** Whether this replica's answers may count towards levels. */
+  /** Whether this replica's answers may count towards consistency levels. */
   #counts = false;
   #sources: readonly Source[];
-  /** Peers that know no other epoch of this replica, and no change of the cluster. */
+  /** Peers that report neither another epoch of this replica nor a change to the cluster. */
   readonly #strangers = new Set<ReplicaId>();
   /** The members that do not know a keyspace, for each keyspace that may be new. */
   readonly #unknownTo = new Map<Keyspace, Set<ReplicaId>>();
@@ -181,7 +183,7 @@ export class Filling {
     );
   }
 
-  /** Reads the layout for which this directory is complete. */
+  /** Reads the stored layout, for which the data directory is known to be complete. */
   recover(): void {
     this.copied.recover();
     const layout = this.#store.get(FILLED_KEY);
@@ -195,14 +197,12 @@ export class Filling {
     return !this.#counts;
   }
 
-  /**
-   * Whether this replica may still lack keys of a keyspace that it has lost or did not have to store before.
-   */
+  /** Whether this replica may still lack keys of a keyspace because they were lost or are newly assigned. */
   lacksKeysOf(keyspace: Keyspace): boolean {
     return this.#state !== "filled" && this.#moves.get(keyspace)?.fetches === "first";
   }
 
-  /** The fields that describe this directory in a page for a peer. */
+  /** The fields of a `filled` message that describe the local copy of a keyspace. */
   standingOf(keyspace: Keyspace): Pick<FilledMessage, "unknown" | "outdated" | "whole" | "own"> {
     const isUnknown = this.#state !== "unknown" &&
       !Object.hasOwn(this.#before?.keyspaces ?? {}, keyspace.name);
@@ -216,7 +216,7 @@ export class Filling {
     };
   }
 
-  /** Whether it is not yet decided if this replica must fetch its keys. */
+  /** Whether this replica does not yet know if it must fetch its keys. */
   get isUndecided(): boolean {
     return this.#state === "undecided";
   }
@@ -229,7 +229,7 @@ export class Filling {
       );
   }
 
-  /** A pass with a peer over these keyspaces has ended; `received` keys changed here. */
+  /** Called when a pass with a peer has ended. `received` is the number of local keys that changed. */
   onPassEnded(peer: ReplicaId, keyspaces: readonly Keyspace[], end: PassEnd, received: number): void {
     if (this.#state !== "filling") return;
     this.#keysFilled += received;
@@ -241,14 +241,14 @@ export class Filling {
     }
   }
 
-  /** The number of keys received since the start to fill this directory. A key may count several times. */
+  /** The number of keys fetched for recovery since startup. A key may be counted several times. */
   get keysFilled(): number {
     return this.#keysFilled;
   }
 
   /**
-   * Whether this directory had a layout at the start that is not from the cluster's bootstrap, or is no
-   * longer current. If so, a new member must fetch its keys.
+   * Whether the layout on disk at startup shows that the cluster has changed since its bootstrap. If so, a
+   * new member must fetch its keys.
    */
   get isSettled(): boolean {
     return this.#isSettled;
@@ -303,7 +303,7 @@ export class Filling {
       if (!source.rounds.has(message.round)) return mark("filling: page stored twice");
       source.rounds.clear();
       source.after = last ?? source.after;
-      // If the peer has only keys that the layout assigns to it, and none for this replica, nothing is left.
+      // Nothing is left to fetch if the peer stores only its assigned keys and shares none with this replica.
       const isForeign = message.own === true && !keyspace.isSharedBy(this.#selfId, peer);
       source.isDone = !message.more || last === undefined || isForeign;
       source.isWhole = message.whole === true;
@@ -346,8 +346,8 @@ export class Filling {
   }
 
   /**
-   * Continues with a directory that is complete for the layout `before`: fetches the keys that the directory
-   * lacks under the current layout.
+   * Starts from a data directory that is complete for the layout `before`, and fetches the keys that the
+   * directory lacks under the current layout.
    */
   #goOn(before: Layout): void {
     this.#before = before;
@@ -388,7 +388,7 @@ export class Filling {
     else mark("filling: pages needed after an incomplete pass");
   }
 
-  /** This replica needs no more keys of a keyspace from a peer. */
+  /** Called when this replica needs no more keys of a keyspace from a peer. */
   #onDone({ keyspace }: Source): void {
     const holders = this.#sources.filter((source) =>
       source.keyspace === keyspace && keyspace.isHeldBy(source.peer)
@@ -403,8 +403,8 @@ export class Filling {
   }
 
   /**
-   * Decides whether the answers count again after a change of the layout: the replica must have all writes
-   * that a quorum may have acknowledged.
+   * Decides whether this replica counts towards consistency levels again after a layout change. The replica
+   * must have all writes that a quorum may have acknowledged.
    */
   #noteCounting(): void {
     if (this.#before === undefined) return;
@@ -430,7 +430,7 @@ export class Filling {
     if (this.#areStrangers(this.#memberIds) && this.#areStrangers(this.#formerIds)) this.#finish();
   }
 
-  /** Whether more than half of the peers among these members, if any, know no other epoch and no change. */
+  /** Whether a majority of the peers in `ids` are in `#strangers`; true if `ids` has no peers. */
   #areStrangers(ids: readonly ReplicaId[]): boolean {
     const peers = ids.filter((id) => id !== this.#selfId);
     return peers.length === 0 || 2 * peers.filter((id) => this.#strangers.has(id)).length > peers.length;
@@ -450,8 +450,8 @@ export class Filling {
   }
 
   /**
-   * Logs the first value above the limit. Such a value stops the recovery, because the answers of this
-   * replica must not count while it lacks the value.
+   * Logs the first value that exceeds the size limit. Such a value blocks recovery, because a replica that
+   * lacks a value must not count towards consistency levels.
    */
   #noteTooLarge(peer: ReplicaId, key: WireKey, bytes: number): void {
     if (this.#isTooLargeNoted) return;

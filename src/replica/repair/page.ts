@@ -57,25 +57,25 @@ export function* placesIn(
 }
 
 /**
- * An upper bound for the bytes of a key in a list, based on both lengths of the key. Why: one length includes
- * JSON escapes, and the other counts UTF-8 bytes.
+ * An upper bound for the size of a key in a list. Adds the key's JSON length and its byte length. Why: the
+ * first includes JSON escapes, and the second counts UTF-8 bytes.
  */
 export function listBytesOf(keyspace: Keyspace, key: ByteString): number {
   return JSON.stringify(keyspace.wireKey(key)).length + key.length + DIGEST_BYTES;
 }
 
-/** All local keys in one part of the spans to compare. */
+/** One page of local keys from the spans to compare. */
 export interface KeyPage {
   readonly spans: readonly Span[];
   readonly keys: readonly ByteString[];
-  /** The page covers the keys after `after` and up to `until`; undefined: no limit. */
+  /** The page covers the keys after `after` and up to `until`. An undefined bound means no limit. */
   readonly after: ByteString | undefined;
   readonly until: ByteString | undefined;
 }
 
 /**
- * Pages through the local keys of some spans. A key that is added meanwhile appears if its page has not been
- * read yet.
+ * Pages through the local keys of some spans. A key that is added during the iteration appears if its page
+ * has not been read yet.
  */
 export class KeyPages {
   readonly #source: KeySource;

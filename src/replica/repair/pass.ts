@@ -1,9 +1,9 @@
 /**
  * One anti-entropy pass with one peer, on the side that starts the pass.
  *
- * For each keyspace, the pass walks down the Merkle tree to the differences and lists the keys there. Except
- * in a dry run, the pass also fetches the versions that this replica lacks and sends the versions that the
- * peer lacks. The pass asks one question at a time and repeats unanswered questions. An interrupted pass
+ * For each keyspace, the pass walks down the Merkle tree to the ranges that differ and lists their keys.
+ * Except in a dry run, the pass also fetches the versions that this replica lacks and sends the versions that
+ * the peer lacks. The pass sends one request at a time and retries unanswered requests. An interrupted pass
  * loses nothing: the next pass finds the remaining differences.
  * @module
  */
@@ -35,12 +35,12 @@ import { bytesOf, type RepairCore } from "./exchange.ts";
 import { comparePlaces, type KeyPage, KeyPages, placeOf } from "./page.ts";
 import type { PassEnd } from "./schedule.ts";
 
-/** The maximum number of times that a question is asked before the pass fails. */
+/** The maximum number of times that a request is sent before the pass fails. */
 const ATTEMPTS_MAX = 5;
 
 /**
- * No question is asked while this many pages wait for the local disk. Why: with a limit of one, the disk and
- * the peer would take turns.
+ * No request is sent while this many pages are waiting for the local disk. Why: with a limit of one, disk
+ * writes and requests to the peer could not overlap.
  */
 const STORING_MAX = 2;
 
@@ -50,7 +50,7 @@ type Answer = ComparedMessage | ListedMessage | GivenMessage;
 /** The result of a pass. */
 export interface PassResult {
   readonly end: PassEnd;
-  /** The numbers of keys that differed, were sent to the peer, and changed here. */
+  /** The numbers of keys that differed, were sent to the peer, and changed on this replica. */
   readonly differing: number;
   readonly sent: number;
   readonly received: number;
@@ -60,8 +60,8 @@ export interface PassResult {
   /** The reason why the pass ended `failed` or `busy`; otherwise empty. */
   readonly reason: string;
   /**
-   * The epoch of the peer's directory, and the smaller of the two replicas' promises when the pass began;
-   * undefined if the peer did not answer or reported no epoch.
+   * The epoch of the peer's data directory, and the smaller of the two replicas' promises (see `Promises`)
+   * when the pass began; undefined if the peer did not answer or reported no epoch.
    */
   readonly agreement: Agreement | undefined;
 }
@@ -82,7 +82,7 @@ export interface BegunPass {
   readonly onEnded: (result: PassResult) => void;
 }
 
-/** The parameters of a pass, and the functions of `Repairs` that it calls. */
+/** The parameters of a pass, and its callbacks into `Repairs`. */
 export interface PassOptions extends BegunPass {
   readonly repair: RepairCore;
   readonly bucketCount: number;
@@ -112,16 +112,16 @@ export class RepairPass {
   readonly #repair: RepairCore;
   readonly #keyspaces: Keyspace[];
   readonly #beganMs: number;
-  /** This replica's promise when the pass began. */
+  /** This replica's promise (see `Promises`) when the pass began. */
   readonly #promise: Stamp;
   /** The agreement for `PassResult`; undefined until the peer has answered. */
   #agreement: Agreement | undefined;
   #stage: Stage | undefined;
   #question: Question | undefined;
-  /** The number of the current question. */
+  /** The id of the current request. */
   #round = 0;
   #askedMs = 0;
-  /** Whether the pass waits until keys may be transferred. */
+  /** Whether the pass is waiting for the rate limit. */
   #isHeldBack = false;
   /** The number of pages whose records are being stored. */
   #storingCount = 0;
@@ -153,17 +153,17 @@ export class RepairPass {
     return { keyspace: keyspace.name, moved: this.#sent + this.#received, left };
   }
 
-  /** Whether the pass has asked about differences, so that the peer usually refuses other passes. */
+  /** Whether the pass has gone beyond comparing root hashes. The peer then usually refuses other passes. */
   get isWalking(): boolean {
     return this.#hasSplit;
   }
 
-  /** Asks the first question. */
+  /** Sends the first request. */
   begin(): void {
     this.#advance();
   }
 
-  /** Repeats an unanswered question, or continues when keys may be transferred. */
+  /** Retries an unanswered request, or resumes the pass if the rate limit allows. */
   tick(): void {
     if (this.#isHeldBack) return this.#advance();
     if (this.#question === undefined || this.#nowMs - this.#askedMs < ANSWER_TIMEOUT_MS) return;
@@ -219,8 +219,8 @@ export class RepairPass {
   }
 
   /**
-   * Whether the peer still has the same data directory. Why: a new directory lacks the keys that were equal
-   * before.
+   * Whether the peer still has the same data directory. Why: a new directory lacks the keys that the pass has
+   * already found to be equal.
    */
   #isSameDirectory(message: ComparedMessage | ListedMessage | GivenMessage): boolean {
     if (message.type === "given" || message.epoch === undefined) return true;
@@ -344,7 +344,7 @@ export class RepairPass {
     };
   }
 
-  /** Stores versions from the peer, and continues meanwhile. */
+  /** Stores versions from the peer, and continues the pass without waiting for the disk. */
   #take(stage: Stage, entries: readonly Entry[]): void {
     const { core } = this.#repair;
     this.#storingCount++;

@@ -28,7 +28,7 @@ import { AntiEntropy, HalfPace } from "./schedule.ts";
 import { Surplus } from "./surplus.ts";
 import { Volumes } from "./volumes.ts";
 
-/** The counter for each outcome of a pass. A successful dry run has another one. */
+/** The counter for each outcome of a pass. A successful dry run has a separate counter. */
 const ENDED: Readonly<Record<PassResult["end"], string>> = {
   agreed: "anti_entropy_ended_agreed",
   unmended: "anti_entropy_ended_unmended",
@@ -36,7 +36,7 @@ const ENDED: Readonly<Record<PassResult["end"], string>> = {
   busy: "anti_entropy_ended_busy",
 };
 
-/** The anti-entropy of one replica. */
+/** Runs anti-entropy on one replica. */
 export class Repairs {
   readonly #core: CollectingCore;
   readonly #repair: RepairCore;
@@ -48,7 +48,7 @@ export class Repairs {
   readonly #keyspaces: readonly Keyspace[];
   /** Cache of `#sharedWith`, by peer. */
   readonly #shared = new Map<ReplicaId, readonly Keyspace[]>();
-  /** The running pass that this replica has started, by schedule or for a client. */
+  /** The running pass that this replica has started, either on schedule or for a client. */
   #pass: RepairPass | undefined;
   readonly #filling: Filling;
   readonly #complete: Pick<Completeness, "ownUntil">;
@@ -74,7 +74,7 @@ export class Repairs {
      * `until` is the value of `ownUntil` when the pass began.
      */
     readonly onAgreed: (peer: ReplicaId, until: Stamp) => void;
-    /** Whether hints for a peer need a pass with it. */
+    /** Whether the hints for a peer are waiting for a pass with that peer. */
     readonly isAwaited: (peer: ReplicaId) => boolean;
   }) {
     this.#complete = options.complete;
@@ -140,7 +140,7 @@ export class Repairs {
     });
   }
 
-  /** Handles a message of a pass that a peer has started. */
+  /** Handles a message that belongs to a pass started by a peer. */
   onMessage(from: ReplicaId, message: AntiEntropyMessage): void {
     switch (message.type) {
       case "passed":
@@ -162,7 +162,7 @@ export class Repairs {
     }
   }
 
-  /** Queues or refuses a client's `repair` request for one keyspace or for all. */
+  /** Queues or refuses a client's `repair` request for one keyspace or for all keyspaces. */
   request(id: RequestId, keyspace: Keyspace | undefined, { isDryRun, isBrief }: {
     readonly isDryRun: boolean;
     readonly isBrief: boolean;
@@ -221,10 +221,10 @@ export class Repairs {
   }
 
   /**
-   * The peers with which this replica may start a pass now. In each pair, usually the replica with the lower
-   * id starts the passes. A replica that lacks data, or whose hints for the peer need a pass, starts passes
-   * too. Complete replicas start no passes with a recovering one: that replica starts its own, one after the
-   * other, to avoid receiving keys several times.
+   * The peers with which this replica may start a pass now. In each pair, the replica with the lower id
+   * usually starts the passes. A replica also starts passes if it lacks data or its hints for the peer are
+   * waiting for a pass. No up-to-date replica starts a pass with a recovering replica. Instead, the
+   * recovering replica runs one pass at a time, to avoid receiving keys several times.
    */
   #peersToCompare(): ReplicaId[] {
     const { peers, selfId, isRecovering } = this.#core;
@@ -243,7 +243,7 @@ export class Repairs {
     );
   }
 
-  /** The reason why this replica cannot be compared with a peer; undefined if it can. */
+  /** The reason why no pass with a peer is possible; undefined if a pass is possible. */
   #obstacleTo(peer: ReplicaId): string | undefined {
     const { peers, collecting, selfId } = this.#core;
     if (!peers.isAlive(peer)) return `${peer} is down`;
@@ -270,8 +270,8 @@ export class Repairs {
     // A pass that fills this replica has no rate limit. Why: while this replica lacks data, its answers
     // usually do not count towards any level.
     const isFilling = this.#isFilledBy(options.peer);
-    // The pass is slower while keys move. Why: the replicas that count towards levels need capacity for
-    // clients.
+    // The pass is throttled during a move. Why: the replicas that count towards consistency levels need
+    // capacity for client requests.
     const isMoving = isFilling && options.keyspaces.some((keyspace) => keyspace.gainsKeys(this.#core.selfId));
     const pace = isMoving ? new HalfPace() : undefined;
     const until = this.#complete.ownUntil;
@@ -322,8 +322,8 @@ export class Repairs {
     // The lower id has priority. Why: two replicas that compare with each other could otherwise refuse each
     // other again and again.
     const hasPriority = pass?.isWalking === true && (pass.peer !== from || this.#core.selfId < from);
-    // A peer is refused if this replica needs data from it and has the lower id. Why: this replica fetches
-    // the data faster in its own pass.
+    // A peer is refused if this replica has the lower id and needs data from that peer. Why: this replica
+    // fetches the data faster in its own pass.
     const isFilledByUs = this.#core.selfId < from && this.#core.peers.isCounted(from) &&
       this.#isFilledBy(from);
     if (hasPriority || isFilledByUs || !this.#schedule.admit(from, this.#nowMs)) {
@@ -336,7 +336,7 @@ export class Repairs {
   }
 }
 
-/** Whether the pass repairs at least the keyspaces of a scheduled pass, and so replaces it. */
+/** Whether the pass repairs all keyspaces that a scheduled pass would, and so counts as a scheduled pass. */
 function isComplete({ isDryRun, isWhole }: BegunPass): boolean {
   return !isDryRun && isWhole;
 }

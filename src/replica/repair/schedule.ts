@@ -2,9 +2,9 @@
  * The schedule of anti-entropy (Dynamo, section 4.7): decides when a pass with a peer is due, which peer may
  * run a pass with this replica, and how fast keys may be transferred.
  *
- * Usually the replica with the lower id starts the passes of a pair. Once a pass has found differences, both
- * replicas usually refuse other passes until it ends. So a replica seldom receives the same missing keys from
- * several peers: after the first pass, it already has them.
+ * In each pair, the replica with the lower id usually starts the passes. Once a pass has found differences,
+ * both replicas usually refuse other passes until that pass ends. So a replica seldom receives the same
+ * missing keys from several peers: the first pass already delivers them.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -21,7 +21,7 @@ const LEASE_MS = 3000;
 /** The interval doubles after each pass that cannot repair all differences, at most this many times. */
 const DOUBLINGS_MAX = 5;
 
-/** After a pause, a burst may have as many keys as the rate limit allows in this time, and one more page. */
+/** After a pause, a burst may transfer as many keys as the rate limit allows in this time, plus one page. */
 const BURST_MS = 250;
 
 /**
@@ -30,8 +30,9 @@ const BURST_MS = 250;
 const REST_MS_MAX = 1000;
 
 /**
- * The end of a pass. `agreed`: all differences were repaired, or a dry run was successful; `unmended`: some
- * could not be repaired; `failed`: the pass was interrupted or refused; `busy`: one of the replicas was busy.
+ * The outcome of a pass. `agreed`: all differences were repaired, or a dry run succeeded; `unmended`: some
+ * differences could not be repaired; `failed`: the pass was interrupted or refused; `busy`: one of the
+ * replicas was busy.
  */
 export type PassEnd = "agreed" | "unmended" | "failed" | "busy";
 
@@ -94,7 +95,7 @@ export class AntiEntropy {
     this.#draw = options.draw;
   }
 
-  /** A peer has become live: a pass with it is due at once. */
+  /** Makes a pass due at once with a peer that has become live. */
   onReturned(peer: string, nowMs: number): void {
     const pair = this.#pair(peer);
     pair.dueMs = nowMs;
@@ -127,7 +128,7 @@ export class AntiEntropy {
     return due;
   }
 
-  /** A pass that this replica started at `beganMs` has ended. */
+  /** Called when a pass that this replica started has ended. Schedules the next pass. */
   onEnded(
     peer: string,
     { end, differing, beganMs }: { end: PassEnd; differing: number; beganMs: number },
@@ -162,12 +163,12 @@ export class AntiEntropy {
     return true;
   }
 
-  /** Whether no pass of a peer keeps this replica busy. */
+  /** Whether this replica is free, that is, not reserved for a peer's pass. */
   isFree(nowMs: number): boolean {
     return this.#lease === undefined || this.#lease.endMs <= nowMs;
   }
 
-  /** A peer's pass has ended. */
+  /** Frees this replica for other passes when a peer's pass has ended. */
   release(peer: string): void {
     if (this.#lease?.peer === peer) this.#lease = undefined;
   }

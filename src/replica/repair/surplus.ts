@@ -1,6 +1,6 @@
 /**
- * After a move, deletes the keys that now belong to other replicas. Requires: those replicas have all writes
- * of this replica, which the last step of the move ensures (`config/agreed.ts`).
+ * After a move, deletes the keys that now belong to other replicas. Requires: those replicas have all the
+ * writes that this replica stores. The last step of the move ensures this (`config/agreed.ts`).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -20,14 +20,14 @@ const BATCH_COUNT = 256;
 const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
 
 /**
- * The time from the end of a search for keys until the search is repeated. Why: a full disk may have refused
- * to delete some keys. Other keys may have expired while they were deleted, and left a tombstone afterwards.
+ * The pause between two searches for keys to delete. Why: a delete may have failed on a full disk, and a key
+ * that expires while it is being deleted may leave a tombstone.
  */
 const SEARCH_INTERVAL_MS = 1000;
 
 /**
- * A value that removes the record with which it is merged. Only the write-ahead log contains it. Disk format:
- * only append.
+ * A marker value that removes the record with which it is merged. The marker appears only in the write-ahead
+ * log. Disk format: only append.
  */
 const DROP = new Uint8Array([3]);
 
@@ -51,7 +51,7 @@ interface Stretch extends KeyRange {
   next: ByteString;
 }
 
-/** The keys on one replica that belong to others. */
+/** Deletes the local keys that belong to other replicas. */
 export class Surplus {
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
@@ -93,13 +93,12 @@ export class Surplus {
     this.#queue.apply(writes, (result) => {
       this.#isDeleting = false;
       if (result.kind === "applied") return;
-      // The search starts from the beginning again. Why: the disk has refused to delete entries before
-      // `next`.
+      // The search restarts from the beginning. Why: some entries before `next` could not be deleted.
       for (const stretch of this.#stretches) stretch.next = stretch.begin;
     });
   }
 
-  /** The next keys of a search; none between two searches. */
+  /** The deletes for the next batch of keys; empty during the pause between two searches. */
   #foreignKeys(): readonly StoreWrite[] {
     const writes: StoreWrite[] = [];
     const nowMs = this.#queue.now.monotonicMs;

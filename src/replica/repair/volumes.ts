@@ -1,9 +1,9 @@
 /**
- * Estimates the number and size of the keys whose copies on this replica count towards levels, for the plan
- * of a move. Uses the Merkle leaves and a sample of the records, and keeps no count of its own.
+ * Estimates the number and size of the keys for which this replica counts towards consistency levels, so that
+ * a move can be planned. Uses the Merkle leaves and a sample of the records, and keeps no count of its own.
  *
- * The keys of a hashed keyspace are spread evenly over its cells, so the share of empty cells shows how many
- * keys there are (linear counting, Whang et al. 1990). With 100,000 keys the error is usually below 1 %.
+ * The keys of a hashed keyspace are spread evenly over its cells, so the fraction of empty cells shows how
+ * many keys there are (linear counting, Whang et al. 1990). With 100,000 keys the error is usually below 1 %.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -14,7 +14,10 @@ import type { StoreReader } from "../../ports.ts";
 import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";
 import type { Gauges } from "./gauges.ts";
 
-/** The minimum time between updates of one estimate, and between any two updates, to limit the cost. */
+/**
+ * The minimum time between two updates of the same estimate. `TURN_MS` is the minimum time between any two
+ * updates. Both limit the cost of estimating.
+ */
 const LOOK_INTERVAL_MS = 1000;
 const TURN_MS = 100;
 
@@ -24,10 +27,10 @@ const SAMPLED_CELLS = 2;
 /** After this many updates, an estimate is updated only if its keyspace has changed. */
 const LOOKS_MIN = 64;
 
-/** Once the sample has more keys than this, older ones lose weight. */
+/** Once the sample has more keys than this, the weight of the older samples is halved. */
 const SAMPLED_KEYS_MAX = 4096;
 
-/** With fewer empty cells than this, an estimate from their number is unreliable. */
+/** With fewer empty cells than this, linear counting is unreliable. */
 const EMPTY_CELLS_MIN = 64;
 
 /**
@@ -40,7 +43,7 @@ const STRIDE = 104_729;
 interface Estimate {
   readonly keyspace: Keyspace;
   readonly leaves: KeyspaceLeaves;
-  /** The cells for which this replica counts towards levels. */
+  /** The cells for which this replica counts towards consistency levels. */
   readonly cells: Uint32Array;
   readonly sample: { cells: number; keys: number; bytes: number };
   next: number;
@@ -50,7 +53,7 @@ interface Estimate {
   changeCount: number;
 }
 
-/** The estimates of one replica. */
+/** Estimates the number and size of the keys in each keyspace on one replica. */
 export class Volumes {
   readonly #store: StoreReader;
   readonly #gauges: Gauges;
@@ -137,7 +140,7 @@ export class Volumes {
   }
 }
 
-/** The expected number of random keys that fill this many cells. */
+/** The expected number of random keys needed to make `filledCount` cells non-empty. */
 function keysFilling(filledCount: number, cellCount: number): number {
   let keys = 0;
   for (let count = 0; count < filledCount; count++) keys += cellCount / (cellCount - count);
