@@ -9,7 +9,7 @@ import type { Appended, MemberName } from "./messages.ts";
 export class Following {
   readonly #term: number;
   #matched = 0;
-  /** The latest round of reads from the leader. */
+  /** The latest ReadIndex round that the leader has sent. */
   #round = 0;
   #ackedMatch = -1;
   #isAnswerDue = false;
@@ -20,8 +20,8 @@ export class Following {
   }
 
   /**
-   * Whether to wait for the election of another member. True at most once for each name in a term, because
-   * that member may be unable to win.
+   * Whether this member should delay its own election in favour of `rival`. True at most once per rival and
+   * term, because the rival may be unable to win.
    */
   givesWayTo(rival: MemberName): boolean {
     if (this.#rival !== undefined && rival >= this.#rival) return false;
@@ -34,17 +34,17 @@ export class Following {
     return this.#matched;
   }
 
-  /** The log has the leader's entries up to `end`. All entries up to `savedIndex` are on disk. */
+  /** Records that the log matches the leader's up to `end`. All entries up to `savedIndex` are on disk. */
   onAppend(end: number, round: number, savedIndex: number): void {
     const isRepeated = end <= this.#matched;
     this.#matched = Math.max(this.#matched, end);
     this.#round = Math.max(this.#round, round);
-    // Repeated entries are answered too. Why: the first acknowledgement may be lost, and the leader must not
-    // mistake a slow disk for a dead member.
+    // Duplicate entries are acknowledged too. Why: the first acknowledgement may have been lost, and the
+    // leader must not mistake a slow disk for a dead member.
     if (end <= savedIndex || isRepeated) this.#isAnswerDue = true;
   }
 
-  /** A snapshot from the leader, which ends at `index`, replaced the log. */
+  /** Records that the log was replaced by a snapshot from the leader that ends at `index`. */
   onSnapshot(index: number): void {
     this.#matched = Math.max(this.#matched, index);
     this.#isAnswerDue = true;
@@ -61,8 +61,8 @@ export class Following {
 
   /** Rejects entries whose previous entry, at `index`, does not match. The leader continues from `next`. */
   reject(index: number, next: number): Appended {
-    // A rejection carries round 0. Why: the term may not be on disk yet, and only a member that remembers its
-    // term may confirm a round.
+    // A rejection carries round 0. Why: the term may not be on disk yet, and a member may confirm a ReadIndex
+    // round only after it has persisted its term.
     return { kind: "appended", term: this.#term, match: 0, round: 0, rejected: { index, next } };
   }
 }

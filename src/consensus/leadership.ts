@@ -15,12 +15,12 @@ import type { ReadRounds, ReadTicket } from "./read_rounds.ts";
 const HEARTBEATS_PER_TIMEOUT = 3;
 
 /**
- * Number of election timeouts from the start of a failed transfer until the leader may start another
- * unrequested one.
+ * After a failed leadership transfer, the leader starts no automatic transfer for this many election
+ * timeouts, counted from the start of the failed transfer.
  */
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
-/** The state and functions of a member that its leadership uses. */
+/** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
   readonly self: MemberName;
   readonly term: number;
@@ -28,8 +28,8 @@ export interface LeadershipOptions<C> {
   readonly timeoutMs: number;
   readonly batch: BatchLimits<C>;
   /**
-   * The rounds of reads. Their numbers continue across terms, so that an answer from an earlier term never
-   * confirms a later round.
+   * The ReadIndex rounds. Round numbers keep increasing across terms, so that an answer from an earlier term
+   * never confirms a later round.
    */
   readonly reads: ReadRounds;
   readonly nowMs: () => number;
@@ -39,7 +39,7 @@ export interface LeadershipOptions<C> {
   readonly emit: (effect: RaftEffect<C>) => void;
 }
 
-/** The parts of a leadership that other code may use. */
+/** The part of `Leadership` that code outside `Raft` may use. */
 export type LeaderView<C> = Pick<
   Leadership<C>,
   "lastedMs" | "mayHandOver" | "progressOf" | "holders" | "onSnapshot"
@@ -74,9 +74,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether this leader may start a transfer without a request. The leader pauses after a failed transfer.
-   * Why: the leader serves nothing during a transfer, and the next transfer may fail too, for example if all
-   * disks are full.
+   * Whether this leader may start an automatic leadership transfer. False for a while after a failed
+   * transfer. Why: the leader serves no requests during a transfer, and the next transfer may fail too, for
+   * example if all disks are full.
    */
   get mayHandOver(): boolean {
     const { nowMs, timeoutMs } = this.#options;
@@ -89,7 +89,7 @@ export class Leadership<C> {
   }
 
   /**
-   * Whether the first entry of this term is committed. Before that the leader does not know the commit index
+   * Whether the first entry of this term is committed. Until then, the leader does not know the commit index
    * (thesis, 6.4).
    */
   get hasCommitted(): boolean {
@@ -101,7 +101,7 @@ export class Leadership<C> {
   }
 
   /**
-   * Replicates to the members in the latest membership. New members get the log from `next` on, and report
+   * Updates the set of followers to the latest membership. New members get the log from `next` on, and report
    * which entries they lack.
    *
    * New learners wait until the change is committed. Why: a member that restarts in the same directory under
@@ -123,8 +123,8 @@ export class Leadership<C> {
   }
 
   /**
-   * Sends heartbeats, and prepares overdue entries to be sent again. False if no majority has answered for
-   * two timeouts.
+   * Sends heartbeats, and schedules overdue entries for retransmission. Returns false if no majority has
+   * answered within the last two election timeouts.
    */
   tick(): boolean {
     const { timeoutMs } = this.#options;
@@ -152,7 +152,10 @@ export class Leadership<C> {
     this.#options.reads.add(ticket);
   }
 
-  /** Sends members their next entries, or requests a snapshot for them. May start a round if reads wait. */
+  /**
+   * Sends each member its next entries, or requests a snapshot for it. May start a ReadIndex round if reads
+   * are waiting.
+   */
   replicate(): void {
     const nowMs = this.#options.nowMs();
     const { membershipIndex } = this.#log;
@@ -221,8 +224,8 @@ export class Leadership<C> {
       (voter) => voter === self ? savedIndex() : this.#progress.get(voter)!.match,
     );
     if (reached <= commit()) return commit();
-    // Only an entry of this term is committed by counting copies. Why: an entry of an earlier term can still
-    // be replaced, even if a majority has it on disk (Raft, figure 8).
+    // Only an entry of the current term is committed by counting replicas. Why: an entry of an earlier term
+    // can still be replaced, even if a majority has it on disk (Raft, figure 8).
     return this.#log.termAt(reached) === term ? reached : commit();
   }
 
@@ -235,8 +238,8 @@ export class Leadership<C> {
   }
 
   /**
-   * Starts a leadership transfer. False if `to` is not another voter. Without `to`: false if all other voters
-   * are silent.
+   * Starts a leadership transfer. Returns false if `to` is this member or not a voter, or if `to` is
+   * undefined and no other voter has answered recently.
    */
   transfer(to: MemberName | undefined): boolean {
     const { self, timeoutMs } = this.#options;
@@ -259,8 +262,9 @@ export class Leadership<C> {
   }
 
   /**
-   * Asks as many members to confirm the round as a majority needs, first those that have answered most
-   * recently. Members in `served` are not asked: the acknowledgements of their entries confirm the round.
+   * Asks just enough members for a majority to confirm the ReadIndex round, preferring those that answered
+   * most recently. Members in `served` are skipped: they confirm the round when they acknowledge their
+   * entries.
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;
@@ -284,7 +288,7 @@ export class Leadership<C> {
     if (tickets.length > 0) emit({ kind: "readable", tickets });
   }
 
-  /** Sends an empty append. Members answer it, and reject it if their log does not match. */
+  /** Sends these members an empty append, which they acknowledge, or reject if their log does not match. */
   #ask(names: readonly MemberName[]): void {
     const groups = new Map<number, MemberName[]>();
     for (const name of names) {

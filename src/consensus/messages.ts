@@ -7,9 +7,9 @@
  */
 
 /**
- * One member of a group: a replica id with the epoch of its data directory, such as `r1.8575b7b4`, and a
- * suffix if the member was replaced in this directory. A replica that has forgotten its votes or acknowledged
- * entries comes back under another name (HAZARD H17).
+ * The name of a group member: a replica id and the epoch of its data directory, such as `r1.8575b7b4`, plus a
+ * suffix if the member was replaced within the same directory. A replica that has lost its votes or
+ * acknowledged entries rejoins under a new name (HAZARD H17).
  */
 export type MemberName = string;
 
@@ -59,7 +59,7 @@ export interface Append<C> {
   readonly entries: readonly Entry<C>[];
   /** Entries up to this index are committed. */
   readonly commit: number;
-  /** The leader's latest round of reads. An acknowledgement confirms it (HAZARD H18). */
+  /** The leader's latest ReadIndex round. An acknowledgement confirms the round (HAZARD H18). */
   readonly round: number;
   /** Set if all receivers have acknowledged the entry at `previous_index` in this term (HAZARD H29). */
   readonly known?: true;
@@ -76,7 +76,7 @@ export interface Appended {
   readonly rejected?: { readonly index: number; readonly next: number };
 }
 
-/** Asks the receiver to start an election now, and to replace the leader. */
+/** Asks the receiver to start an election immediately, in order to take over the leadership. */
 export interface TimeoutNow {
   readonly kind: "timeout_now";
   readonly term: number;

@@ -9,7 +9,7 @@ export class Progress {
   match = 0;
   /** The next entry to send. Invariant: greater than `match`. */
   next: number;
-  /** The latest round of reads that the member has answered (HAZARD H18). */
+  /** The latest ReadIndex round that the member has confirmed (HAZARD H18). */
   round = 0;
   /** The time of the member's last answer; before the first answer, the time when this object was created. */
   heardMs: number;
@@ -67,14 +67,14 @@ export class Progress {
 
   /** The member's log does not match at `index`. Moves `next` back, but never to `match` or below. */
   onRejected({ index, next }: { readonly index: number; readonly next: number }): void {
-    // The rejection is outdated: `next` was moved back already, or the entry has matched since.
+    // The rejection is stale: `next` has already moved back, or the entry has since been acknowledged.
     if (index >= this.next || index <= this.match) return;
     this.next = Math.max(this.match + 1, Math.min(next, index));
     this.#inFlight = [];
     this.#isProbing = true;
   }
 
-  /** The acknowledgements are overdue. Moves `next` back, so that the entries are sent again. */
+  /** Moves `next` back, so that entries whose acknowledgement is overdue are sent again. */
   resend(): void {
     // Resending starts at the oldest append in flight, not at `match`. Why: `match` is 0 until the member has
     // answered once, and the leader's log may not go back that far.
@@ -83,7 +83,7 @@ export class Progress {
     this.#isProbing = true;
   }
 
-  /** The member has stored a snapshot up to `index`, or does not need it. */
+  /** Records that the member has stored a snapshot up to `index`, or does not need the snapshot. */
   onSnapshot(index: number, nowMs: number, { isStored }: { readonly isStored: boolean }): void {
     this.needsSnapshot = false;
     this.#inFlight = [];

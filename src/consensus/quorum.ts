@@ -1,10 +1,10 @@
-/** The arithmetic of majorities. @module */
+/** Majority calculations for a Raft group. @module */
 import type { MemberName, Membership } from "./messages.ts";
 
-/** The membership that a member knows before it has heard from its group. */
+/** The empty membership, which a member uses until it has heard from its group. */
 export const NO_MEMBERS: Membership = { voters: [], learners: [] };
 
-/** The number of votes that a majority needs. */
+/** The number of votes that make a majority. */
 export function majorityOf(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1;
 }
@@ -27,8 +27,9 @@ export function reachedByMajority(
 }
 
 /**
- * Whether one change is enough for the new membership: at most one voter is added or removed, so that every
- * old majority overlaps every new one (Raft thesis, 4.1). Any number of learners may change.
+ * Whether the membership can change from `from` to `to` in one step. At most one voter may be added or
+ * removed, so that every old majority overlaps every new one (Raft thesis, 4.1). Any number of learners may
+ * change.
  */
 export function isOneStep(from: Membership, to: Membership): boolean {
   const gone = from.voters.filter((voter) => !to.voters.includes(voter)).length;

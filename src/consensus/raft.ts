@@ -14,16 +14,16 @@
  * ```
  *
  * **Driving a member.** The class is synchronous. `tick`, `receive`, `propose`, `read` and `onSaved` change
- * it, `flush` ends a turn, and `take` returns the effects to carry out. One turn sends each member at most
- * one message with entries, and requests at most one save. Acknowledgements and votes wait until the disk
- * has stored the entries or the vote (`onSaved`). The leader sends entries while its own disk writes. Its own
- * copy counts towards the majority when the write is done (thesis, 10.2.1).
+ * its state, `flush` ends a batch of such events, and `take` returns the effects to carry out. One batch
+ * sends each member at most one message with entries, and requests at most one save. Acknowledgements and
+ * votes wait until the entries or the vote are on disk (`onSaved`). The leader sends entries in parallel with
+ * its own disk write. Its own copy counts towards the majority when the write is done (thesis, 10.2.1).
  *
  * **Pitfalls.**
- * - Only entries of the leader's own term are committed by counting copies; earlier entries are committed
+ * - Only entries of the leader's own term are committed by counting replicas; earlier entries are committed
  *   with them (Raft, 5.4.2, figure 8).
  * - A new leader does not know the commit index until its first entry is committed. Reads wait (6.4).
- * - A read joins only a round whose messages are sent after the read arrived (HAZARD H18).
+ * - Only a ReadIndex round that starts after a read has arrived can confirm the read (HAZARD H18).
  * - Except in a leadership transfer, a member that hears from its leader refuses candidates of later terms
  *   (4.2.3), and a candidate asks for pre-votes before it raises its term (9.6). So a member that returns
  *   after a partition does not disrupt the group.
@@ -66,7 +66,7 @@ export class Raft<C> {
   #leader: MemberName | undefined;
   /** Invariant: every entry up to this index is on the disks of a majority, and never changes. */
   #commit: number;
-  /** Invariant: defined exactly while this member is the leader. */
+  /** Invariant: defined if and only if this member is the leader. */
   #leading: Leadership<C> | undefined;
 
   /** The state of this member as a follower in the current term. */
@@ -76,7 +76,7 @@ export class Raft<C> {
   /** The candidate that gets this member's vote when the vote is on disk. */
   #votePending: MemberName | undefined;
 
-  /** Whether the copy of the state is complete and correct. If not, this member must not become leader. */
+  /** Whether the local state machine is complete and correct. If not, this member must not become leader. */
   isComplete = true;
 
   constructor(options: RaftOptions<C>) {
@@ -133,7 +133,7 @@ export class Raft<C> {
     return this.#leading !== undefined && this.#leading.hasCommitted && !this.#leading.isTransferring;
   }
 
-  /** On a leader: the cause of its election. On others: the cause that their next election would have. */
+  /** The cause of the election that this leader won or, on any other member, of its next election. */
   get cause(): ElectionCause {
     return this.#timer.cause;
   }
@@ -208,12 +208,12 @@ export class Raft<C> {
     return true;
   }
 
-  /** Starts a leadership transfer to `to`, or to any suitable voter. False if none can start. */
+  /** Starts a leadership transfer to `to`, or to any suitable voter. False if no transfer can start. */
   transfer(to?: MemberName): boolean {
     return this.#leading !== undefined && !this.#leading.isTransferring && this.#leading.transfer(to);
   }
 
-  /** A member became unreachable. If it was the leader, this member shortens its wait for an election. */
+  /** Handles an unreachable member. If that member is the leader, shortens the wait for an election. */
   onUnreachable(name: MemberName): void {
     if (name !== this.#leader || this.#leading !== undefined) return;
     mark("raft: the connection to the leader broke");
@@ -225,7 +225,7 @@ export class Raft<C> {
     this.#timer.shorten(this.#nowMs, cause);
   }
 
-  /** A save ended. `isStored` is false if the disk had no room. */
+  /** Handles the completion of a save. `isStored` is false if the disk was full. */
   onSaved(ticket: SaveTicket, { isStored }: { readonly isStored: boolean }): void {
     if (!isStored) mark("raft: the disk has no room for the log");
     this.#saves.end(ticket, { isStored });
@@ -241,8 +241,8 @@ export class Raft<C> {
   }
 
   /**
-   * A snapshot from the leader replaces the whole log. Requires: the snapshot is on disk, and the log has no
-   * committed entry after it.
+   * Replaces the whole log with a snapshot from the leader. Requires: the snapshot is on disk, and the log
+   * has no committed entry after the snapshot.
    */
   restore(begin: LogBegin): void {
     this.#log.restore(begin);
@@ -252,12 +252,12 @@ export class Raft<C> {
     this.#answerLeader();
   }
 
-  /** Another member knows that this entry is committed. No effect if the log lacks the entry. */
+  /** Commits up to an entry that another member reports as committed, unless the log lacks that entry. */
   onCommitted({ index, term }: { readonly index: number; readonly term: number }): void {
     if (index > this.#commit && this.#log.termAt(index) === term) this.#commitUpTo(index);
   }
 
-  /** Ends a turn: a leader sends new entries. New entries, term and vote are written to disk in one save. */
+  /** Ends a batch of events: a leader sends its new entries, and one save writes entries, term and vote. */
   flush(): void {
     this.#leading?.replicate();
     const save = this.#saves.next(this.state, this.#log.lastIndex);
@@ -473,7 +473,7 @@ export class Raft<C> {
   #truncate(index: number): void {
     assert(
       index > this.#commit,
-      () => `${this.#leader} replaces entry ${index}, which is committed`,
+      () => `${this.#leader} tries to replace entry ${index}, which is committed`,
     );
     this.#log.truncate(index);
     this.#saves.truncate(index);

@@ -8,7 +8,7 @@ import type { Entry, MemberName, Membership } from "./messages.ts";
 export interface LogBegin {
   readonly index: number;
   readonly term: number;
-  /** The membership as of this entry or, after a restart, as of a later applied one. */
+  /** The membership as of this entry. After a restart, it may be the membership of a later applied entry. */
   readonly membership: Membership;
 }
 
@@ -17,7 +17,7 @@ export class RaftLog<C> {
   #begin: LogBegin;
   /** Invariant: the entry at `i` has the index `#begin.index + 1 + i`; terms never decrease. */
   #entries: Entry<C>[];
-  /** Invariant: every change of the membership among the entries, ascending. */
+  /** Invariant: lists every membership change in `#entries`, in ascending order of index. */
   #memberships: { readonly index: number; readonly membership: Membership }[] = [];
 
   constructor(begin: LogBegin, entries: readonly Entry<C>[] = []) {
@@ -26,7 +26,7 @@ export class RaftLog<C> {
     for (const entry of entries) this.append(entry);
   }
 
-  /** The entry before the first kept one; index 0 if there is none. */
+  /** The entry before the first retained entry; its index is 0 if nothing was compacted. */
   get begin(): LogBegin {
     return this.#begin;
   }
@@ -54,16 +54,16 @@ export class RaftLog<C> {
     return this.#memberships.at(-1)?.index ?? this.#begin.index;
   }
 
-  /** The membership as of this entry. Requires: the entry is kept, or is the last one compacted. */
+  /** The membership as of `index`. Requires: the entry is retained, or is the last compacted entry. */
   membershipAt(index: number): Membership {
     return this.#memberships.findLast((change) => change.index <= index)?.membership ??
       this.#begin.membership;
   }
 
   /**
-   * Whether a member is a voter, or its removal is not committed yet. Why: if only the removed member has the
-   * entry with its removal, that member votes for no other member. The others may need its vote, so the
-   * removed member must be able to win an election.
+   * Whether a member is a voter, or was removed by an entry that is not committed yet. Why: if only the
+   * removed member has that entry, it refuses to vote for the others, because their logs are shorter. They
+   * may need its vote, so the removed member must be able to win an election itself.
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;
@@ -90,7 +90,7 @@ export class RaftLog<C> {
     return index > commit && this.termAt(index) !== term && commit < keptFrom;
   }
 
-  /** The entry at `index`. Requires: the entry is kept. */
+  /** The entry at `index`. Requires: the entry is in the log and has not been compacted. */
   entryAt(index: number): Entry<C> {
     const entry = this.#entries[index - this.#begin.index - 1];
     assert(
@@ -162,8 +162,8 @@ export class RaftLog<C> {
   }
 
   /**
-   * The index of the first kept entry with the same term as the entry at `index`. After a rejection the
-   * leader goes back by a whole term (Raft, 5.3).
+   * The index of the first retained entry with the same term as the entry at `index`. After a rejection, the
+   * leader skips back over that whole term (Raft, 5.3).
    */
   firstOfTermAt(index: number): number {
     const term = this.termAt(index);

@@ -22,9 +22,9 @@ export interface RaftOptions<C> {
   readonly log: RaftLog<C>;
   /** The commit index, if known. Default: the last compacted entry. */
   readonly commit?: number;
-  /** Draws the election timeouts. */
+  /** The source of randomness for election timeouts. */
   readonly random: Random;
-  /** Members wait for a leader for one to two of these timeouts. `campaignSoon` shortens the wait. */
+  /** A member waits one to two times this long for a leader. `campaignSoon` shortens the wait. */
   readonly electionTimeoutMs: number;
   readonly batch: BatchLimits<C>;
   readonly witness?: RaftWitness<C>;

@@ -10,7 +10,7 @@
 /** The maximum number of rounds in flight. At this limit, new reads wait and share the next round. */
 const ROUNDS_MAX = 4;
 
-/** Identifies a waiting read. The caller chooses it. */
+/** Identifies a waiting read. The caller chooses the number. */
 export type ReadTicket = number;
 
 /** The waiting reads of one leader. */
@@ -54,7 +54,7 @@ export class ReadRounds {
     return tickets;
   }
 
-  /** The leadership has ended. Returns the reads that were not confirmed. */
+  /** Drops all waiting reads when the leadership ends, and returns them. */
   abandon(): readonly ReadTicket[] {
     const tickets = [...this.#begun.flatMap((each) => each.tickets), ...this.#collected];
     this.#begun.length = 0;

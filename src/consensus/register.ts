@@ -1,9 +1,9 @@
 /**
- * A value on which the members of a cluster agree, and which changes rarely: each change is one decision of
- * Paxos (Lamport 2001). Unlike a Raft group, the register needs no leader and no heartbeats.
+ * A replicated register for a value that changes rarely. Each change is one instance of single-decree Paxos
+ * (Lamport 2001), so unlike a Raft group, the register needs no leader and no heartbeats.
  *
- * Changes are numbered. Value n determines the voters for change n + 1, so that the members themselves can be
- * changed. A voter accepts only proposals for the next change, and each of its answers contains the newest
+ * Changes are numbered. Value n determines the voters for change n + 1, so that the membership itself can
+ * change. A voter accepts only proposals for the next change, and each of its answers contains the newest
  * value that it knows. A proposer that finds an accepted value must propose it again, because that value may
  * have been chosen.
  *
@@ -12,7 +12,7 @@
  * @module
  */
 
-/** Orders proposals: the greater round wins, then the greater id of the proposer. */
+/** Orders proposals: the higher round wins, and the higher proposer id breaks a tie. */
 export interface Ballot {
   readonly round: number;
   readonly by: string;
@@ -31,7 +31,7 @@ export interface VoterState<Value> {
   readonly promised?: Ballot;
   /** The last accepted proposal for the next change. */
   readonly accepted?: Proposal<Value>;
-  /** Set while a voter with a new disk has no vote. */
+  /** Set while a voter with a new disk is not allowed to vote. */
   readonly abstains?: true;
   /** Set if the vote is restored only for the next change. After that the voter abstains again. */
   readonly abstainsLater?: true;
@@ -43,7 +43,7 @@ export interface Proposal<Value> {
   readonly value: Value;
 }
 
-/** A question to a voter. `number` is the number of the change. */
+/** A request to a voter. `number` is the sequence number of the change. */
 export type Question<Value> =
   | { readonly kind: "prepare"; readonly number: number; readonly ballot: Ballot }
   | ({ readonly kind: "accept"; readonly number: number } & Proposal<Value>)
@@ -104,14 +104,14 @@ export type Outcome<Value> =
 
 /** Options of a proposal. */
 export interface ProposeOptions<Value> {
-  /** The newest value that the proposer knows. The voters of this value decide about the next one. */
+  /** The newest value that the proposer knows. The voters listed in this value choose the next value. */
   readonly chosen: Chosen<Value>;
   readonly value: Value;
   readonly ballot: Ballot;
   readonly voters: readonly string[];
   /**
-   * The members that learn a chosen value first: those that the value does not remove. Requires: the result
-   * is not empty.
+   * Returns the members that remain after a value is chosen; they are the first to learn the value. Requires:
+   * the result is not empty.
    */
   readonly stayingIn: (value: Value) => readonly string[];
   /** Sends a question to one voter; undefined if it does not answer. */
@@ -129,9 +129,9 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
   if (accepted.kind === "chosen") return accepted;
   if (accepted.kind !== "granted") return { ...accepted, mayHappen: true };
   const next = { number, value };
-  // Wait until a remaining member knows the value. Why: removed members, such as the proposer, may stop as
-  // soon as they know the value, without telling another member. The other members learn the value when they
-  // next ask a member.
+  // Wait until a remaining member knows the value. Why: removed members, possibly including the proposer, may
+  // stop as soon as they know the value, without passing it on. The other members learn the value the next
+  // time they contact a member that knows it.
   const learned = await poll({ ...options, voters: options.stayingIn(value) }, {
     kind: "learn",
     chosen: next,
@@ -149,9 +149,11 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
 const RECOVERY_ROUNDS = 1000;
 
 /**
- * Restores the vote of the voter `by`, which lost its disk. Returns its new state, or undefined if this is not
- * possible now. `others` are all other voters. Each must first promise a ballot or abstain, so that a forgotten
- * vote can no longer make a proposal win unless one of them has accepted it.
+ * Restores the vote of the voter `by`, which has lost its disk. Returns the voter's new state, or undefined
+ * if the vote cannot be restored now.
+ *
+ * `others` lists all other voters. Each of them must first promise a ballot or abstain, so that a forgotten
+ * vote can no longer make a proposal win unless one of the other voters has accepted that proposal.
  */
 export async function recoverVote<Value>(
   { chosen, by, others, ask }: Pick<ProposeOptions<Value>, "chosen" | "ask"> & {
@@ -162,7 +164,7 @@ export async function recoverVote<Value>(
   const number = chosen.number + 1;
   const prepare = (ballot: Ballot) =>
     Promise.all(others.map((voter) => askCurrent(ask, voter, { kind: "prepare", number, ballot }, chosen)));
-  // A voter that has promised any other ballot refuses this one, and its answer has the promise.
+  // This ballot is the lowest possible, so a voter with a promise refuses it and reports that promise.
   const asked = await prepare({ round: 0, by: "" });
   if (asked.includes(undefined)) return undefined;
   const promisedRounds = asked.map((answer) => answer?.promised?.round ?? 0);
@@ -172,9 +174,9 @@ export async function recoverVote<Value>(
   );
   if (known.length < others.length) return undefined;
   const accepted = lastAccepted(known);
-  // With an accepted value, the vote is restored only for the next change. Why: that value may be chosen. The
-  // voter may have known the outcome, and may have forgotten votes on later changes. If no other voter has
-  // accepted a value, there are no such votes.
+  // If another voter has accepted a value, the vote is restored only for the next change. Why: that value may
+  // have been chosen, and this voter may have learned it and then cast votes on later changes, which it has
+  // forgotten. If no other voter has accepted a value, no such votes exist.
   return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
 }
 
@@ -202,7 +204,7 @@ function poll<Value>(
   const majority = Math.floor(voters.length / 2) + 1;
   const granted = new Map<string, Answer<Value>>();
   let openCount = voters.length;
-  /** The greatest round of a ballot above the proposer's ballot. */
+  /** The highest round among the promised ballots that exceed the proposer's ballot. */
   let round: number | undefined;
   const onAnswer = (voter: string, answer: Answer<Value> | undefined): void => {
     openCount--;
@@ -223,7 +225,7 @@ function poll<Value>(
   return promise;
 }
 
-/** Asks a voter. If the voter does not know the value `chosen` yet, sends it this value and asks again. */
+/** Asks a voter. If the voter does not know `chosen` yet, sends `chosen` to the voter and asks again. */
 async function askCurrent<Value>(
   ask: ProposeOptions<Value>["ask"],
   voter: string,

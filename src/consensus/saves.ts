@@ -7,10 +7,10 @@ export interface HardState {
   readonly vote: MemberName | undefined;
 }
 
-/** Identifies a save until it ends. */
+/** Identifies a save while it is in progress. */
 export type SaveTicket = number;
 
-/** A save that begins. `state` is undefined if it is on disk already. */
+/** The next save to write. `state` is undefined if the term and vote do not need to be written. */
 export interface NextSave {
   readonly ticket: SaveTicket;
   readonly first: number;
@@ -21,7 +21,8 @@ interface Save {
   readonly state: HardState | undefined;
   readonly first: number;
   /**
-   * The last entry; less than `first` if the save has no entries, or if all of them were truncated meanwhile.
+   * The index of the last entry; less than `first` if the save has no entries, or if all of them have since
+   * been truncated.
    */
   last: number;
 }
@@ -30,7 +31,7 @@ interface Save {
 export class Saves {
   /** The term and vote on disk. */
   #state: HardState;
-  /** The last term and vote that were given to the disk; after a refused save, those on disk. */
+  /** The last term and vote that were submitted to the disk. A failed save resets this field to `#state`. */
   #submitted: HardState;
   /** Invariant: all entries up to this index are on disk. */
   #index: number;
@@ -101,7 +102,7 @@ export class Saves {
     return ticket;
   }
 
-  /** A save ended. If the disk had no room, the parts that are still current must be written again. */
+  /** Records the end of a save. If the disk was full, the parts that are still current are written again. */
   end(ticket: SaveTicket, { isStored }: { readonly isStored: boolean }): void {
     const save = this.#pending.get(ticket);
     if (save === undefined) return;
@@ -116,7 +117,8 @@ export class Saves {
       return;
     }
     if (state !== undefined) this.#state = state;
-    // `#index` advances only without a gap. Why: entries after a gap are not part of the log yet.
+    // `#index` advances only over contiguous entries. Why: entries after a gap are not part of the stored log
+    // yet.
     if (last >= first && first <= this.#index + 1) this.#index = Math.max(this.#index, last);
   }
 

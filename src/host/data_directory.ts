@@ -71,8 +71,8 @@ export function checkKeys(engine: Engine, config: ClusterConfig): void {
   const problem = keysProblem(stored, config);
   if (problem !== undefined) throw new DirectoryError(problem);
   const write = keysWrite(stored, config);
-  // The write is not awaited. Why: the log keeps the order, so the record is durable before any data of a new
-  // keyspace. If the disk is full, a later start writes the record.
+  // The write is not awaited. Why: the WAL preserves the order of writes, so the record is durable before any
+  // data of a new keyspace. If the disk is full, the record is written at a later startup.
   if (write !== undefined) engine.apply([write], () => {});
 }
 

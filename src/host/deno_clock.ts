@@ -3,7 +3,7 @@ import type { Entropy, Now } from "../ports.ts";
 
 /** The clock of this machine. */
 export class DenoClock {
-  /** Clock skew set by a fault: positive if this replica's wall clock is ahead of the machine's. */
+  /** Injected clock skew: positive if this replica's wall clock is ahead of the machine's clock. */
   skewMs = 0;
 
   /** The current time. Monotonic milliseconds count from the start of the process. */

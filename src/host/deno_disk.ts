@@ -1,5 +1,5 @@
 /**
- * The `Disk` port for a directory of the machine. New files are readable only by their owner, except on
+ * Implements the `Disk` port on a local directory. New files are readable only by their owner, except on
  * Windows.
  * @module
  */
@@ -63,7 +63,7 @@ export class DenoDisk implements Disk {
   rename(from: string, to: string): Promise<void> {
     return this.#run(async () => {
       await this.#takeAway(from, (path) => Deno.rename(path, this.#path(to)));
-      // An operator may remove a damaged table that was set aside.
+      // Quarantined `damaged-` tables are not tracked, because an operator may delete them.
       if (!to.startsWith("damaged-")) this.#names.add(to);
     });
   }
@@ -95,8 +95,8 @@ export class DenoDisk implements Disk {
   }
 
   /**
-   * Checks that the locked directory still exists with all known files. If not, resolves to the error with
-   * which running and later calls fail, except reads of open files.
+   * Checks that the locked directory still exists and contains all known files. If not, resolves to an error,
+   * with which all pending and future calls also fail, except reads of open files.
    *
    * The lock file identifies the directory. Why: while that file is open, no other file can get its inode.
    */
@@ -113,7 +113,7 @@ export class DenoDisk implements Disk {
       return missing === undefined ? undefined : this.#lose(missingFileText(this.directory, missing));
     } catch (cause) {
       if (codeOf(cause) === undefined) throw cause;
-      // The directory may still be intact. The next check may tell.
+      // The directory may still be intact, so leave the decision to the next check.
       return undefined;
     }
   }
@@ -189,8 +189,8 @@ export class DenoDisk implements Disk {
   }
 
   /**
-   * Whether a file exists, was removed from `#names`, or cannot be checked. Synchronous, so that `#names`
-   * cannot change in between.
+   * Whether a file exists. Also true if the file is no longer in `#names`, or cannot be checked. The check is
+   * synchronous, so that `#names` cannot change while it runs.
    */
   #exists(name: string): boolean {
     if (!this.#names.has(name)) return true;
@@ -231,7 +231,7 @@ class DenoDiskFile implements DiskFile {
   readonly #file: Deno.FsFile;
   readonly #name: string;
   readonly #disk: DenoDisk;
-  /** The operating system's file position. Saves a seek before each sequential write. */
+  /** The operating system's file position. Tracking it avoids a seek before each sequential write. */
   #position = 0;
   #unsyncedBytes = 0;
 
@@ -327,7 +327,7 @@ export async function syncDirectory(directory: string): Promise<void> {
   await handle.sync();
 }
 
-/** Device and inode of a file or directory; always equal on systems that do not report them. */
+/** Device and inode of a file or directory. On systems that report neither, all files get the same result. */
 function inodeOf({ dev, ino }: Deno.FileInfo): string {
   return `${dev}:${ino}`;
 }

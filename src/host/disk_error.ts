@@ -66,8 +66,8 @@ function remedyFor(code: string | undefined): string {
     return "make the user who runs the replica the owner of the directory, with write permission, and start again";
   }
   if (code === "ENOSPC" || code === "EDQUOT") return "make room, and start again";
-  if (code === "EMFILE") return "allow the process more open files (ulimit -n), and start again";
+  if (code === "EMFILE") return "raise the limit on open files (ulimit -n), and start again";
   if (code === "ENFILE") return "the machine has too many open files: close some programs, and start again";
   return "check the system log (dmesg); start again when the disk works, or choose another directory with --data DIR, " +
-    "which is then filled from the other replicas";
+    "which is then rebuilt from the other replicas";
 }

@@ -1,6 +1,6 @@
 /**
- * The active faults of this replica, each with its end time. Faults are kept only in memory, so none
- * outlives the process. The transport asks for the faults of each link and applies them.
+ * The injected faults that are active on this replica, each with its end time. Faults are kept only in
+ * memory, and the transport applies them to each link.
  * @module
  */
 import { unreachable } from "../base/assert.ts";
@@ -20,11 +20,11 @@ export interface FaultsOptions {
   readonly memberIds: readonly ReplicaId[];
   /** The current monotonic time. */
   nowMs(): number;
-  /** Calls `wake` once after `delayMs`. The returned function cancels it. */
+  /** Calls `wake` once after `delayMs`. The returned function cancels the timer. */
   after(delayMs: number, wake: () => void): () => void;
   /** A random number from 0 to 1 (exclusive). */
   draw(): number;
-  /** Called after each change of the faults. */
+  /** Called whenever the set of active faults changes. */
   onChange(): void;
 }
 
@@ -66,8 +66,8 @@ export class Faults implements LineFaults {
   }
 
   /**
-   * Sets a fault, or returns the reason for refusing it. Several cuts can be active. Any other fault replaces
-   * the active fault of the same kind.
+   * Injects a fault, or returns the reason for refusing it. Several `cut` faults can be active at once. Any
+   * other fault replaces the active fault of the same kind.
    */
   set(fault: Fault, durationMs: number): Failure | undefined {
     const refusal = fault.kind === "cut" ? this.#peersProblem(fault.peers) : undefined;
@@ -180,7 +180,7 @@ export class Faults implements LineFaults {
 
 const CLEAR: Obstacle = { cutsIn: false, cutsOut: false, holds: false, delayMs: 0, isLost: undefined };
 
-/** Whether the new fault replaces the older one. A cut replaces only an equal cut, to change its end time. */
+/** Whether `newer` replaces `older`. A `cut` replaces only an identical `cut`, to change its end time. */
 function isReplaced(older: Fault, newer: Fault): boolean {
   if (older.kind !== "cut" || newer.kind !== "cut") return older.kind === newer.kind;
   return older.way === newer.way && older.peers.join() === newer.peers.join();

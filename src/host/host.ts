@@ -35,18 +35,18 @@ import { pickPlaces, type Places } from "./open_files.ts";
 import { isSameStore, OpenStore, type Replacement, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
 
-/** Longest time that a stop waits for another replica to take over leadership. */
+/** Maximum time that a shutdown waits for another replica to take over leadership. */
 const HAND_OVER_MS = 500;
 
-/** Longest time that a stop waits for requests in flight. */
+/** Maximum time that a shutdown waits for requests in flight. */
 const DRAIN_MS = 2000;
 
-/** Longest time that a stop waits for connections to close, after `DRAIN_MS`. */
+/** Maximum time that a shutdown waits for connections to close, after `DRAIN_MS`. */
 const CLOSE_MS = 500;
 
 /**
- * Starts the HTTP server if the replica has an HTTP address. With `refusal` the server answers every request
- * that passes the access checks with this failure.
+ * Starts the HTTP server if the replica has an HTTP address. If `refusal` is given, the server returns that
+ * failure for every request that passes the access checks.
  */
 type StartHttp = (transport: TcpTransport, refusal?: Failure) => Promise<HttpServing | undefined>;
 
@@ -69,8 +69,8 @@ interface Parts {
 export class Host {
   readonly epoch: string;
   /**
-   * Resolves when the replica has read its directory, listens, and has tried to connect to each peer. Never
-   * resolves if a peer has rejected this replica by then.
+   * Resolves when the replica has read its directory, is listening, and has tried to connect to each peer.
+   * Never resolves if a peer has rejected this replica by then.
    */
   readonly ready: Promise<void>;
   readonly #options: HostOptions;
@@ -91,10 +91,9 @@ export class Host {
   }
 
   /**
-   * Recovers the directory, or continues with the open `store` of the previous replica, and starts to listen.
-   * Throws `TooFewFilesError`, `DirectoryInUseError`, `DirectoryError`, `CorruptionError`,
-   * `HttpAddressError`, disk errors, and errors of `Deno.listen`. After an error nothing that it started is
-   * left running.
+   * Recovers the directory, or reuses the open `store` of the previous replica, and starts listening. Throws
+   * `TooFewFilesError`, `DirectoryInUseError`, `DirectoryError`, `CorruptionError`, `HttpAddressError`, disk
+   * errors, and errors of `Deno.listen`. A failed start leaves nothing running.
    */
   static async start(options: HostOptions, store?: OpenStore): Promise<Host> {
     const lost = Promise.withResolvers<DirectoryLostError>();
@@ -172,7 +171,7 @@ export class Host {
     const digest = digestOf(config);
     const gauge = new MachineGauge(dataDirectory);
     const warnings = new Warnings((name, text) => {
-      if (text === undefined) log.write("info", "a warning has ended", { warning: name });
+      if (text === undefined) log.write("info", "a warning was cleared", { warning: name });
       else log.write("warn", text, { warning: name });
     });
     const replica = new Replica({
@@ -221,7 +220,7 @@ export class Host {
       guarded(() => runner.feed({ kind: "request", id: requestId, request }))()
     );
     const members = new MemberClient(config);
-    /** Undefined if the configuration does not allow faults: the replica then refuses the request. */
+    /** Answers a fault request. Returns undefined if faults are disabled, and the replica then refuses it. */
     const answerFault = (request: FaultRequest): Result<Reply, Failure> | undefined => {
       if (faults === undefined) return undefined;
       const hadFaults = faults.list().length > 0;
@@ -391,8 +390,8 @@ export class Host {
 
   /**
    * Stops serving because the directory is lost. The outcome of requests in flight is unknown, and peers see
-   * a dead replica. Later requests are refused with the reason, because the log file may have been in that
-   * directory.
+   * a dead replica. Later requests are refused with a message that gives the reason, because the log file may
+   * have been lost with the directory.
    */
   #stopServing(loss: DirectoryLostError): Promise<void> {
     return this.#stoppedServing ??= this.#refuseAll(loss);
@@ -410,7 +409,7 @@ export class Host {
     await Promise.all([this.#transport.stop({ drainMs: 0 }), this.#http?.stop({ drainMs: 0 })]);
     // Close the engine. Why: a removed file uses disk space until it is closed.
     await store.engine.close().catch((cause) => {
-      // The engine's last write fails with the loss that is already being handled.
+      // The engine's last write fails with this same `DirectoryLostError`, which is already being handled.
       if (cause !== loss) throw cause;
     });
     onLost?.(refusal.message);
@@ -437,9 +436,9 @@ export class Host {
   }
 
   /**
-   * Completes the requests in flight, for a limited time, and closes the store and all connections. With
-   * `isReplaced` the clients stay connected, and wait for the next replica of this process. `next` has the
-   * options of that replica. If that replica can use the store, returns the store instead of closing it.
+   * Drains the requests in flight for a limited time, then closes the store and all connections. If
+   * `isReplaced` is set, clients stay connected and wait for the replacement replica, whose options are in
+   * `next`. If the replacement can reuse the store, returns the store instead of closing it.
    */
   async stop(
     { isReplaced = false, next }: { readonly isReplaced?: boolean; readonly next?: Replacement } = {},
@@ -449,7 +448,7 @@ export class Host {
     const loss = await store.disk.findLoss();
     if (loss !== undefined) await this.#stopServing(loss);
     this.#isStopping = true;
-    // A paused replica could not complete its requests.
+    // End injected faults, because a paused replica cannot complete its requests.
     faults?.heal();
     // Transfer leadership before the stop. Why: otherwise clients of strong keyspaces would have to wait for
     // an election.
@@ -465,13 +464,13 @@ export class Host {
     await Promise.race([drained, late.promise]);
     clearTimeout(timer);
     stopTicking();
-    // A pause may have been injected since, and a runner cannot be paused twice.
+    // A pause may have been injected during the drain, and a runner cannot be paused twice.
     faults?.heal();
     if (this.#stoppedServing !== undefined) store.disk.close();
     // The store is not passed on after a failure, such as a damaged table. Why: a failed replica cannot be
     // paused.
     else if (next !== undefined && !runner.isBusy && isSameStore(this.#options, next)) {
-      // Why: this replica must write nothing after the next one has read the store.
+      // Pause the runner. Why: this replica must not write after its replacement has read the store.
       runner.pause();
       await store.engine.settle();
       return store;

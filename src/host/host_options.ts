@@ -22,19 +22,19 @@ export interface HostOptions {
   readonly log: Log;
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
-  /** Tables that are known to be damaged. The start replaces them. */
+  /** Tables that are known to be damaged. They are replaced at startup. */
   readonly damaged?: readonly string[];
-  /** Injected faults that the previous replica of this process had. */
+  /** Injected faults that carry over from the replica that this process ran before. */
   readonly faults?: readonly ActiveFault[];
   /** Called when the replica must stop, after a disk error, damaged data or a bug. */
   readonly halt: (cause: unknown) => void;
-  /** Schedules the requests of HTTP and wire protocol clients. Default: a scheduler of this replica. */
+  /** Schedules the requests of HTTP and TCP clients. By default the replica creates its own scheduler. */
   readonly turns?: AnswerTurns;
   /** Starts to serve peers and clients over TCP. Default: a transport that stops with this replica. */
   readonly openWire?: (options: TransportOptions) => TcpTransport;
   /** Starts to serve HTTP. Default: a server that stops with this replica. */
   readonly openHttp?: (options: Parameters<typeof HttpServer.start>[0]) => Promise<HttpServing>;
-  /** Answers requests about the agreed configuration; absent if there is none. */
+  /** Answers requests about the agreed configuration; absent if the cluster has no such configuration. */
   readonly configure?: (request: ConfigRequest) => Promise<Result<Reply, Failure>>;
   /** Adds and removes members while the cluster runs; absent if a cluster file lists the members. */
   readonly view?: LiveView;

@@ -42,8 +42,8 @@ export class LocalClient {
   }
 
   /**
-   * Ends the requests in flight, and refuses later ones. Why: an event stream may outlive the replica, which
-   * must then no longer use its store.
+   * Fails the requests in flight, and refuses later ones. Why: an event stream may outlive the replica, and a
+   * stopped replica must not use its store.
    */
   end(selfId: ReplicaId): void {
     this.#refusal = {
@@ -51,7 +51,7 @@ export class LocalClient {
       message: `${selfId} has stopped; connect again, or use another replica`,
       elsewhere: true,
     };
-    const message = `${selfId} stopped before it answered; the request may have happened`;
+    const message = `${selfId} stopped before it answered; the request may have taken effect`;
     for (const resolve of this.#waiting.values()) resolve(fail({ code: "timeout", message }));
     this.#waiting.clear();
   }

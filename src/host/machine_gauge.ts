@@ -7,7 +7,7 @@ import { logNumbers } from "../storage/log/wal.ts";
 /** Measurements are cached for this long, because they need system calls and clients may poll the status. */
 const FRESH_MS = 1000;
 
-/** Size of a file system, and the free space for this user. */
+/** The size of a file system, and the free space available to the current user. */
 export interface DiskRoom {
   readonly bytes: number;
   readonly freeBytes: number;
@@ -19,12 +19,12 @@ export function diskRoom(path: string): DiskRoom | undefined {
     const { bsize, blocks, bavail } = statfsSync(path);
     return { bytes: bsize * blocks, freeBytes: bsize * bavail };
   } catch {
-    // The system has no such call, or the directory was removed.
+    // The operating system does not support `statfs`, or the directory was removed.
     return undefined;
   }
 }
 
-/** The resources of one replica. */
+/** Measures the resource usage of one replica. */
 export class MachineGauge {
   readonly #directory: string;
   #status: MachineStatus | undefined;

@@ -1,6 +1,6 @@
 /**
- * Sends requests to other members of the cluster, for example for HTTP clients. Connects to a member at the
- * first request, and disconnects from all members after a time without requests.
+ * Sends requests to other members of the cluster, for example on behalf of HTTP clients. Connections are
+ * opened on demand, and are all closed after an idle period.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -22,7 +22,7 @@ const STOPPED: Failure = {
   elsewhere: true,
 };
 
-/** A client of all members. */
+/** A client that can send a request to any member of the cluster. */
 export class MemberClient {
   readonly #config: ClusterConfig;
   #caller: Caller | undefined;
@@ -33,7 +33,7 @@ export class MemberClient {
     this.#config = config;
   }
 
-  /** Sends a request to this member and no other; never rejects. */
+  /** Sends a request to the given member, without failover. Never rejects. */
   async ask(member: ReplicaId, request: Request, timeoutMs: number): Promise<Result<Reply, Failure>> {
     if (this.#isClosed) return fail(STOPPED);
     clearTimeout(this.#idleTimer);

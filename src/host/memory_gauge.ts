@@ -1,9 +1,10 @@
 /**
  * Measures the memory use of this process, and makes V8 collect garbage earlier when memory is scarce.
  *
- * **Measurement.** The kernel limits RSS, which rarely shrinks: the allocator keeps freed memory for reuse.
- * So the use is the smaller of RSS and an estimate of live data, which is the objects in V8's heap and the
- * typed arrays outside of it. V8 also has its own limit, for the heap alone, at which it ends the process.
+ * **Measurement.** The kernel limits RSS, which rarely shrinks because the allocator keeps freed memory for
+ * reuse. Memory use is therefore taken as the smaller of RSS and an estimate of live data: the objects in
+ * V8's heap plus the typed arrays outside the heap. V8 also has its own limit for the heap alone, and ends
+ * the process when the heap reaches that limit.
  * @module
  */
 import { getHeapStatistics } from "node:v8";
@@ -19,12 +20,12 @@ const MIB = 2 ** 20;
 /** The young generation's part of V8's heap limit. V8 ends the process when the old generation is full. */
 const YOUNG_BYTES = 96 * MIB;
 
-/** Memory of a process without data: code, threads and buffers. */
+/** The baseline memory use of a process that holds no data: code, threads and buffers. */
 const BASE_BYTES = 50 * MIB;
 
 /**
- * Memory per byte of V8's heap, which is more than 1. Why: each small typed array also takes about 100 bytes
- * outside the heap.
+ * Bytes of process memory per byte of V8's heap. The factor exceeds 1. Why: each small typed array also takes
+ * about 100 bytes outside the heap.
  */
 const PER_HEAP_BYTE = 1.9;
 
@@ -32,12 +33,14 @@ const PER_HEAP_BYTE = 1.9;
 const PER_ARRAY_BYTE = 1.05;
 
 /**
- * Above this share of the limit a garbage collection is requested, so that garbage does not cause refused
- * writes.
+ * A garbage collection is requested when memory use exceeds this fraction of the limit, so that writes are
+ * not refused because of garbage.
  */
 const COLLECT_SHARE = 0.64;
 
-/** Another collection is requested after this growth, as a share of the limit, or after this time. */
+/**
+ * Another collection is requested when use has grown by this fraction of the limit, or after `COLLECT_MS`.
+ */
 const COLLECT_GROWTH = 0.04;
 const COLLECT_MS = 30_000;
 
@@ -48,8 +51,8 @@ const COLLECT_MS = 30_000;
 const PRESSURE_BYTES = 256 * MIB;
 
 /**
- * If the limit is low, garbage is collected when the heap and its arrays have grown by this factor. By
- * default V8 lets them grow to several times their size.
+ * If the memory limit is low, garbage is collected when the heap and the typed arrays have grown by this
+ * factor. By default V8 lets them grow to several times their size.
  */
 const GROWTH_MAX = 1.3;
 
@@ -59,21 +62,21 @@ const GARBAGE_BYTES = 16 * MIB;
 /** V8 has this function only with the flag `--expose-gc`. */
 const V8_GC = (globalThis as { readonly gc?: () => void }).gc;
 
-/** The memory of this process. */
+/** Measures the memory use of this process. */
 export class MemoryGauge {
   readonly #bytesMax: number;
   readonly #heapLimitBytes = Math.max(MIB, getHeapStatistics().heap_size_limit - YOUNG_BYTES);
   #limitBytes = Infinity;
   #limitMs = -Infinity;
   /**
-   * The smallest share of the limit in use since the last requested collection (0 before the first one), and
-   * the time of that request.
+   * The lowest memory use since the last requested collection, as a fraction of the limit (0 before the first
+   * request). `#collectedMs` is the time of that request.
    */
   #leastShare = 0;
   #collectedMs = -Infinity;
   /** Whether the limit is so low that garbage could exceed it. */
   readonly #isLow: boolean;
-  /** The smallest heap, with its arrays, since the last collection by `tick`. */
+  /** The smallest combined size of the heap and the typed arrays since `tick` last collected garbage. */
   #leastBytes = Infinity;
 
   readonly #collectGarbage: (() => void) | undefined;
@@ -99,8 +102,8 @@ export class MemoryGauge {
   }
 
   /**
-   * The memory use and the limit of the process, or of V8's heap if that is closer to its limit. `nowMs` is
-   * monotonic. If memory is scarce, this may also make V8 start a garbage collection.
+   * Returns the memory use and limit of the process, or those of V8's heap if the heap is closer to its
+   * limit. `nowMs` is monotonic. If memory is scarce, the call may also trigger a garbage collection.
    */
   look(nowMs: number): MemoryUse {
     const { rss, heapUsed, external } = Deno.memoryUsage();

@@ -1,5 +1,5 @@
 /**
- * The memory limit of this process: free memory of the machine, limits of its cgroups, and `ulimit`. Only
+ * Derives the memory limit of this process from the machine's free memory, cgroup limits and `ulimit`. Only
  * Linux reports all three; on other systems only the machine's memory is known.
  * @module
  */
@@ -11,14 +11,14 @@ export type ReadText = (path: string) => string | undefined;
 const LIMITS = ["memory.max", "memory.high", "memory.limit_in_bytes"];
 const USES = ["memory.current", "memory.usage_in_bytes"];
 
-/** Version 1 uses the largest possible number for "no limit". */
+/** In cgroups version 1, a huge number means "no limit". Limits of this size or more are ignored. */
 const NO_LIMIT_BYTES = 2 ** 60;
 
 /**
  * The memory limit of a process that uses `usedBytes`; `Infinity` if unknown.
  *
- * The limit is the used plus the free memory, not the size of the machine or the limit of the cgroup. Why:
- * other processes may use a part of both.
+ * The limit is `usedBytes` plus the free memory, rather than the total memory of the machine or cgroup. Why:
+ * other processes may use part of that total.
  */
 export function memoryLimit(usedBytes: number, read: ReadText = readFile): number {
   return Math.min(usedBytes + machineRoom(read), groupLimit(usedBytes, read), processLimit(usedBytes, read));
@@ -42,7 +42,7 @@ function groupLimit(usedBytes: number, read: ReadText): number {
     const limit = Math.min(...LIMITS.map((name) => number(name) ?? Infinity));
     if (limit >= NO_LIMIT_BYTES) continue;
     const used = USES.map(number).find((bytes) => bytes !== undefined) ?? 0;
-    // The page cache does not count, because the kernel frees it before it kills a process.
+    // The page cache does not count, because the kernel reclaims cached pages before killing a process.
     const stat = read(`${directory}/memory.stat`) ?? "";
     const files = ["total_inactive_file", "total_active_file"].map((name) => fieldOf(stat, name));
     const ownFiles = ["inactive_file", "active_file"].map((name) => fieldOf(stat, name) ?? 0);
@@ -79,8 +79,8 @@ function groupDirectories(read: ReadText): string[] {
 }
 
 /**
- * The limit that `ulimit -v` and `ulimit -d` set. Both also count address space that is only reserved. V8
- * reserves a lot of it, so the reserved part is subtracted.
+ * The limit set by `ulimit -v` and `ulimit -d`. Both count address space that is reserved but unused. V8
+ * reserves a large amount, so the reserved space is subtracted.
  */
 function processLimit(usedBytes: number, read: ReadText): number {
   const limits = read("/proc/self/limits");

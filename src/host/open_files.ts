@@ -13,7 +13,7 @@ const CLIENTS_MIN = 4;
 const SOCKETS_MAX = 4 * CONNECTIONS_MAX;
 
 /**
- * If open files are limited, connections leave at least about `1 / STORE_SHARE` of the limit free. Why: the
+ * If open files are limited, about `1 / STORE_SHARE` of the limit or more is reserved for the store. Why: the
  * store has up to about 150 tables, and the replica halts if the store cannot open a file.
  */
 const STORE_SHARE = 5;
@@ -50,7 +50,7 @@ export function pickPlaces(need: FilesNeed): Places {
   const places = placesWithin(filesMax, need);
   if (places !== undefined) return places;
   throw new TooFewFilesError(
-    `this process may open ${filesMax} files, and this replica needs ${filesNeeded(need)}; ` +
+    `this process may open ${filesMax} files, but this replica needs ${filesNeeded(need)}; ` +
       "raise the limit: ulimit -n 4096 in the shell that starts it, or LimitNOFILE=4096 in its systemd unit",
   );
 }
@@ -63,10 +63,12 @@ export function filesNeeded(need: FilesNeed): number {
 }
 
 /**
- * The connection limits for a limit on open files; undefined if that limit does not allow even a few clients.
+ * Derives connection limits from a limit on open files; undefined if the limit is too low for even a few
+ * clients.
  *
- * With a low limit, served connections get only a third of the files. Why: each closed connection may leave a
- * lingering socket, and as many more connections may be open until they are refused.
+ * Under a low limit, active connections get only a third of the file descriptors. Why: each closed connection
+ * may leave a lingering socket, and an equal number of excess connections may be open while they wait to be
+ * refused.
  */
 export function placesWithin(filesMax: number, { peerCount, hasHttp }: FilesNeed): Places | undefined {
   const reserved = filesMax === Infinity ? 0 : Math.max(FILES_RESERVED, Math.floor(filesMax / STORE_SHARE));

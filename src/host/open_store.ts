@@ -40,7 +40,7 @@ export class OpenStore {
     this.halt = halt;
   }
 
-  /** Locks and recovers a directory. Releases it after an error. */
+  /** Locks and recovers a directory. Releases the lock if recovery fails. */
   static async open(options: HostOptions): Promise<OpenStore> {
     const { config, id, dataDirectory, log } = options;
     const disk = await openLockedDisk(dataDirectory);

@@ -19,13 +19,13 @@ import { DirectoryError } from "../storage/identity.ts";
 import type { HostLog } from "./log.ts";
 import type { OpenStore, Replacement } from "./open_store.ts";
 
-/** Longest time that a stop waits for HTTP requests in flight before it stops the replica. */
+/** Maximum time that a shutdown waits for HTTP requests in flight before stopping the replica. */
 const DRAIN_MS = 2000;
 
 /**
- * Time limit for requests that wait while the replica is replaced. Over HTTP the time runs from the call of
- * `hold`, over the wire protocol from the start of the new replica. The limit does not apply while no replica
- * runs.
+ * Maximum time that requests are held while the replica is replaced. For HTTP the time is measured from the
+ * call to `hold`, and for the wire protocol from the start of the new replica. The limit does not apply while
+ * no replica is running.
  */
 const HOLD_MS = 5000;
 
@@ -37,10 +37,11 @@ const POLL_MS = 20;
 export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
 
 /**
- * Stops the replica, calls `between`, and starts another replica, while requests wait. Resolves when the new
- * replica is ready. Does nothing if the process is ending, or has lost its data directory. `met` resolves
- * when no request waits any longer: the new replica has connected to the peers that it needs and answers
- * count as before, or a time limit has passed.
+ * Stops the replica, calls `between`, and starts a new replica, holding requests in the meantime. Resolves
+ * when the new replica is ready. Does nothing if the process is exiting or has lost its data directory.
+ *
+ * `met` resolves when the held requests are released: either the new replica has connected to the peers that
+ * it needs and their answers count towards consistency levels again, or a time limit has passed.
  */
 export type Replace = (
   next: Replacement,
@@ -54,17 +55,17 @@ export interface Replaceable {
   readonly problemOf: (config: ClusterConfig) => string | undefined;
   /** The peers that the replica considers alive. */
   readonly alivePeers: () => readonly ReplicaId[];
-  /** Whether this replica has an injected cut to or from a peer. */
+  /** Whether an injected `cut` fault blocks traffic to or from `peer`. */
   readonly isCutFrom: (peer: ReplicaId) => boolean;
   /** Finishes the HTTP requests in flight, and makes new requests wait, for a limited time. */
   readonly hold: () => Promise<void>;
-  /** Lets the waiting requests continue, if a replica runs. */
+  /** Releases the held requests, if a replica is running. */
   readonly release: () => void;
   /** Changes settings of the running replica. Requires: `isLiveChange`. */
   readonly configure: (config: ClusterConfig) => void;
   /** Whether the data directory dates from the bootstrap of the cluster; undefined until this is known. */
   readonly isFirst: () => boolean | undefined;
-  /** Ends the process as a stop signal does, because the cluster has removed the replica. */
+  /** Shuts the process down as if by a stop signal. Called when the cluster has removed the replica. */
   readonly leave: () => void;
 }
 
@@ -89,9 +90,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   /** Tables that were found damaged. */
   const damaged: string[] = [];
   let current: Replacement = { id, config, dataDirectory };
-  /** The injected faults that the next replica takes over from the one that it replaces. */
+  /** The injected faults that carry over to the replacement replica. */
   let faults: readonly ActiveFault[] = [];
-  /** The store of the last replica that was replaced, if the next one continues with it. */
+  /** The open store of the replaced replica, if its replacement reuses the store. */
   let store: OpenStore | undefined;
   const front = new HttpFront(changesView);
   const turns = new AnswerTurns((wake) => void setTimeout(wake));
@@ -128,7 +129,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   let host: Host | undefined;
   let isAbandoning = false;
   let isEnding = false;
-  /** Damage that a replica found while it started or was being replaced. */
+  /** Damage that a replica found while it was starting or being replaced. */
   let early: CorruptionError | undefined;
   /** Resolves when the replica is ready, even if it had to restart first. */
   const ready = Promise.withResolvers<void>();
@@ -195,15 +196,16 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const peersThat = (isMeant: (peer: PeerStatus) => boolean): readonly ReplicaId[] =>
     host?.status.peers.filter(isMeant).map(({ id }) => id) ?? [];
   const alivePeers = (): readonly ReplicaId[] => peersThat(({ alive }) => alive);
-  /** Whether the answers of this replica, and of all `peers` that are alive, count towards levels. */
+  /** Whether the answers of this replica and of all live `peers` count towards consistency levels. */
   const isWhole = (peers: readonly ReplicaId[]): boolean => {
     const status = host?.status;
     return status?.recovering === false &&
       status.peers.every(({ id, alive, recovering }) => !alive || !recovering || !peers.includes(id));
   };
   /**
-   * The peers whose answers counted when requests began to wait. The list is not taken later, when this
-   * replica restarts. Why: its peers may have restarted first, and may still be recovering.
+   * The peers whose answers counted towards consistency levels when `hold` was first called. The list is
+   * recorded then, and not when this replica restarts. Why: the peers may have restarted first, and may still
+   * be recovering.
    */
   let counted: readonly ReplicaId[] | undefined;
   const hold = async (): Promise<void> => {
@@ -254,14 +256,14 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     })().catch(halt);
     await restarted;
     const keyspaces = [...keyspacesOf(next.config).values()];
-    // A new peer to which keys still move is not needed yet.
+    // There is no need to wait for a new peer that is still receiving its keys.
     const isNeeded = (peer: ReplicaId): boolean =>
       before.includes(peer) ||
       !known.includes(peer) && !keyspaces.some((keyspace) => keyspace.gainsKeys(peer));
     const peers = next.config.members.map((member) => member.id)
       .filter((peer) => peer !== next.id && isNeeded(peer));
-    // Requests continue only after the wait for the peers. Why: without its peers this replica may lack data,
-    // or have none.
+    // Requests are released only after waiting for the peers. Why: without its peers, this replica may lack
+    // some or all of the data.
     const met = waitUntil(() => peers.every((peer) => alivePeers().includes(peer)), MEET_MS)
       .then(() => waitUntil(() => isWhole(before), HOLD_MS))
       .then(release);
@@ -313,8 +315,7 @@ export async function waitUntil(holds: () => boolean, withinMs: number): Promise
 }
 
 /**
- * The faults that continue with another configuration. A pause is dropped. Why: a paused replica cannot
- * start.
+ * The faults that carry over to a new configuration. A pause is dropped. Why: a paused replica cannot start.
  */
 function continuedIn({ members }: ClusterConfig, faults: readonly ActiveFault[]): ActiveFault[] {
   return faults.flatMap((fault): ActiveFault[] => {
@@ -336,7 +337,7 @@ function isTable(file: string): boolean {
 
 /** Makes SIGHUP reopen the log file, for log rotation, instead of ending the process. */
 export function reopenOnHangup(log: HostLog): void {
-  // Windows is excluded. Why: there SIGHUP means that the console closes, which ends the process.
+  // Windows is excluded. Why: on Windows, SIGHUP means that the console is closing, which ends the process.
   if (Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => log.reopen());
 }
 
@@ -351,7 +352,7 @@ export function describeHalt(cause: unknown): { text: string; exitCode: number }
   return { text, exitCode: isDamaged ? EXIT.corrupt : EXIT.bug };
 }
 
-/** Resolves to the name of the first stop signal. A second one calls `onSecond`. */
+/** Resolves to the name of the first stop signal. A second signal calls `onSecond`. */
 function firstSignal(onSecond: () => void): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   let count = 0;
