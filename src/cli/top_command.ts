@@ -64,8 +64,8 @@ export function topCommand(args: readonly string[]): number {
 }
 
 /**
- * `quartet help [WORD]`: prints the reference of a subcommand, the manual page of that name, or both; an
- * error if there is neither. Without WORD, prints the overview.
+ * Implements `quartet help [WORD]`. Prints the subcommand reference and the manual page named WORD, or an
+ * error if neither exists. Without WORD, prints the overview.
  */
 function help(about: string | undefined, output: Output): number {
   const references = new Map([["replica", replicaPage], ["client", () => clientPage(LOCAL_VERBS)]]);

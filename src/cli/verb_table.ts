@@ -55,7 +55,7 @@ export const VERBS: readonly Verb[] = [
   WORKLOAD,
 ];
 
-/** Other names for these verbs, some of them from other stores. */
+/** Aliases of the verbs. Some aliases are the command names of other stores. */
 export const ALIASES: ReadonlyMap<string, string> = new Map([
   ["read", "get"],
   ["set", "put"],
@@ -74,7 +74,7 @@ export const ALIASES: ReadonlyMap<string, string> = new Map([
   ["move-leader", "transfer-leader"],
 ]);
 
-/** Names that other tools use for something similar, and the verb that an error message suggests instead. */
+/** Maps command names from other tools to the similar verb that an error message suggests. */
 const SUGGESTIONS: ReadonlyMap<string, string> = new Map([
   ...["ping", "info", "health", "members", "endpoint"].map((name) => [name, "status"] as const),
   ...["exists", "ttl", "mget"].map((name) => [name, "get"] as const),
@@ -94,8 +94,8 @@ const NAME_WIDTH_MAX = 40;
 export const LINE_VERBS: readonly Verb[] = VERBS.filter(({ isOfShell }) => isOfShell !== true);
 
 /**
- * Finds one of `verbs` by name or alias, ignoring case. Throws `UsageError` if there is none; its message may
- * also suggest one of `others`.
+ * Finds one of `verbs` by name or alias, ignoring case. Throws `UsageError` if no verb matches. The error
+ * message may also suggest a name from `others`.
  */
 export function verbOf(name: string, others: readonly string[], verbs: readonly Verb[] = VERBS): Verb {
   const verb = findVerb(name);
@@ -121,8 +121,8 @@ export function flagsOf(verbs: readonly CommandShape[]): Flags {
 }
 
 /**
- * Throws `UsageError` for a flag that is neither in `common` nor a flag of the verb. The message says where
- * the flag belongs; `others` are further verbs that may have it.
+ * Throws `UsageError` for a flag that is neither in `common` nor a flag of the verb. The message names the
+ * verbs that accept the flag, searching `VERBS` first and then `others`.
  */
 export function refuseForeignFlags(
   verb: Verb,

@@ -1,4 +1,7 @@
-/** Formats the outcome of a request: as text for people, or as the JSON object of `--json`. @module */
+/**
+ * Formats the outcome of a request as human-readable text, or as the JSON object that `--json` prints.
+ * @module
+ */
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
@@ -7,12 +10,12 @@ import { type Output, type Paint, printable } from "./output.ts";
 import { joinParts } from "./table.ts";
 import { ageText, expiryText, momentText } from "./time.ts";
 
-/** Options for the format of a receipt. */
+/** Options for formatting a receipt, the summary line that is printed after a request. */
 export interface ReceiptOptions {
   /** Whether the request was a read: replicas answer a read, and acknowledge a write. */
   readonly isRead: boolean;
   readonly elapsedMs: number;
-  /** The wall clock of this machine. */
+  /** The current wall-clock time on this machine. */
   readonly nowMs: number;
   readonly paint: Paint;
   /** Number of siblings that a get found, if there are several. */
@@ -80,7 +83,7 @@ function coordinatorText(id: string): string {
   return `coordinator ${printable(id)}`;
 }
 
-/** The replica of an origin such as `r1.9f3a07c2`. */
+/** Extracts the replica id from a version's origin, such as `r1` from `r1.9f3a07c2`. */
 function replicaOf(origin: string): string {
   return printable(origin.split(".")[0]!);
 }
@@ -109,8 +112,8 @@ export function versionText({ stamp, origin }: Pick<VersionName, "stamp" | "orig
 }
 
 /**
- * A failure as text, such as `unavailable: r2 is starting; try again in a moment`, with the replicas that did
- * acknowledge or answer.
+ * Formats a failure, such as `unavailable: r2 is starting; try again in a moment`, and lists any replicas
+ * that acknowledged or answered the request.
  */
 export function failureText(
   failure: Failure,
@@ -129,7 +132,7 @@ export function failureText(
   return joinParts(parts, widthMax);
 }
 
-/** The JSON object of a success, with the fields of the wire protocol. */
+/** Converts a successful reply to a JSON object with the fields of the wire protocol. */
 export function replyObject(reply: Reply): Record<string, unknown> {
   switch (reply.kind) {
     case "written":
@@ -171,7 +174,7 @@ export function replyObject(reply: Reply): Record<string, unknown> {
   }
 }
 
-/** The JSON object of a failure, with the fields of the wire protocol. */
+/** Converts a failure to a JSON object with the fields of the wire protocol. */
 export function failureObject(failure: Failure): Record<string, unknown> {
   const { code, message, definite: _, ...counts } = failure;
   return { ok: false, error: code, message, definite: isDefinite(failure), ...counts };

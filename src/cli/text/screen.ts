@@ -42,7 +42,7 @@ export class Screen implements Disposable {
   }
 }
 
-/** The lines that fit into this number of rows. If some do not fit, the last row shows how many. */
+/** Truncates the lines to fit in `rows` rows. The last row then shows how many lines were omitted. */
 export function fittingLines(lines: readonly string[], rows: number): readonly string[] {
   if (lines.length <= rows) return lines;
   const missing = lines.length - rows + 1;

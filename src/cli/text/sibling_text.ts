@@ -1,4 +1,4 @@
-/** Formats siblings for people, with the numbers that `resolve --pick` accepts. @module */
+/** Formats siblings as text, with the numbers that `resolve --pick` accepts. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply, Sibling } from "../../protocol/reply.ts";
@@ -8,14 +8,15 @@ import { ageText, expiryText, momentText } from "./time.ts";
 
 /** The versions that a get found. */
 export interface Found {
-  /** The versions, greatest first; a deleted version has no value. */
+  /** The versions in descending order. A tombstone has no value. */
   readonly versions: readonly Sibling[];
   /** Context for a put or delete that replaces all versions. Usually absent without `siblings = true`. */
   readonly context: string | undefined;
 }
 
 /**
- * Reads the versions from the answer to a get. `not_found` is a success: the key may have deleted versions.
+ * Extracts the versions from the answer to a get. `not_found` counts as a success, because the key may have
+ * tombstones.
  */
 export function foundIn(result: Result<Reply, Failure>): Result<Found, Failure> {
   if (!result.ok) {
@@ -32,7 +33,7 @@ export function foundIn(result: Result<Reply, Failure>): Result<Found, Failure> 
   return ok({ versions: siblings ?? (version === undefined ? [] : [{ ...version, value }]), context });
 }
 
-/** One line for each version, numbered from 1; number `picked` is marked. */
+/** Formats one line per version, numbered from 1. The line with the number `picked` is marked. */
 export function siblingLines(versions: readonly Sibling[], nowMs: number, picked?: number): string[] {
   return formatTable(versions.map(({ value, origin, wall_ms, expires_ms }, index) =>
     [

@@ -3,7 +3,7 @@
  * @module
  */
 
-/** Exit code of unfinished work that Ctrl-C stopped, as in a shell. */
+/** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
 
 /** Handles SIGINT and, except on Windows, SIGTERM until it is disposed. */
@@ -15,7 +15,7 @@ export class StopSignal implements Disposable {
   readonly #names: readonly Deno.Signal[] = Deno.build.os === "windows" ? ["SIGINT"] : ["SIGINT", "SIGTERM"];
   readonly #onSignal: () => void;
 
-  /** Calls `onFirst` at the first signal, unless `stop` was aborted before. */
+  /** Calls `onFirst` on the first signal, unless `stop` has already been aborted. */
   constructor(onFirst: () => void) {
     this.#onSignal = () => {
       if (this.stop.signal.aborted) return this.leave.abort();

@@ -13,7 +13,7 @@ const INDENT = "    ";
 
 const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
 
-/** Terminal columns of `text`; colour codes take none. Requires: no other control characters. */
+/** The width of `text` in terminal columns, ignoring colour codes. Requires: no other control characters. */
 export function widthOf(text: string): number {
   return stringWidth(text);
 }
@@ -58,9 +58,9 @@ export function wrapLine(line: string, widthMax = Infinity): string {
   return lines.map((part) => part.trimEnd()).join("\n");
 }
 
-/** Options for the format of a table. */
+/** Options for formatting a table. */
 export interface TableOptions {
-  /** Columns of the terminal; if absent, nothing is cut. */
+  /** The terminal width in columns. If absent, no cell is truncated. */
   readonly widthMax?: number | undefined;
   /** Colours a cell without changing its width. The first row is row 0. */
   readonly paint?: (text: string, row: number, column: number) => string;
@@ -86,8 +86,8 @@ export function formatTable(
 }
 
 /**
- * Each column is as wide as its widest cell. The last cell of a shorter row does not count, and may run over
- * the next columns. If a line would be too long, the widest columns are narrowed to the same width.
+ * Makes each column as wide as its widest cell. The last cell of a shorter row is ignored, and may span the
+ * remaining columns. If a line would be too long, the widest columns are narrowed to the same width.
  */
 function columnWidths(rows: readonly (readonly string[])[], widthMax: number): number[] {
   const columnCount = Math.max(0, ...rows.map((row) => row.length));

@@ -1,9 +1,9 @@
-/** Formats times, ages and durations for people, in the local time zone. @module */
+/** Formats times, ages and durations as human-readable text, in the local time zone. @module */
 
 /** Times up to this far ahead of this machine's clock are shown as `now`: clocks always differ a little. */
 const AHEAD_MS_TOLERATED = 50;
 
-/** A time such as `12:03:04.123`, with the date in front unless it is today. */
+/** Formats a time such as `12:03:04.123`. The date is prepended if it differs from today's date. */
 export function momentText(wallMs: number, nowMs: number): string {
   const moment = new Date(wallMs);
   const time = `${two(moment.getHours())}:${two(moment.getMinutes())}:${two(moment.getSeconds())}.${

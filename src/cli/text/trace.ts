@@ -1,11 +1,11 @@
-/** Formats the steps of a traced request for people. @module */
+/** Formats the steps of a traced request as human-readable text. @module */
 import type { TraceStep, TraceWord } from "../../protocol/trace.ts";
 import { type Paint, printable } from "./output.ts";
 import { versionText } from "./receipt.ts";
 
 /** One line for each step, in columns: time, replica, action. */
 export function traceLines(trace: readonly TraceStep[], paint: Paint): string[] {
-  // A step without a replica was usually taken by the last replica that received the request.
+  // A step that names no replica is attributed to the last replica that received the request.
   let coordinator = "";
   const rows = trace.map((step) => {
     if (step.what === "received" && step.replica !== undefined) coordinator = step.replica;
@@ -22,13 +22,13 @@ export function traceLines(trace: readonly TraceStep[], paint: Paint): string[] 
   );
 }
 
-/** The text of each step. A step that this version does not know is shown by its name. */
+/** The description of each step. A step unknown to this version of quartet is shown by its name. */
 const SENTENCES: Readonly<Record<TraceWord, (step: TraceStep) => string>> = {
   received: ({ level, required }) => `received the request: ${level} needs ${copies(required ?? 0)}`,
   forwarded: (step) => `forwarded the request to ${names(step)}, the coordinator`,
   parked: () => "waits until a higher ceiling of its clock is on disk",
   logged: () => "appended the write to the log, as the leader",
-  confirmed: () => "is still the leader, as a majority confirmed",
+  confirmed: () => "confirmed its leadership with a majority",
   stamped: (step) => `assigned version ${held(step)}`,
   asked: (step) => `asked ${names(step)}`,
   not_asked: (step) => `did not ask ${names(step)}: not alive`,

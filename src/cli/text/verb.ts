@@ -11,13 +11,13 @@ export interface Call {
   readonly output: Output;
   /** The keyspace set with `--keyspace` or `use`; absent for the default keyspace of the cluster. */
   readonly keyspace?: string;
-  /** Level of requests without a LEVEL; absent for the default level of the keyspace. */
+  /** The level for requests that specify no LEVEL. If absent, the keyspace's default level applies. */
   readonly level?: Level;
   /** Whether stdin contains the commands, so that no value can be read from stdin. */
   readonly isStdinTaken?: boolean;
   /** The cluster file, or a newer configuration; absent with `--connect`, or without a cluster file. */
   readonly config?: ClusterConfig;
-  /** The path of the cluster file, which may have been edited since; absent if there is none. */
+  /** The path of the cluster file, if any. The file may have been edited since it was loaded. */
   readonly file?: string;
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
@@ -32,13 +32,13 @@ export interface CommandShape {
   /** Operands, such as `KEY VALUE [LEVEL]`. Completion derives its candidates from these words. */
   readonly words: string;
   readonly summary: string;
-  /** Flags of this verb, in addition to the flags of all verbs. */
+  /** The flags specific to this verb, in addition to the common flags. */
   readonly flags?: Flags;
 }
 
 /** A verb with a help page. */
 export interface DocumentedVerb extends CommandShape {
-  /** Rest of the help page, with examples. */
+  /** The description and examples on the verb's help page. */
   readonly details: string;
   readonly flags: Flags;
 }

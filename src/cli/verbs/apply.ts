@@ -1,22 +1,22 @@
-/** `apply`: makes the cluster file the agreed configuration, or cancels a move of keys. @module */
+/** `apply`: applies the cluster file to the running cluster, or cancels a move of keys. @module */
 import { fail, ok } from "../../base/failure.ts";
 import { configOf } from "../cluster/access.ts";
 import { CHANGE_FLAGS, changeConfiguration, type ChangeOptions, changeOptions } from "../cluster/change.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
-/** `apply` */
+/** The `apply` verb. */
 export const APPLY: Verb = {
   name: "apply",
   words: "",
   summary: "applies the edited cluster file to the running cluster",
   details:
-    `Compares the file with the configuration of the running cluster, prints the changes, asks, and makes them while clients
-work. More than half of the replicas must be up to agree on the change. Only this machine needs the edited file.
+    `Compares the file with the configuration of the running cluster, prints the changes, asks for confirmation, and applies
+them without downtime. More than half of the replicas must be up to agree on the change. Only this machine needs the edited file.
 
 Most settings take effect at once. If keys move to other replicas, these copy them first; meanwhile the former replicas count
 towards levels. A new replica can be started before or after apply. A removed replica stops by itself when the others have
-all of its writes. apply shows what the change waits for; if you interrupt apply, the change goes on.
+all of its writes. apply shows what the change waits for; if you interrupt apply, the change continues.
 
 To change an address, the name of the cluster or the secret, edit the files of all replicas and restart them.
 

@@ -6,14 +6,14 @@ import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
-/** `config` */
+/** The `config` verb. */
 export const CONFIG: Verb = {
   name: "config",
   words: "",
   summary: "shows the configuration on which the replicas have agreed",
   details:
     `The output is a cluster file, without the secret. The first lines are comments: the number of the configuration, which
-grows with each change, replicas that run with another one, and the progress while keys move.
+grows with each change, any replicas that run a different configuration, and the progress while keys move.
 
 EXAMPLES
   quartet client config

@@ -1,4 +1,4 @@
-/** Parses the arguments of `fault`, and computes the fault of each replica. @module */
+/** Parses the arguments of `fault`, and computes the fault to inject into each replica. @module */
 import { parseSpan } from "../../base/span_text.ts";
 import type { Fault } from "../../protocol/fault.ts";
 import { FAULT_DELAY_MS_MAX, FAULT_SKEW_MS_MAX } from "../../protocol/limits.ts";
@@ -11,7 +11,7 @@ export type FaultPlan = ReadonlyMap<string, Fault>;
 /** Computes the plan for a cluster with these replicas. Throws `UsageError` for an unknown id. */
 export type FaultPlanner = (memberIds: readonly string[]) => FaultPlan;
 
-/** The arguments of each action, as help shows them. */
+/** The arguments of each action, as shown on the help page. */
 export const FAULT_FORMS = {
   "partition": "IDS IDS…",
   "isolate": "IDS",

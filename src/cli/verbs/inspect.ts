@@ -1,4 +1,4 @@
-/** `inspect`: the copies of each replica, side by side. @module */
+/** `inspect`: shows each replica's copy of a key, side by side. @module */
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Held } from "../../protocol/reply.ts";
@@ -15,7 +15,7 @@ import { askHoldings, findHolders, type HoldingsView, type KeyView, pickReplicas
 const KEY_WIDTH_MAX = 40;
 const VALUE_WIDTH_MAX = 24;
 
-/** If a cell has less room than this for a value, each different copy gets its own line. */
+/** If a cell has fewer columns than this for a value, each distinct copy is printed on its own line. */
 const VALUE_WIDTH_MIN = 4;
 
 /** Number of digits of a stamp that are shown on a narrow terminal. */
@@ -32,7 +32,7 @@ A cell shows the value, the stamp of its write, and the replica that assigned th
 have the key, "?" that it did not answer, "no copy" that it is not a replica of the key. Keys whose copies differ are
 coloured. With --connect, set --keyspace if the keyspaces place their keys differently; otherwise all replicas are
 compared. A narrow terminal shows only the last digits of a stamp, or each copy on its own line. Long keys and
-values are cut, except with --json. Exits with 5 if no replica answers, and otherwise with 0, whether or not copies differ.
+values are truncated, except with --json. Exits with 5 if no replica answers, and otherwise with 0, whether or not copies differ.
 
 In a strong keyspace, copies differ only while a replica lags in the log. It catches up on its own; status shows the last log
 entry of each replica. Such a keyspace keeps no tombstones.
@@ -124,7 +124,7 @@ export function holdingsLines(
   });
 }
 
-/** The table for a very narrow terminal: a line for each different cell of a key, with its replicas. */
+/** The table for a very narrow terminal: one line per distinct copy of a key, listing its replicas. */
 function copyLines(
   view: HoldingsView,
   shown: readonly KeyView[],
@@ -162,7 +162,7 @@ function copyLines(
   });
 }
 
-/** The cell of a member that is not a replica of the key. */
+/** The text shown for a member that is not a replica of the key. */
 const NO_COPY = "no copy";
 
 /** The text shown in place of a value that was deleted or has expired. */

@@ -4,11 +4,11 @@ import { valueOf, withKeyspace, withoutKeyspace } from "../cluster/edits.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
-/** `keyspace` */
+/** The `keyspace` verb. */
 export const KEYSPACE: Verb = {
   name: "keyspace",
   words: "create|drop NAME [OPTION=VALUE…]",
-  summary: "creates and drops keyspaces while clients work",
+  summary: "creates and drops keyspaces without downtime",
   details:
     `The options are those of [keyspace.NAME] in the cluster file: keys, mode, replication, partitioner and others; see quartet
 help configuration. By default, keys is "text". The data of a dropped keyspace stays on disk, and a later

@@ -1,4 +1,4 @@
-/** `transfer-leader` and `watch-leader`: the leader of a strong keyspace. @module */
+/** `transfer-leader` and `watch-leader`: change and monitor the leader of a strong keyspace. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { plainWord } from "../../base/typed_text.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -15,7 +15,7 @@ import { groupsIn, leaderOf } from "../view/groups.ts";
 import { keyspacesIn } from "../view/holders.ts";
 import { type GroupView, type LeaderChange, LeaderWatch } from "../view/leader_watch.ts";
 
-/** Pause between two requests for the status of all replicas, and the timeout of each request. */
+/** The interval between status polls of all replicas, and the timeout of each status request. */
 const INTERVAL_MS = 100;
 const ANSWER_MS = 300;
 
@@ -107,8 +107,8 @@ async function watchLeader(
   const { caller, output, isStdinTaken } = call;
   const cluster = await presentCluster(call);
   if (!cluster.ok) return reportFailure(cluster.failure, output);
-  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
-  // script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and Ctrl-C
+  // ends a script at once.
   using signal = isStdinTaken === true ? undefined : new StopSignal(() => {});
   const stop = signal?.stop.signal ?? new AbortController().signal;
   const watch = new LeaderWatch();
@@ -131,7 +131,7 @@ async function watchLeader(
   return 0;
 }
 
-/** A change of the leader, such as `12:03:04.123  term 3  r2 leads, after 812 ms without a leader`. */
+/** Formats a leader change, such as `12:03:04.123  term 3  r2 leads, after 812 ms without a leader`. */
 export function changeText({ leader, term, withoutMs }: LeaderChange, wallMs: number, paint: Paint): string {
   const begin = `${momentText(wallMs, Date.now())}  term ${term}  `;
   if (leader === undefined) return begin + paint.red("no leader");
@@ -171,7 +171,7 @@ async function keyspaceIn(call: Call, word: string | undefined): Promise<Result<
   if (name !== undefined && names.includes(name)) return ok(name);
   const known = `keyspaces with mode = "strong": ${names.join(", ") || "none"}`;
   const message = name === undefined
-    ? `name the KEYSPACE; ${known}`
+    ? `specify the KEYSPACE; ${known}`
     : `no strong keyspace ${JSON.stringify(name)}; ${known}`;
   return fail({ code: "malformed_request", message });
 }

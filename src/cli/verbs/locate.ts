@@ -1,4 +1,4 @@
-/** `locate`: the token and the replicas of a key, and their copies. @module */
+/** `locate`: shows the token of a key, its replicas, and the copy on each replica. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -49,7 +49,7 @@ export type HolderState = "up" | "starting" | "recovering" | "down";
 export interface HolderView {
   readonly id: string;
   readonly state: HolderState;
-  /** Role of the replica in the group of a strong keyspace, if known. */
+  /** The replica's role in the Raft group of a strong keyspace, if known. */
   readonly role?: GroupStatus["role"];
   /** Versions of the key on the replica; absent if they are unknown. */
   readonly held?: Held["versions"];

@@ -12,19 +12,19 @@ import { parseTtlMs, ttlExitCode } from "./ttl.ts";
 
 const NO_FLAGS: Flags = {};
 
-/** Maximum number of tries in a strong keyspace, where the value may change between the get and the put. */
+/** Maximum number of attempts in a strong keyspace, where a concurrent write makes the put fail. */
 const TRIES_MAX = 20;
 
 /** `expire KEY TIME [LEVEL]` */
 export const EXPIRE: Verb = {
   name: "expire",
   words: "KEY TIME [LEVEL]",
-  summary: "sets when a key expires, or that it never does",
+  summary: "sets or removes the expiry time of a key",
   details:
     `The value stays the same. TIME counts from now, such as 500ms, 60s, 5m, 2h or 7d, up to ten years, or is the word
 "never". Exits with 4 if the key does not exist or has expired.
 
-In a strong keyspace this is one atomic step. In others it gets the value and puts it again, so it can replace a value
+In a strong keyspace this is one atomic step. In other keyspaces, expire reads and rewrites the value, so it can replace a value
 that another client puts at the same moment. A key with siblings must be resolved first.
 
 ${LEVEL_HELP}
@@ -45,7 +45,7 @@ EXAMPLES
   },
 };
 
-/** The key, and its new expiry time. */
+/** The key, its new time to live, and the consistency level. */
 interface Change {
   readonly key: string;
   readonly ttlMs: number | undefined;
@@ -90,7 +90,7 @@ async function changed(
     const asked = isStrong ? { level: "LINEARIZABLE" } as const : { level, session: "" };
     const { result: found } = await caller.request({ op: "get", ...common, ...asked });
     if (!found.ok && isStrong && mode === undefined && found.failure.code === "malformed_request") {
-      // Without a configuration, only this answer shows that the keyspace is not strong.
+      // Without a configuration, this error is the only indication that the keyspace is not strong.
       isStrong = false;
       continue;
     }

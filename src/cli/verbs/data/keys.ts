@@ -1,4 +1,4 @@
-/** `get`, `put` and `delete`. @module */
+/** The `get`, `put` and `delete` verbs, and the request handling that related verbs share. @module */
 import type { Result } from "../../../base/failure.ts";
 import { invisibleName } from "../../../base/typed_text.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
@@ -34,13 +34,13 @@ import {
   withValueWritten,
 } from "./value_files.ts";
 
-/** The form of a value that is text, and is not in a file. */
+/** The default value form: plain text, with no input or output file. */
 const TEXT: ValueForm = { isBinary: false };
 
 /** Messages truncate user input that is longer than this. */
 const WORD_WIDTH_MAX = 40;
 
-/** The message about a conflict truncates a current value that is longer than this. */
+/** After a conflict, the current value is truncated to this width for display. */
 const HELD_WIDTH_MAX = 200;
 
 /** The paragraph about LEVEL in the help of several verbs. */
@@ -60,7 +60,7 @@ export const KEY_FLAGS: Flags = {
   },
 };
 
-/** The flag of writes to a keyspace with siblings. */
+/** The `--context` flag, for writes to a keyspace with siblings. */
 export const CONTEXT_FLAG: Flags = {
   context: {
     value: "TOKEN",
@@ -145,7 +145,7 @@ export const DELETE: Verb = {
   details:
     `Writes a tombstone to all replicas of the key, so that a replica that missed the delete cannot bring the value back. Succeeds when
 as many replicas as LEVEL requires have it on disk. With siblings = true it deletes only the versions named by --context,
-and without --context nothing.
+and deletes nothing without --context.
 
 A strong keyspace needs no tombstones. There --if-value and --if-version make the delete conditional, like cas: if the key
 holds something else, nothing is deleted, and the exit code is 3.
@@ -289,14 +289,14 @@ export function optionsOf(flags: Arguments["flags"]): { trace?: true; session?: 
   };
 }
 
-/** Cuts long user input for a message. */
+/** Truncates long user input for use in a message. */
 function shown(word: string): string {
   return cut(word, WORD_WIDTH_MAX);
 }
 
 /**
- * The value given as `word`; `-` means stdin. `command` is an example for the error message. Throws
- * `UsageError`.
+ * Returns `word` as the value, or reads stdin if `word` is `-`. `command` is the example command shown in the
+ * error message. Throws `UsageError`.
  */
 export async function valueOf(
   { isStdinTaken, output }: Call,
@@ -323,7 +323,7 @@ const CURLY_AROUND = new RegExp(`^${CURLY}.*${CURLY}$`, "s");
 /** Describes a likely typing or pasting mistake in a key or value. The key or value is used anyway. */
 function suspicionOf(value: string): string | undefined {
   if (CURLY_AROUND.test(value)) return "with its curly quotes; only ' and \" quote";
-  if (/^[^\s;]+;$/.test(value)) return "with its semicolon; commands need none";
+  if (/^[^\s;]+;$/.test(value)) return "with its semicolon; commands need no semicolon";
   // Line breaks and tabs are often intended.
   const edges = [value.at(0), value.at(-1)].filter((edge = "\t") => !/\p{Cc}/u.test(edge));
   const name = edges.map((edge) => invisibleName(edge!)).find((known) => known !== undefined);
@@ -376,7 +376,7 @@ export async function perform(
   }
   const reply = result.value;
   if (output.isJson) output.json({ ...replyObject(reply), elapsed_ms: Math.round(elapsedMs * 1000) / 1000 });
-  // A value that is too old is not printed. Why: the reader of a pipe sees the exit code too late.
+  // A possibly stale value is not printed. Why: a pipe's reader would use it before seeing the exit code.
   else if (reply.kind === "value" && !isTooOld && !isListed) printValue(output, reply.value, form);
   if (isListed && !isTooOld) listSiblings(output, result, options.nowMs);
   if (reply.kind === "value" || reply.kind === "written") {
@@ -398,7 +398,7 @@ function isOwnCopy({ config, keyspace, level }: Call, request: KeyRequest | Incr
     (request.level ?? level ?? asked.defaultLevel) === "ONE";
 }
 
-/** Prints the current value after a conflict. With `--json` the failure may contain its version. */
+/** Prints the current value after a conflict. Does nothing in `--json` mode. */
 async function noteHeld({ caller, output, keyspace }: Call, { key }: Pick<KeyRequest, "key">): Promise<void> {
   if (output.isJson) return;
   const { result } = await caller.request({ op: "get", key, level: "LINEARIZABLE", keyspace });
@@ -409,7 +409,7 @@ async function noteHeld({ caller, output, keyspace }: Call, { key }: Pick<KeyReq
   output.note(`current value: ${cut(printable(JSON.stringify(value)), HELD_WIDTH_MAX)}${version}`);
 }
 
-/** Prints the siblings, and the context for replacing them. The object of `--json` contains both. */
+/** Prints the siblings, and the context for replacing them. The `--json` output already contains both. */
 function listSiblings(output: Output, result: Result<Reply, Failure>, nowMs: number): void {
   if (output.isJson) return;
   const found = foundIn(result);
@@ -418,7 +418,7 @@ function listSiblings(output: Output, result: Result<Reply, Failure>, nowMs: num
   if (found.value.context !== undefined) output.note(`context ${printable(found.value.context)}`);
 }
 
-/** Prints the session token, and whether the answer may be stale. The object of `--json` contains both. */
+/** Prints the session token and any staleness warning. The `--json` output already contains both. */
 export function noteSession(
   output: Output,
   { session, maybe_stale }: Pick<Receipt, "session" | "maybe_stale">,
@@ -436,7 +436,7 @@ export function noteTrace(output: Output, trace: readonly TraceStep[] | undefine
   for (const line of traceLines(trace ?? [], output.paintErr)) output.note(line);
 }
 
-/** The expectation given with the flags of these names, if any. Throws `UsageError`. */
+/** Parses the condition of a write, if any, from the flags listed in `names`. Throws `UsageError`. */
 export function expectationOf(
   flags: Arguments["flags"],
   names: { readonly value?: string; readonly version: string; readonly absent?: string },

@@ -20,7 +20,7 @@ import { levelFlag } from "./keys.ts";
 const KEY_WIDTH_MAX = 40;
 
 const PAGE_FLAGS: Flags = {
-  limit: { value: "COUNT", help: "at most this many keys; default: all" },
+  limit: { value: "COUNT", help: "list at most this many keys; default: all" },
   after: { value: "KEY", help: "only keys after this one" },
   level: {
     value: "LEVEL",
@@ -60,7 +60,8 @@ export const SCAN: Verb = {
   name: "scan",
   words: "[PREFIX]",
   summary: "lists keys with their values",
-  details: `Lists keys like the verb keys, each followed by a tab and its value; a terminal gets two columns.
+  details:
+    `Lists keys like the verb keys, each followed by a tab and its value; on a terminal they are aligned in columns.
 
 ${ORDER_HELP}
 
@@ -92,8 +93,8 @@ function parseRange(verb: Verb, { words, flags }: Arguments): Range {
 
 async function list(call: Call, range: Range & { readonly isKeysOnly: boolean }): Promise<number> {
   const { output } = call;
-  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
-  // script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and Ctrl-C
+  // ends a script at once.
   using signal = call.isStdinTaken === true ? undefined : new StopSignal(() => {});
   const stopped = stopOf(signal);
   let count = 0;
@@ -218,7 +219,7 @@ function countText(count: number): string {
 function onwardText(after: WireKey | undefined): string {
   if (after === undefined) return "";
   const word = quoteWord(String(after));
-  // A value that starts with a dash follows `=`. Why: after a space, a word with two leading dashes would be
-  // refused.
+  // A key that starts with a dash is joined to `--after` with `=`. Why: the parser rejects a separate flag
+  // value that starts with two dashes.
   return `; continue with --after${word.startsWith("-") ? "=" : " "}${word}`;
 }

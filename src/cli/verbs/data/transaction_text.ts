@@ -1,6 +1,6 @@
 /**
- * Parses transactions as people type them: one condition or operation on each line, with the quotes of the
- * console.
+ * Parses the text form of a transaction: one condition or operation per line, with the same quoting rules as
+ * the console.
  * @module
  */
 import type { Condition, Operation, Transaction } from "../../../protocol/request.ts";
@@ -14,7 +14,7 @@ const SHOWN_MAX = 60;
 const IF_ALLOWED = "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists";
 const OPERATION_ALLOWED = "put KEY VALUE, get KEY, delete KEY, increment KEY [BY]";
 
-/** Parses the lines of a transaction. Throws `UsageError`, which names the wrong line if there is one. */
+/** Parses the lines of a transaction. Throws `UsageError`, with the line number if a line is invalid. */
 export function parseTransactionText(text: string): Transaction {
   const transaction = { if: [] as Condition[], then: [] as Operation[], else: [] as Operation[] };
   let branch: "then" | "else" | undefined;
@@ -48,7 +48,7 @@ export function parseTransactionText(text: string): Transaction {
   return transaction;
 }
 
-/** Joins lines into commands: a value in quotes may have several lines. */
+/** Joins lines into commands, because a quoted value may span several lines. */
 function* commandsOf(text: string): Generator<{ readonly command: string; readonly line: number }> {
   const reader = new CommandReader();
   let begin = 1;
@@ -105,7 +105,7 @@ function operationOf(op: string, [key, value, ...rest]: readonly string[]): Oper
   }
 }
 
-/** The step of an increment; 1 by default, and undefined if the word is not an integer, or is too large. */
+/** Parses the amount of an increment (default 1). Returns undefined if the word is not a safe integer. */
 export function stepOf(word: string | undefined): number | undefined {
   if (word === undefined) return 1;
   const by = /^[+-]?\d{1,16}$/.test(word) ? Number(word) : NaN;

@@ -6,7 +6,7 @@ import type { Reply } from "../../../protocol/reply.ts";
 import { type Arguments, type Flags, UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 
-/** The flag of `put` and `cas`. */
+/** The `--ttl` flag of `put` and `cas`. */
 export const TTL_FLAG: Flags = {
   ttl: {
     value: "TIME",
@@ -14,7 +14,7 @@ export const TTL_FLAG: Flags = {
   },
 };
 
-/** The field `ttl_ms` for `--ttl`, if the flag is given. Throws `UsageError`. */
+/** Converts `--ttl`, if given, to the request field `ttl_ms`. Throws `UsageError`. */
 export function ttlFlag(flags: Arguments["flags"]): { ttl_ms?: number } {
   const text = flags.get("ttl");
   return text === undefined ? {} : { ttl_ms: parseTtlMs(text, "--ttl") };

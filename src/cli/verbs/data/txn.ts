@@ -65,7 +65,7 @@ async function textOf({ isStdinTaken, output }: Call, file: string | undefined):
   if (isStdinTaken) {
     throw new UsageError("these commands come from stdin; write the transaction to a file: txn FILE");
   }
-  if (Deno.stdin.isTerminal()) output.note("type the transaction, then Ctrl-D; for its form: help txn");
+  if (Deno.stdin.isTerminal()) output.note("type the transaction, then Ctrl-D; see help txn for the syntax");
   return await readText("the transaction on stdin");
 }
 

@@ -7,7 +7,7 @@ import type { Reply } from "../../../protocol/reply.ts";
 import { type Arguments, type Flags, UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 
-/** The form of a value outside the cluster. */
+/** Where the client reads or writes a value, and whether the value is binary. */
 export interface ValueForm {
   /** The file that the value is read from or written to; absent for an argument, stdin and stdout. */
   readonly path?: string | undefined;
@@ -15,19 +15,19 @@ export interface ValueForm {
   readonly isBinary: boolean;
 }
 
-/** The flags for the value of a put. */
+/** The flags that control how `put` reads its value. */
 export const PUT_VALUE_FLAGS: Flags = {
   file: { value: "FILE", help: "store the content of this file, instead of VALUE" },
   binary: { help: "the file or stdin has bytes, such as an image: store them as base64" },
 };
 
-/** The flags for the value of a get. */
+/** The flags that control how `get` outputs its value. */
 export const GET_VALUE_FLAGS: Flags = {
   output: { value: "FILE", help: "write the value to this file, without a newline at its end" },
   binary: { help: "return the bytes of a value that was stored with --binary" },
 };
 
-/** Parses the flags for a value. */
+/** Parses `--file`, `--output` and `--binary`. */
 export function valueFormOf(flags: Arguments["flags"]): ValueForm {
   return { path: flags.get("file") ?? flags.get("output"), isBinary: flags.has("binary") };
 }
@@ -39,7 +39,7 @@ export async function readValue({ path, isBinary }: ValueForm): Promise<string> 
   return isBinary ? base64Of(bytes) : textIn(bytes, name, "; add --binary to store it as bytes");
 }
 
-/** Reads text from stdin; `name` is its name in messages. Throws `UsageError`. */
+/** Reads text from stdin. `name` describes the input in error messages. Throws `UsageError`. */
 export async function readText(name: string): Promise<string> {
   return textIn(await readBytes(Deno.stdin, name), name);
 }
@@ -89,8 +89,8 @@ async function readBytes(
 }
 
 /**
- * Writes the value of a reply to the file of `--output`, if there is one. Returns the result, or a failure if
- * the file cannot be written, or if the value should be bytes but is not base64.
+ * Writes the value of a reply to the `--output` file, if given. Returns the result, or a failure if the file
+ * cannot be written, or if `--binary` is set but the value is not base64.
  */
 export async function withValueWritten(
   result: Result<Reply, Failure>,
@@ -124,7 +124,7 @@ export function printValue(output: Output, value: string, { path, isBinary }: Va
   }
 }
 
-/** A shorter text may be an ordinary word, even if it is valid base64. */
+/** Minimum length of a value that is suspected to be base64. Shorter text may be an ordinary word. */
 const BASE64_CHARS_MIN = 32;
 
 function isLikelyBinary(value: string): boolean {

@@ -24,7 +24,7 @@ fails, the watch continues on another one.
 
 In a strong keyspace the watch prints every change once, in order. In other keyspaces it prints the latest value of each
 key that has changed; when it continues on another replica, it may print a value again. If changes were missed, because
-the watch was away for too long, it says so and prints all current values.
+the watch was disconnected for too long, it says so and prints all current values.
 
 EXAMPLES
   quartet client watch user: --keyspace items
@@ -49,7 +49,7 @@ EXAMPLES
   },
 };
 
-/** The keys and the cursor that the user named. */
+/** The prefix, key and cursor from the command line. */
 interface Given {
   readonly prefix: string | undefined;
   readonly key: string | undefined;
@@ -58,8 +58,8 @@ interface Given {
 
 async function watch(call: Call, given: Given, forMs: number | undefined): Promise<number> {
   const { caller, output, keyspace, isStdinTaken } = call;
-  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and a
-  // script ends at once.
+  // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and Ctrl-C
+  // ends a script at once.
   using signal = isStdinTaken === true ? undefined : new StopSignal(() => end.abort());
   const end = new AbortController();
   const timer = forMs === undefined ? undefined : setTimeout(() => end.abort(), forMs);
@@ -93,7 +93,7 @@ async function watch(call: Call, given: Given, forMs: number | undefined): Promi
   }
 }
 
-/** Shows a batch. `hasCursor`: the user expects changes, and not the current values. */
+/** Prints a batch. `hasCursor` is true if the user gave a cursor and so expects only changes. */
 function show(
   output: Output,
   batch: WatchBatch,
@@ -112,15 +112,15 @@ function show(
     output.note(
       isStale
         ? "this replica has lost the leader, or its disk is full; changes may arrive late"
-        : "this replica has a leader and room on its disk again",
+        : "this replica has a leader and free disk space again",
     );
   }
   for (const change of changes) output.line(lineOf(change, output));
 }
 
 /**
- * The objects that `watch --json` prints for a batch: one for each change, or one that only shows progress.
- * An object with `reset` comes before the current state.
+ * The objects that `watch --json` prints for a batch: one per change, or one with only the cursor if the
+ * batch is empty. After a reset, an object with `reset` precedes the current values.
  */
 export function watchObjects({ changes, next, isReset, isStale }: WatchBatch): Record<string, unknown>[] {
   const state = { next, ...(isStale ? { maybe_stale: true } : {}) };
