@@ -1,4 +1,4 @@
-/** Sends the requests of `client.ts` over TCP, and uses the real clock. @module */
+/** Runs the `Client` from `client.ts` over TCP, with the real clock. @module */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Request } from "../protocol/request.ts";
@@ -13,7 +13,7 @@ export interface CallerOptions {
   readonly link: TcpLink;
   /** All members of the configuration, or the known addresses. */
   readonly replicas: readonly ReplicaAddress[];
-  /** Whether `replicas` counts as all members. If not, `members` asks a replica for the others. */
+  /** Whether `replicas` lists all members. If not, `members` asks a replica for the others. */
   readonly areAllMembers: boolean;
   readonly coordinator?: string;
   readonly timeoutMs: number;
@@ -21,7 +21,7 @@ export interface CallerOptions {
   readonly wayOut?: string;
 }
 
-/** Checks the deadlines of clients while they have requests. */
+/** Checks the deadlines of clients while they have pending requests. */
 class Deadlines {
   readonly #clients = new Set<Client>();
   #timer: ReturnType<typeof setInterval> | undefined;
@@ -54,9 +54,7 @@ export class Caller {
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
-  /**
-   * `deadlines` is set if this caller shares the connections of another caller, and belongs to that caller.
-   */
+  /** A caller that shares another caller's connections also shares its `deadlines`. */
   constructor(options: CallerOptions, deadlines: Deadlines = new Deadlines()) {
     const { link, replicas, areAllMembers, coordinator, timeoutMs, wayOut } = options;
     this.#deadlines = deadlines;
@@ -75,7 +73,7 @@ export class Caller {
     });
   }
 
-  /** The replica that gets the next request first. */
+  /** The replica that is tried first for the next request. */
   get coordinator(): string {
     return this.#client.coordinator;
   }
@@ -85,7 +83,7 @@ export class Caller {
     return new Caller(this.#optionsFor(this.#link.another()));
   }
 
-  /** Returns a caller that has its own coordinator and shares these connections until they are closed. */
+  /** Returns a caller with its own coordinator that shares this caller's connections until they close. */
   beside(): Caller {
     const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);
     caller.turnTo(this.coordinator, { stays: false });
@@ -162,7 +160,7 @@ export class Caller {
     this.#link.learn(replicas);
   }
 
-  /** Calls `onLost` when a connection to a replica has ended. */
+  /** Registers `onLost`, which is called when a connection to a replica closes. */
   watch(onLost: (replica: string) => void): void {
     this.#link.onLost = onLost;
   }

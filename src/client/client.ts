@@ -1,11 +1,10 @@
 /**
- * The rules of a client: which replica to ask, how long to wait, and when to try another replica. The module
- * does no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the
- * simulator.
+ * Decides which replica a client asks, how long it waits, and when it tries another replica. The module does
+ * no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the simulator.
  *
- * A client stays with one coordinator. The client fails over to the next replica only if it could not connect
- * to the coordinator, or if the coordinator is out of service (`elsewhere`). In both cases the request had no
- * effect. All other failures are returned without another attempt.
+ * A client keeps using one coordinator. The client fails over to the next replica only if it could not
+ * connect to the coordinator, or if the coordinator is out of service (`elsewhere`). In both cases the
+ * request had no effect. All other failures are returned without another attempt.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -20,14 +19,14 @@ import { isWrite, type Request } from "../protocol/request.ts";
 export interface Attempt {
   readonly replica: string;
   readonly request: Request;
-  /** Deadline for connecting. A replica that has not accepted by then usually counts as unreachable. */
+  /** Deadline for connecting. A replica that is not connected by then usually counts as unreachable. */
   readonly connectByMs: number;
   readonly deadlineMs: number;
   /** The time from the beginning of the request to its deadline. */
   readonly timeoutMs: number;
 }
 
-/** The end of an attempt. */
+/** The outcome of an attempt. */
 export type AttemptEnd =
   /** The result came from the replica, or from the connection to the replica. */
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
@@ -37,8 +36,8 @@ export type AttemptEnd =
 /** Carries requests to replicas. */
 export interface Link {
   /**
-   * Calls `done` at most once, during or after the call, with the current time. After a success the time does
-   * not matter.
+   * Sends the request and calls `done` at most once, possibly before returning. `done` receives the current
+   * time, which is ignored after a success.
    */
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void;
 }
@@ -51,14 +50,14 @@ export interface ClientOptions {
   readonly coordinator?: string;
   readonly timeoutMs: number;
   readonly link: Link;
-  /** Advice for the user when none of several replicas can be reached, as a sentence without full stop. */
+  /** Advice for the user when none of several replicas can be reached: a sentence with no final period. */
   readonly wayOut?: string;
 }
 
-/** A live replica usually accepts a connection within this time. A shorter attempt proves nothing. */
+/** Minimum time allowed for connecting. A live replica usually accepts a connection within this time. */
 const CONNECT_MS_MIN = 100;
 
-/** The result of a request, and the replica that sent it; if no replica answered, the last replica asked. */
+/** The result of a request, and the replica that answered or, if none did, the last replica asked. */
 export interface Outcome {
   readonly result: Result<Reply, Failure>;
   readonly replica: string;
@@ -104,7 +103,7 @@ export class Client {
     this.#candidates = this.#order();
   }
 
-  /** The replica that gets the next request first. */
+  /** The replica that is tried first for the next request. */
   get coordinator(): string {
     return this.#coordinator;
   }
@@ -179,7 +178,7 @@ export class Client {
     givenMs: number,
     done: (outcome: Outcome) => void,
   ): void {
-    // A watch waits for changes before it is answered.
+    // A replica holds a watch request until changes arrive, so the wait time is added to the timeout.
     const timeoutMs = request.op === "watch" ? givenMs + (request.wait_ms ?? WATCH_MS_DEFAULT) : givenMs;
     const pending: Pending = {
       request,

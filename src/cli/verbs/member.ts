@@ -6,17 +6,18 @@ import { withMember, withoutMember } from "../cluster/edits.ts";
 import { parseAddress, parseCommand, wordCountError } from "../text/arguments.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
-/** The arguments of each command. */
+/** The arguments of each `member` subcommand. */
 const COMMANDS = { add: "ID HOST:PORT", remove: "ID", replace: "OLD ID HOST:PORT", forget: "ID" } as const;
 
-/** `member` */
+/** The `member` verb. */
 export const MEMBER: Verb = {
   name: "member",
   words: "add|remove|replace|forget ID…",
-  summary: "adds, removes and replaces replicas while clients work",
-  details: `  member add ID HOST:PORT             a new replica, which copies its keys before it counts
-  member remove ID                    the others copy its keys, then it stops by itself
-  member replace OLD ID HOST:PORT     both at once
+  summary: "adds, removes and replaces replicas without downtime",
+  details:
+    `  member add ID HOST:PORT             add a replica; it copies its keys before it counts towards any level
+  member remove ID                    remove a replica; it stops after the others have copied its keys
+  member replace OLD ID HOST:PORT     add ID and remove OLD in one change
   member forget ID                    stop waiting for a removed replica that never returns
 
 Start a new replica before or after the command, with a file that has the addresses of the cluster:
@@ -29,8 +30,8 @@ EXAMPLES
   quartet client member remove r5`,
   flags: {
     ...CHANGE_FLAGS,
-    http: { value: "HOST:PORT", help: "the address for HTTP of the new replica" },
-    gone: { help: "the removed replica never returns" },
+    http: { value: "HOST:PORT", help: "the HTTP address of the new replica" },
+    gone: { help: "the removed replica is permanently lost" },
   },
   parse({ words, flags }): Action {
     const [word, ...ids] = words;
@@ -48,7 +49,7 @@ EXAMPLES
     const edit = ({ content, step }: Agreed): Result<ClusterTable, string> => {
       if (command === "forget" && step === undefined) {
         return fail(
-          `no replica is being removed; if ${leaving} is still one, quartet client member remove ${leaving} --gone removes it`,
+          `no replica is being removed; if ${leaving} is still a member, quartet client member remove ${leaving} --gone removes it`,
         );
       }
       const rest = leaving === undefined || command === "forget"

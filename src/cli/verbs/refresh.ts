@@ -1,4 +1,4 @@
-/** Refreshes the output of `top` and `status --watch` until the user stops it or its time is up. @module */
+/** Refreshes the output of `top` and `status --watch` until interrupted or until `--for` expires. @module */
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, parseDurationMs } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -16,7 +16,7 @@ export const REFRESH_FLAGS = {
   for: { value: "TIME", help: "stop after this time, such as 30s; default: run until Ctrl-C or q" },
 } as const;
 
-/** Parses the times in `REFRESH_FLAGS`. Throws `UsageError`. */
+/** Parses the durations given with `--every` and `--for`. Throws `UsageError`. */
 export function refreshTimes(
   flags: Arguments["flags"],
 ): { readonly everyMs: number; readonly forMs: number } {

@@ -13,13 +13,11 @@ import type { Action, Call, Verb } from "../text/verb.ts";
 import { unexpectedAnswer } from "../view/cluster.ts";
 import { bytesText } from "../view/machines.ts";
 
-/** Limits on the differing keys printed for two replicas, and on their widths. `--json` may print more. */
+/** The maximum number and width of differing keys printed per replica pair. `--json` may print more. */
 const NAMED_KEYS_MAX = 8;
 const KEY_WIDTH_MAX = 40;
 
-/**
- * Without `--timeout`, the client waits for a replica as long as the longest repair takes, plus this time.
- */
+/** Without `--timeout`, the request timeout is `REPAIR_MS_MAX` plus this grace period. */
 const GRACE_MS = 5000;
 
 /** `repair [KEYSPACE]` */
@@ -107,7 +105,7 @@ interface Pair {
   readonly found: RepairedPeer;
 }
 
-/** Each pair of replicas once, with the first comparison that was completed, or else the last that failed. */
+/** Lists each replica pair once, with its first completed comparison, or else its last failed one. */
 function pairsOf(answers: readonly RepairAnswer[]): Pair[] {
   const pairs = new Map<string, Pair>();
   for (const { id, result } of answers) {

@@ -6,7 +6,7 @@ import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
-/** `setting` */
+/** The `setting` verb. */
 export const SETTING: Verb = {
   name: "setting",
   words: "[NAME VALUE]",
@@ -25,7 +25,7 @@ EXAMPLES
     const [name, value] = words;
     if (words.length === 0) return listSettings;
     if (words.length !== 2) throw wordCountError(this, words);
-    // No confirmation is requested. Why: the command itself names the change.
+    // No confirmation is requested. Why: the command line already states the exact change.
     const options = { ...changeOptions(flags), isAgreed: true };
     return (call) => changeConfiguration(call, ({ content }) => withSetting(content, name!, value!), options);
   },

@@ -1,4 +1,4 @@
-/** `status`: the state of every replica, as tables. @module */
+/** `status`: shows the state of every replica in tables. @module */
 import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Status } from "../../protocol/reply.ts";
@@ -15,7 +15,7 @@ import { moveLines, type MoveView } from "../view/change_plan.ts";
 import { askStatuses, explainSilence, statusesIn, type StatusView } from "../view/cluster.ts";
 import { clusterTables, headedTable, joinTables, warningLines } from "../view/page.ts";
 
-/** `status` */
+/** The `status` verb. */
 export const STATUS: Verb = {
   name: "status",
   words: "",
@@ -29,9 +29,9 @@ export const STATUS: Verb = {
   group          for each strong keyspace the leader, its term and when it was elected; the last committed and applied entry of its log, the number of entries kept, and the last entry that each follower has on disk
   on tombstones  deletes that are kept until all replicas have them
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
-  on fault       faults that were injected with the verb fault
+  on fault       faults injected with the fault verb
 
-The warnings of the replicas follow the first table, and the progress while keys move. A setting of members or keyspaces that differs between replicas causes
+Warnings and the progress of any key move follow the first table. A setting of members or keyspaces that differs between replicas causes
 a warning too.
 
 --watch refreshes the tables every second until q or Ctrl-C. With --json it prints one object for each refresh.
@@ -83,7 +83,7 @@ function watch(call: Call, times: ReturnType<typeof refreshTimes>): Promise<numb
   });
 }
 
-/** The page of `status`: tables and warnings, with an empty line between them. */
+/** The output of `status`: tables and warnings, separated by empty lines. */
 export function pageLines(
   views: readonly StatusView[],
   paint: Paint,
@@ -106,7 +106,7 @@ export function pageLines(
   ]);
 }
 
-/** A row for each replica and keyspace that holds tombstones, the header first; empty if there are none. */
+/** A header and one row per replica and keyspace with tombstones. Empty if there are no tombstones. */
 function tombstoneRows(statuses: readonly Status[]): string[][] {
   const rows = statuses.flatMap(({ id, tombstones = [] }) =>
     tombstones.filter(({ held }) => held > 0).map(({ keyspace, held, collected, held_back_by }) => [
@@ -152,14 +152,12 @@ export function statusLines(views: readonly StatusView[], paint: Paint, widthMax
   return formatTable(fittingRows(rows, widthMax), { widthMax, paint: paintCell });
 }
 
-/**
- * Columns left out on a narrow terminal, in this order. The table of links also has the content of `sees`.
- */
+/** Columns that are dropped on a narrow terminal, in this order. The link table repeats `sees`. */
 const SPARE_COLUMNS = ["epoch", "sees"];
 
 /**
- * Leaves out spare columns while the table is too wide. Why: otherwise wide columns would be narrowed, and
- * hard to read.
+ * Drops optional columns until the table fits. Why: otherwise wide columns would be truncated and hard to
+ * read.
  */
 function fittingRows(
   rows: readonly (readonly string[])[],

@@ -1,4 +1,4 @@
-/** `top`: the cluster at a glance, by default refreshed every second. @module */
+/** `top`: shows an overview of the cluster, by default refreshed every second. @module */
 import { placeText } from "../../config/cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { type Paint, printable } from "../text/output.ts";
@@ -11,19 +11,19 @@ import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } fr
 import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
 import { hintsText, stateOf } from "./status.ts";
 
-/** `top` */
+/** The `top` verb. */
 export const TOP: Verb = {
   name: "top",
   words: "",
   summary: "shows the cluster at a glance, refreshed every second",
-  details: `Asks every replica and shows, as far as the terminal has room:
+  details: `Asks every replica and shows as many of these tables as fit:
 
-  replica   state, uptime, client requests a second, memory, data, and the hints it keeps for others
-  keyspace  client requests and failed requests a second, and the median and 99th percentile of the latency (p50, p99)
+  replica   state, uptime, client requests per second, memory, data, and the hints it keeps for others
+  keyspace  client requests and failed requests per second, and the median and 99th percentile of the latency (p50, p99)
   warnings and injected faults, then the tables of status
 
 A request that ends with not_found or conflict does not count as failed, except a put that is refused because of
-siblings_max. Press q or Ctrl-C to leave.
+siblings_max. Press q or Ctrl-C to quit.
 
 EXAMPLES
   quartet client top

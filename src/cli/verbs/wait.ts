@@ -1,4 +1,4 @@
-/** `wait`: waits until the cluster is up, or its copies are equal. @module */
+/** `wait`: waits until all replicas are up, or until they hold the same data. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -70,7 +70,7 @@ async function waitFor(call: Call, condition: Condition, ids: string | undefined
   }
 }
 
-/** The result of the work; undefined if the work times out. */
+/** Waits for `work` and returns its result, or undefined after the timeout. */
 async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const timeout = new Promise<undefined>((resolve) => {

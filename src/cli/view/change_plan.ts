@@ -21,15 +21,15 @@ const OPTIONS = [
 
 /** A planned change. */
 export interface ChangePlan {
-  /** The changes as text, and the shares of keys to copy. */
+  /** Descriptions of the changes, including the percentage of keys that each replica must copy. */
   readonly changes: readonly string[];
   /** A reason why the change is impossible; undefined if none was found. */
   readonly refusal: string | undefined;
 }
 
 /**
- * Compares the current configuration with the next one. `gone` are replicas that never return. `counting`: the
- * configuration before the current move, while it copies keys.
+ * Compares the current configuration with the next one. `gone` lists replicas that are permanently lost.
+ * While a move is copying keys, `counting` is the configuration from before that move.
  */
 export function planOf(
   before: ClusterConfig,
@@ -57,7 +57,7 @@ export function planOf(
   if (changes.length === 0 && JSON.stringify(before) !== JSON.stringify(after)) {
     changes.push("other parts of the file change");
   }
-  // A replica that the move adds does not count towards levels yet, so no data is lost without that replica.
+  // A replica that is still joining does not count towards any consistency level, so losing it loses no data.
   const lost = gone.filter((id) => counting.members.some((member) => member.id === id));
   const isTooMany = joining.length > olds.length + 1;
   return {
@@ -91,7 +91,7 @@ function optionChanges(before: KeyspaceConfig, after: KeyspaceConfig): string[] 
   );
 }
 
-/** One line for each eventual keyspace with keys to copy: the share that each replica copies. */
+/** One line per eventual keyspace with keys to copy, giving the percentage that each replica copies. */
 function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
   const former = keyspacesOf(before);
   return [...keyspacesOf(after).values()].flatMap((keyspace) => {
@@ -105,7 +105,7 @@ function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
   });
 }
 
-/** One line for each replica that copies keys, with the amount and the duration. */
+/** One line per replica that will copy keys, with the estimated amount of data and duration. */
 export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
   return copies.map(({ replica, keys, bytes, keys_per_second, bytes_per_second, takes_ms }) => {
     const rate = `${keys_per_second} keys/s (${bytesText(bytes_per_second)}/s)`;
@@ -115,14 +115,14 @@ export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
   });
 }
 
-/** A running move of keys. */
+/** The state of a key move that is in progress. */
 export interface MoveView extends Pick<Required<ConfigStatus>, "step"> {
   /** The reason why the step has not ended; absent if unknown. */
   readonly waits_for?: string;
   readonly copies: readonly CopyProgress[];
 }
 
-/** The step of a running move and what it waits for, and the progress of each replica that copies keys. */
+/** Describes the current step of a move, what the step waits for, and each replica's copy progress. */
 export function moveLines({ step, waits_for = "begins", copies }: MoveView): string[] {
   return [`keys move (${step}): ${waits_for}`, ...copyLines(copies)];
 }
@@ -138,7 +138,7 @@ export function copyLines(copies: readonly CopyProgress[]): string[] {
   });
 }
 
-/** The error if a keyspace would lose keys or its majority, because some replicas never return. */
+/** Returns an error message if losing the `gone` replicas would cost a keyspace keys or its majority. */
 function lossProblem(before: ClusterConfig, gone: readonly string[]): string | undefined {
   if (gone.length === 0) return undefined;
   for (const keyspace of keyspacesOf(before).values()) {

@@ -30,7 +30,7 @@ export interface KeyView {
   readonly holders?: ReadonlySet<string>;
   /** Versions by replica id, for the replicas of the key that answered. */
   readonly held: ReadonlyMap<string, Held["versions"]>;
-  /** Whether all these replicas hold the same versions. */
+  /** Whether all replicas in `held` have the same versions. */
   readonly isEqual: boolean;
 }
 
@@ -43,13 +43,13 @@ export interface HoldingsView {
   readonly holders?: KeyHolders;
   readonly failures: ReadonlyMap<string, Failure>;
   readonly keys: readonly KeyView[];
-  /** Whether a replica may hold more keys than fit on `pagesMax` pages. Then `keys` may be wrong. */
+  /** Whether a listing was truncated after `pagesMax` pages. If so, `keys` may be incomplete or wrong. */
   readonly isCut?: boolean;
 }
 
 const NOTHING: Held["versions"] = [];
 
-/** The replicas named in `ids` (comma-separated), or all. Throws `UsageError` if one is not a member. */
+/** The replicas in the comma-separated `ids`, or all members. Throws `UsageError` for an unknown id. */
 export function pickReplicas(
   members: readonly ReplicaAddress[],
   ids: string | undefined,
@@ -59,9 +59,7 @@ export function pickReplicas(
   return members.filter(({ id }) => wanted.includes(id));
 }
 
-/**
- * The members named in a word such as `r1,r2`, in member order. Throws `UsageError` if one is not a member.
- */
+/** The members named in a list such as `r1,r2`, in member order. Throws `UsageError` for an unknown id. */
 export function idsIn(word: string, members: readonly string[]): string[] {
   const wanted = word.split(",").map(plainWord);
   const unknown = wanted.find((id) => !members.includes(id));
@@ -86,9 +84,9 @@ export function askStatuses(
 }
 
 /**
- * The replicas of each key, from the configuration or else from a replica. Undefined if the keyspace is
- * unknown, or needs more replicas than `members`. Without a configuration also undefined if no replica
- * answers, or if no keyspace is named and the keyspaces have different placements.
+ * Finds the replicas of each key, using the configuration or else asking a replica. Returns undefined if the
+ * keyspace is unknown or needs more replicas than `members`. Without a configuration, it also returns
+ * undefined if no replica answers, or if no keyspace is named and the keyspaces have different placements.
  */
 export async function findHolders(
   { caller, config }: Pick<Call, "caller" | "config">,
@@ -141,7 +139,8 @@ export async function askDigest(caller: Caller): Promise<Result<Digest, Failure>
 
 /**
  * Asks each replica for its versions of `keys`. If `keys` is empty, asks for all keys of the keyspace, up to
- * `pagesMax` pages. Replicas outside `holders` are not asked: versions left on them do not count as copies.
+ * `pagesMax` pages. Replicas outside `holders` are not asked, because any data they still have is left over
+ * from an earlier placement.
  */
 export async function askHoldings(
   caller: Pick<Caller, "ask">,
@@ -242,5 +241,5 @@ export async function explainSilence(caller: Caller, view: StatusView): Promise<
   return { replica: view.replica, result: fail({ ...view.result.failure, message }) };
 }
 
-/** Timeout for asking a silent replica whether it is paused. */
+/** Timeout for asking an unresponsive replica whether it is paused. */
 const FAULTS_MS = 1000;

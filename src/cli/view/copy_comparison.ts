@@ -11,12 +11,12 @@ import { findPlacement } from "./cluster.ts";
 /** Maximum number of keys that a message lists. */
 const NAMED_KEYS_MAX = 8;
 
-/** The comparisons of one `wait converged`. */
+/** Runs the Merkle tree comparisons for one `wait converged` command. */
 export class CopyComparison {
   /** If some replicas cannot compare their copies for this long, the caller has to read the keys instead. */
   timeoutMs = 3000;
   readonly #call: Call;
-  /** For each keyspace, the time since which some replicas could not be compared. */
+  /** For each keyspace, the time when comparisons started to fail. */
   readonly #failingMs = new Map<string | undefined, number>();
 
   constructor(call: Call) {
@@ -24,8 +24,9 @@ export class CopyComparison {
   }
 
   /**
-   * The reasons why the copies differ or may differ; empty if they are equal. Undefined if the caller has to
-   * read the keys: the keyspace is strong or unknown, or some replicas could not be compared for `timeoutMs`.
+   * Returns the reasons why the copies differ or may differ, or an empty list if they are equal. Returns
+   * undefined if the caller has to read the keys instead: the keyspace is strong or unknown, or comparisons
+   * have been failing for `timeoutMs`.
    */
   async missing(keyspace: string | undefined, ids: readonly string[]): Promise<string[] | undefined> {
     const placement = await findPlacement({ ...this.#call, keyspace });
@@ -35,8 +36,8 @@ export class CopyComparison {
     const open: string[] = [];
     let isBusy = false;
     let hasMore = false;
-    // Every replica is asked. Why: a replica that still has a tombstone may miss the difference from a peer
-    // without that tombstone.
+    // Every replica is asked. Why: a replica that still has a tombstone may not detect that it differs from a
+    // peer without that tombstone.
     for (const id of ids) {
       const request = { op: "repair", keyspace: name, dry_run: true, brief: true } as const;
       const { result } = await this.#call.caller.ask(id, request);

@@ -1,7 +1,10 @@
 /** Finds broken links, and differences between the configurations of replicas. @module */
 import type { PeerStatus, Status } from "../../protocol/reply.ts";
 
-/** One sentence for each field that differs, and usually for each broken link to a peer that others reach. */
+/**
+ * Returns warnings about differing configuration fields, and about broken links to peers that other replicas
+ * can reach.
+ */
 export function disagreements(statuses: readonly Status[]): string[] {
   return [...differingFields(statuses), ...brokenLinks(statuses)];
 }

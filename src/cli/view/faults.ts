@@ -1,4 +1,4 @@
-/** The active faults and their remaining times, as a table. @module */
+/** Formats the active faults and their remaining durations as a table. @module */
 import { spanText } from "../../base/span_text.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
 import { printable } from "../text/output.ts";
@@ -34,7 +34,7 @@ export function faultText(fault: ActiveFault): string {
     case "skew":
       return `clock ${spanText(Math.abs(fault.skew_ms))} ${fault.skew_ms > 0 ? "ahead" : "behind"}`;
     default:
-      // A later version may know more kinds.
+      // A newer version of quartet may report other kinds of fault.
       return printable(String((fault as { kind: unknown }).kind));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The Raft groups of strong keyspaces as a table: a row for each group, as its leader sees it, or with the
- * reason why there is no leader.
+ * Formats the Raft groups of strong keyspaces as a table. Each row shows a group as its leader sees it, or
+ * the reason why the group has no leader.
  * @module
  */
 import type { GroupStatus } from "../../protocol/reply.ts";
@@ -17,7 +17,7 @@ export interface MemberView {
   readonly group: GroupStatus;
 }
 
-/** Strong keyspaces with replicas that answered, none of which reports that it is the leader. */
+/** The strong keyspaces in which none of the replicas that answered claims to be the leader. */
 export function leaderless(views: readonly StatusView[]): string[] {
   return [...groupsIn(views)].flatMap(([keyspace, members]) =>
     leaderOf(members) === undefined ? [printable(keyspace)] : []
@@ -31,7 +31,7 @@ export function voteless(views: readonly StatusView[]): { readonly id: string; r
   );
 }
 
-/** The reports of the replicas about their groups, by keyspace. */
+/** The Raft status that each replica reports, grouped by keyspace. */
 export function groupsIn(views: readonly StatusView[]): Map<string, MemberView[]> {
   const members = statusesIn(views).flatMap(({ id, groups = [] }) =>
     groups.map((group): MemberView => ({ id: printable(id), group }))
@@ -77,8 +77,8 @@ function cellsOf(members: readonly MemberView[]): string[] {
 }
 
 /**
- * The leader with the latest term: a deposed leader that was cut off may report for a while that it still
- * leads.
+ * Returns the leader with the highest term. Why: a deposed leader that is partitioned from the others may
+ * still claim leadership for a while.
  */
 export function leaderOf<View extends MemberView>(members: readonly View[]): View | undefined {
   return members.filter(({ group }) => group.role === "leader")
@@ -104,7 +104,7 @@ function whyLeaderless(members: readonly MemberView[]): string {
 
 /** Whether so many replicas have lost their directories that the others can never elect a leader. */
 function isMajorityLost(members: readonly MemberView[]): boolean {
-  // Until the first election, new members know no voters, but have lost nothing.
+  // Before the first election, new members have no list of voters, but they have not lost any data.
   if (members.every(({ group }) => group.last <= 1)) return false;
   const voters = members.map(({ group }) => group.members.filter(({ learner }) => !learner))
     .find((each) => each.length > 0) ?? [];

@@ -10,7 +10,7 @@ import { EVENTUAL_LEVELS, type Level, LEVELS, STRONG_LEVELS } from "../../protoc
 import type { Status } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
 
-/** A replica's digest of its configuration: a text for the members, and one for each keyspace. */
+/** A replica's configuration digest: one string for the members, and one for each keyspace. */
 export type Digest = NonNullable<Status["digest"]>;
 
 /** The settings of a keyspace that are needed to place its keys. */
@@ -19,7 +19,7 @@ export type PlacementConfig =
   /** The mode; `eventual` if absent. */
   & Partial<Pick<KeyspaceConfig, "mode">>;
 
-/** A keyspace that is only used to place keys; its other settings do not matter. */
+/** Creates a `Keyspace` that is only used to place keys. All other settings get placeholder values. */
 export function keyspaceOf(placement: PlacementConfig, members: readonly ReplicaAddress[]): Keyspace {
   const rest = {
     mode: placement.mode ?? "eventual",
@@ -51,7 +51,7 @@ export class KeyHolders {
     return this.#keyspace.config.partitioner === "all";
   }
 
-  /** The replicas of this key; `any` if it is not a valid key of the keyspace. */
+  /** The replicas of `key`. Returns the set `any` if the key is not valid in the keyspace. */
   of(key: WireKey): ReadonlySet<string> {
     const parsed = this.#keyspace.parseKey(key);
     if (!parsed.ok) return this.any;

@@ -11,7 +11,7 @@ export type Token =
   | { readonly kind: "none" }
   /** `byte-ordered`: the key itself; keys from `first` to `last` have the same replicas. */
   | { readonly kind: "byte"; readonly token: number; readonly first: number; readonly last: number }
-  /** `consistent-hash`: the key's 64-bit hash, and its cell. */
+  /** `consistent-hash`: the key's 64-bit hash, and the segment of the ring (cell) that contains the hash. */
   | { readonly kind: "hash"; readonly token: string; readonly cell: number; readonly cellCount: number };
 
 /** The placement of one key. */

@@ -1,4 +1,4 @@
-/** Detects changes of the leader of a strong keyspace from repeated answers of its replicas. @module */
+/** Detects leader changes in a strong keyspace by comparing successive status replies. @module */
 import { leaderOf, type MemberView } from "./groups.ts";
 
 /** A group without a leader is reported after this time. */
@@ -15,7 +15,7 @@ export interface GroupView extends MemberView {
 
 /** A new leader of a group, a new term of the same leader, or a time without a leader. */
 export interface LeaderChange {
-  /** Time of the change, as exact as the answers allow. */
+  /** The time of the change, estimated from the status replies. */
   readonly atMs: number;
   readonly term: number;
   /** The new leader; absent if there is none. */
@@ -27,14 +27,14 @@ export interface LeaderChange {
   readonly withoutMs?: number;
 }
 
-/** Watches one group. */
+/** Tracks the leader of one Raft group. */
 export class LeaderWatch {
   /** The last leader, its term, and when it was last seen. */
   #last: { readonly leader: string; readonly term: number; readonly seenMs: number } | undefined;
   #beginMs: number | undefined;
   #isLeaderlessReported = false;
 
-  /** Takes one round of answers, and returns the change to report, if any. */
+  /** Processes one round of status replies, and returns the change to report, if any. */
   look(nowMs: number, views: readonly GroupView[]): LeaderChange | undefined {
     this.#beginMs ??= nowMs;
     const view = leaderOf(views);

@@ -1,4 +1,4 @@
-/** The machine of each replica as a table: version, clock, memory, data, free disk space. @module */
+/** Formats a table of each replica's version, clock, memory, data size and free disk space. @module */
 import { counted } from "../../base/counted.ts";
 import { spanText } from "../../base/span_text.ts";
 import type { Status } from "../../protocol/reply.ts";
@@ -8,7 +8,7 @@ import { printable } from "../text/output.ts";
 /** A clock that is off by less than this is shown as ok. */
 const CLOCK_OFF_MS = 1000;
 
-/** The column of the clock. */
+/** The index of the clock column. */
 export const CLOCK_COLUMN = 2;
 
 /** Rows of the table, the header first; empty if no replica answered. */

@@ -9,7 +9,7 @@ import { groupRows, isLeaderlessCell } from "./groups.ts";
 import { bytesText, CLOCK_COLUMN, machineRows } from "./machines.ts";
 import { agreementNote, agreementRows, isDownCell, isRepairCell, linkRows } from "./pairs.ts";
 
-/** Colours, and the columns of the terminal; without `widthMax` nothing is cut. */
+/** The colours and the terminal width. Without `widthMax`, nothing is truncated. */
 export interface PageStyle {
   readonly paint: Paint;
   readonly widthMax?: number | undefined;
@@ -73,7 +73,7 @@ export function clusterTables(views: readonly StatusView[], style: PageStyle): {
   };
 }
 
-/** The parts that have lines, with an empty line between them. */
+/** Joins the non-empty parts, separated by empty lines. */
 export function joinTables(parts: readonly (readonly string[])[]): string[] {
   return parts.filter((lines) => lines.length > 0)
     .flatMap((lines, index) => index === 0 ? lines : ["", ...lines]);

@@ -12,7 +12,7 @@ export function linkRows(views: readonly StatusView[]): string[][] {
   return views.length < 2 ? [] : pairRows("sees", views, linkText);
 }
 
-/** The table of equal copies, the header first; empty until a replica reports equal copies or a repair. */
+/** The table of when each pair was last in sync. Empty until a replica reports equal data or a repair. */
 export function agreementRows(views: readonly StatusView[]): string[][] {
   const isCompared = statusesIn(views).some(({ peers }) =>
     peers.some(({ agreed_ms_ago, repair }) => agreed_ms_ago !== undefined || repair !== undefined)
@@ -20,7 +20,7 @@ export function agreementRows(views: readonly StatusView[]): string[][] {
   return isCompared ? pairRows("equal to", views, agreementText) : [];
 }
 
-/** The note below the table of equal copies, if a replica compares only some keyspaces with a peer. */
+/** The note below the `equal to` table, shown if anti-entropy skips some keyspaces. */
 export function agreementNote(views: readonly StatusView[]): string | undefined {
   return statusesIn(views).some(({ peers }) => peers.some(({ compared }) => compared === "some"))
     ? "keyspaces with anti_entropy = false are not compared; inspect --differs compares them"
@@ -37,7 +37,7 @@ export function isRepairCell(text: string): boolean {
   return text.endsWith(" left");
 }
 
-/** A short duration, such as `12s`, `5m`, `3h` or `2d`: seven replicas must fit a terminal of 80 columns. */
+/** A duration such as `12s`, `5m`, `3h` or `2d`, short enough that seven replicas fit in 80 columns. */
 export function shortDuration(durationMs: number): string {
   const seconds = Math.floor(durationMs / 1000);
   if (seconds < 60) return `${seconds}s`;
@@ -67,9 +67,9 @@ function linkText(peer: PeerStatus | undefined): string {
 }
 
 /**
- * When the copies were last equal, such as `2s ago`, with the number of keys that differed in the last
- * comparison, if any. During a repair `4711 moved, 12 left`; `-` if no keyspace is compared; `?` if no
- * comparison has found or made the copies equal yet.
+ * Shows when the copies were last equal, such as `2s ago`, and how many keys differed in the last comparison,
+ * if any. Shows progress such as `4711 moved, 12 left` during a repair, `-` if no keyspace is compared, and
+ * `?` if the copies have not been found equal yet.
  */
 function agreementText(peer: PeerStatus | undefined): string {
   if (peer?.repair !== undefined) return `${peer.repair.moved} moved, ${peer.repair.left} left`;

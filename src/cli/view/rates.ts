@@ -1,9 +1,9 @@
-/** Computes requests per second, failures and latencies from two statuses of each replica. @module */
+/** Computes request rates, failure rates and latencies from two status samples of each replica. @module */
 import type { RequestStatus, Status } from "../../protocol/reply.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { printable } from "../text/output.ts";
 
-/** Requests per second and latencies between two statuses. */
+/** Request rates and latencies in the interval between two status samples. */
 export interface Rate {
   readonly perSecond: number;
   readonly failedPerSecond: number;
@@ -12,7 +12,7 @@ export interface Rate {
   readonly p99Ms: number | undefined;
 }
 
-/** A status of a replica, and its time. */
+/** A sample of a replica's status, and the time when it was taken. */
 export interface Look {
   readonly atMs: number;
   readonly status: Status;
@@ -24,7 +24,7 @@ interface Sum {
   readonly times: number[];
 }
 
-/** The rate of each keyspace, over all replicas with two statuses. */
+/** The request rate of each keyspace, summed over the replicas that appear in both samples. */
 export function ratesByKeyspace(
   before: ReadonlyMap<string, Look>,
   now: ReadonlyMap<string, Look>,
@@ -44,7 +44,7 @@ export function ratesByKeyspace(
   return new Map([...sums].map(([keyspace, sum]) => [keyspace, rateOf(sum, spanMs)]));
 }
 
-/** Requests per second that a replica answered; undefined without two statuses. */
+/** Requests per second that a replica answered; undefined if there is no earlier sample. */
 export function requestsPerSecond(before: Look | undefined, now: Look): number | undefined {
   if (before === undefined || now.atMs <= before.atMs) return undefined;
   const sum: Sum = { ok: 0, failed: 0, times: [] };
@@ -81,8 +81,8 @@ function boundText(boundMs: number | undefined): string {
 }
 
 /**
- * The earlier counts of a keyspace; undefined if the uptime shows a restart, because a replica then counts
- * from 0 again.
+ * The request counters of a keyspace in the earlier sample. Undefined if the uptime shows a restart, because
+ * a restart resets the counters.
  */
 function countsBefore(before: Status, now: Status, keyspace: string): RequestStatus | undefined {
   if (now.uptime_ms < before.uptime_ms) return undefined;

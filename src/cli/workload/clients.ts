@@ -18,10 +18,10 @@ import type { WorkloadCluster } from "./cluster.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
-/** Pause after a failure, so that the history does not fill with failed requests. */
+/** Pause after a failed request, so that the history does not fill up with failures. */
 const BACK_OFF_MS = 100;
 
-/** A client skips requests that are late by more than this. */
+/** A client skips requests that are more than this far behind schedule. */
 const LATE_MS_MAX = 1000;
 
 /** Values are padded to a random length, up to this maximum. */
@@ -31,7 +31,7 @@ const VALUE_CHARS = 40;
 export interface WorkloadClientsOptions {
   readonly plan: WorkloadPlan;
   readonly seed: number;
-  /** Part of every value, different in each run, so that values of an earlier run are recognized. */
+  /** A run id that is part of every value, so that values from an earlier run can be recognized. */
   readonly run: string;
   readonly keyspace: KeyspaceConfig;
   readonly keys: StepKeyspace["keys"];
@@ -55,7 +55,7 @@ export interface ClientState {
 export class WorkloadClients {
   readonly counts: Record<Operation["outcome"], number> = { ok: 0, fail: 0, info: 0 };
   readonly #options: WorkloadClientsOptions;
-  /** Operations that `ask` has recorded, including the reads after the workload. */
+  /** The number of operations that `ask` has recorded, including the reads after the workload. */
   writtenCount = 0;
   #valueCount = 0;
 
@@ -63,7 +63,7 @@ export class WorkloadClients {
     this.#options = options;
   }
 
-  /** Completed operations of the clients. */
+  /** The number of operations that the clients have completed. */
   get total(): number {
     return this.counts.ok + this.counts.fail + this.counts.info;
   }
@@ -88,8 +88,8 @@ export class WorkloadClients {
     const first = caller.coordinator;
     const invokedMs = history.nowMs();
     const carried = session?.carried(plainRequest) ?? plainRequest;
-    // With siblings a write replaces only the versions in its context, so the history has the context of each
-    // write.
+    // With siblings, a write replaces only the versions in its context, so the history records the context of
+    // each write.
     const named = siblings
       ? contexts?.name(carried, { isBlind }) ?? { request: carried, context: [] }
       : undefined;
@@ -129,8 +129,7 @@ export class WorkloadClients {
       deletePerMille: 100,
       valueChars: VALUE_CHARS,
       wanderPerMille: 50,
-      // Requests are not traced. Why: a traced request waits for the last copy, which is slow if a replica is
-      // down.
+      // Requests are not traced. Why: a traced request waits for every replica, which is slow if one is down.
       tracePerMille: 0,
       levelsOf: (op) => [(op === "get" ? plan.readLevel : plan.writeLevel) ?? "QUORUM"],
       keyspacesAt: () => [{

@@ -1,6 +1,6 @@
 /**
- * Tracks the members and the replicas of each key during a workload. Records in the history how a change of
- * the configuration affects them.
+ * Tracks the members and the replicas of each key during a workload. Records changes of membership and
+ * placement in the history.
  * @module
  */
 import { encodeCopies, encodeDiskLoss, encodeFault, encodeHolders } from "../../checker/history/encoder.ts";
@@ -14,7 +14,7 @@ import { changedConfig } from "../cluster/present.ts";
 import { KeyHolders } from "../view/holders.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 
-/** The cluster of a workload. `follow` applies changes of its configuration. */
+/** The cluster that a workload runs against. `follow` picks up configuration changes. */
 export class WorkloadCluster {
   /** The ids of the members. The list is changed in place, because the clients hold a reference to it. */
   readonly ids: string[];
@@ -25,7 +25,7 @@ export class WorkloadCluster {
   #holders: KeyHolders;
   /** The highest replication factor so far. */
   #copies: number;
-  /** The number of the last configuration from `follow`. */
+  /** The number of the last configuration that `follow` applied. */
   #number = 0;
   #isMoving = false;
 
@@ -55,7 +55,7 @@ export class WorkloadCluster {
     return this.#holders;
   }
 
-  /** The number of copies of each key. */
+  /** The current replication factor. */
   get copies(): number {
     return this.#keyspace.replication;
   }

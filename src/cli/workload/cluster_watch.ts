@@ -13,10 +13,10 @@ import { faultText } from "../view/faults.ts";
 import type { WorkloadCluster } from "./cluster.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 
-/** Pause between two requests to a replica. Short faults may be missed. */
+/** The interval between status polls of a replica. Shorter faults may be missed. */
 const INTERVAL_MS = 300;
 
-/** Pause between two checks for members that have joined or left. */
+/** The interval between checks for members that have joined or left. */
 const FOLLOW_MS = 1000;
 
 /** A replica that does not answer within this time is considered down. */
@@ -26,8 +26,8 @@ const SILENCE_MS = 1000;
 const ROUND_TRIP_MS_MAX = 250;
 
 /**
- * A restart may add this much to the difference between clocks: the stamps then begin up to a second ahead,
- * so that no stamp is reused.
+ * A restart may add this much to the clock skew. Why: a restarted replica begins its timestamps up to a
+ * second ahead, so that no timestamp is reused.
  */
 const RESTART_SPREAD_MS = 1100;
 
@@ -50,10 +50,10 @@ export class ClusterWatch {
   /** All replicas that have been members. */
   readonly #watched = new Map<string, Watched>();
   readonly #ended = new AbortController();
-  /** The loop of each replica that is polled. */
+  /** The polling loop of each replica. */
   readonly #loops = new Map<string, Promise<void>>();
   #following: Promise<void> = Promise.resolve();
-  /** Bounds of the replicas' wall clocks minus the clock of the history. */
+  /** Lower and upper bounds on the offset of the replicas' wall clocks from the history's clock. */
   #leastMs = Infinity;
   #greatestMs = -Infinity;
   #restarts = 0;
@@ -65,8 +65,7 @@ export class ClusterWatch {
   }
 
   /**
-   * The largest difference between stamps of different replicas that is not an error; undefined if no clock
-   * was read.
+   * The largest clock skew between replicas that the checker must tolerate; undefined if no clock was read.
    */
   get clockSpreadMs(): number | undefined {
     if (this.#leastMs > this.#greatestMs) return undefined;
@@ -87,12 +86,12 @@ export class ClusterWatch {
     return this.#cluster.ids.filter((id) => this.#watched.get(id)?.isHealthy !== true);
   }
 
-  /** Includes the time of an existing version in the bounds: the clock of its writer may have been ahead. */
+  /** Widens the clock bounds to cover an existing version, whose writer's clock may have been ahead. */
   onStamp(wallMs: number): void {
     this.#greatestMs = Math.max(this.#greatestMs, wallMs - this.#history.nowMs());
   }
 
-  /** Polls each replica once, and then periodically. Follows changes of the members. */
+  /** Polls each replica once, and then periodically. Also tracks membership changes. */
   async start(): Promise<void> {
     await this.#pollAll();
     this.#watchMembers();

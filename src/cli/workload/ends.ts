@@ -24,16 +24,16 @@ import type { WorkloadCluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster_watch.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 
-/** Client number of the writes before the workload. */
+/** The client number under which writes from before the workload are recorded. */
 const CLIENT_BEFORE = 0;
 
-/** Client number of the reads after the workload. */
+/** The client number under which the final reads are recorded. */
 const CLIENT_AFTER = 1000;
 
 /** Time limit for all replicas to be up and reach each other. */
 const HEALTHY_WITHIN_MS = 30_000;
 
-/** Time limits for repeating failed reads, and then for all copies to become equal. */
+/** Time limits for retrying failed reads, and then for the replicas to converge. */
 const READ_WITHIN_MS = 10_000;
 const EQUAL_WITHIN_MS = 10_000;
 
@@ -96,7 +96,7 @@ export async function recordBefore(ends: WorkloadEnds): Promise<Result<number, F
 
 /**
  * Waits until all replicas are healthy, reads each key, and compares the copies until they are equal. Each
- * step is repeated only for a limited time. Messages for the user go to `note`.
+ * step has a time limit. Messages for the user are passed to `note`.
  */
 export async function compareAfter(
   ends: WorkloadEnds & { readonly clients: WorkloadClients; readonly note: (text: string) => void },
@@ -111,8 +111,8 @@ export async function compareAfter(
     leave,
   );
   if (unhealthy.length > 0) {
-    // If some replicas are down, only those are named. Why: the other replicas may be unhealthy only as a
-    // result.
+    // If some replicas are down, the message names only those. Why: the other replicas may be unhealthy only
+    // as a result of that outage.
     const causes = (watch.down.length > 0 ? watch.down : unhealthy).join(" ");
     if (!leave.aborted) {
       note(
@@ -167,7 +167,7 @@ async function eventually(
   }
 }
 
-/** The different versions of a key, each with the replicas that hold it. */
+/** The distinct versions of a key, each with the replicas that hold it. */
 function versionsOf(
   key: WireKey,
   held: ReadonlyMap<string, Held["versions"]>,
@@ -184,7 +184,7 @@ function versionsOf(
   return [...byName.values()];
 }
 
-/** The copies of one replica. */
+/** Builds a snapshot of the versions that one replica holds. */
 export function snapshotOf({ keys }: HoldingsView, replica: string, atMs: number): Snapshot {
   const state = new Map<string, HeldKey>();
   for (const { key, held } of keys) {

@@ -16,7 +16,7 @@ export interface WorkloadPlan {
   /** Gets per thousand operations. */
   readonly getPerMille: number;
   readonly keys: number;
-  /** Operations per second of all clients together; fewer if answers are slow. */
+  /** Target operations per second across all clients. The actual rate is lower if answers are slow. */
   readonly rate: number;
   /** Level of writes. The default is QUORUM, or LINEARIZABLE in a strong keyspace. */
   readonly writeLevel?: Level;
@@ -30,17 +30,17 @@ export interface WorkloadPlan {
 
 /** Flags of `workload`. */
 export const WORKLOAD_FLAGS: Flags = {
-  history: { value: "FILE", help: "write the history to this file; overwrites it" },
+  history: { value: "FILE", help: "write the history to this file, overwriting it" },
   seconds: { value: "SECONDS", help: "duration of the workload; default 60" },
   clients: { value: "N", help: "number of clients, each with one request at a time; default 8" },
   mix: { value: "SHARE", help: "share of gets, from 0 to 1; default 0.5; a tenth of the rest are deletes" },
   keys: { value: "N", help: "number of keys; default 16" },
-  rate: { value: "N", help: "operations per second of all clients together; default 200" },
+  rate: { value: "N", help: "operations per second across all clients; default 200" },
   "write-level": {
     value: "LEVEL",
     help: "level of puts and deletes; default QUORUM, or LINEARIZABLE in strong keyspaces",
   },
-  "read-level": { value: "LEVEL", help: "level of gets; same default" },
+  "read-level": { value: "LEVEL", help: "level of gets; same default as --write-level" },
   sessions: { help: "each client uses one session on all replicas" },
   seed: { value: "N", help: "repeat the requests of an earlier run; default random, printed at the end" },
   "no-final": { help: "skip the final reads and the comparison of the copies" },

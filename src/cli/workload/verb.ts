@@ -37,7 +37,7 @@ At the end it waits up to 30 seconds until all replicas are healthy, reads every
 are equal. Without these steps a lost write may go unnoticed. Ctrl-C stops the clients and continues with these steps; a second
 Ctrl-C exits at once. FILE is valid even then.
 
-Needs the cluster file. A keyspace with byte keys uses the keys from 0 on, and the history begins with their existing values;
+Needs the cluster file. A keyspace with byte keys uses the keys starting at 0, and the history begins with their existing values;
 a keyspace with text keys gets new keys. Exits with 0 even if some requests failed, with 5 if no request succeeded,
 with 74 if FILE could not be written, and with 130 after a second Ctrl-C.
 
@@ -67,7 +67,7 @@ export interface WorkloadSummary {
   readonly seed: number;
   readonly seconds: number;
   readonly counts: WorkloadClients["counts"];
-  /** Further operations in the history: writes before the workload, and reads after it. */
+  /** The number of other operations in the history: writes before the workload, and reads after it. */
   readonly others: { readonly before: number; readonly after: number };
   readonly clockSpreadMs: number | undefined;
   readonly comparison: Comparison;
