@@ -11,7 +11,9 @@ export class Deletions {
   readonly #deletions: readonly Operation[];
   readonly #descent: Descent;
 
-  /** `collects` tells whether tombstones are collected. If not, deletions do not explain missing versions. */
+  /**
+   * `collects` is true if tombstones are collected. Otherwise a deletion never explains a missing version.
+   */
   constructor(
     operations: readonly Operation[],
     descent: Descent,

@@ -35,7 +35,7 @@ export function parseModel(text: string): Model | undefined {
   return MODELS.find((model) => model === text);
 }
 
-/** The verdict on an encoded history; `unknown` if the history is malformed. */
+/** Parses and checks an encoded history. The verdict is `unknown` if the history is malformed. */
 export function judge(text: string, model: Model): Verdict {
   const parsed = parseHistory(text);
   if (parsed.ok) return judgeHistory(parsed.value, model);
@@ -43,7 +43,7 @@ export function judge(text: string, model: Model): Verdict {
   return { outcome: "unknown", sentence: `the history is malformed: ${problems.join("; ")}` };
 }
 
-/** The verdict on a history. */
+/** Checks a parsed history against the model and returns the verdict. */
 export function judgeHistory(history: History, model: Model): Verdict {
   const judgements = JUDGES_OF[model].map((look) => look(history));
   const [first, ...others] = judgements.flatMap(({ violations }) => violations);

@@ -2,10 +2,10 @@
  * Checks acknowledged writes: no write is lost, later writes win, and a read sees an earlier write if their
  * quorums overlap.
  *
- * The check uses true time (HAZARD H21). A write may disappear only if every replica that acknowledged it may
- * have lost its disk, or if a write with a greater version replaced it. Without causal contexts, an earlier
- * write may have the greater version only if the clock difference explains it. A write with a causal context
- * replaces only versions that its client has seen.
+ * The check uses real time, not the clocks of the replicas (HAZARD H21). A write may disappear only if every
+ * replica that acknowledged it may have lost its disk, or if a write with a greater version replaced it.
+ * Without causal contexts, an earlier write may have the greater version only if clock skew explains the
+ * order. A write with a causal context replaces only versions that its client has seen.
  * @module
  */
 import { counted } from "../base/counted.ts";
@@ -75,8 +75,8 @@ export function judgeKeptWritesOf(history: History): Judgement {
 }
 
 /**
- * Reports lost writes. In the end, every replica of the key must hold each version, or a version that
- * replaced it, unless a lost disk or a collected tombstone may explain the loss.
+ * Reports lost writes. At the end of the run, every replica of the key must hold each version, or a version
+ * that replaced it, unless a lost disk or a collected tombstone may explain the loss.
  */
 function lostWrites(
   operations: readonly Operation[],
@@ -103,7 +103,7 @@ function lostWrites(
         !covers(version) && !(held.length === 0 && deletions.explain(version, Infinity))
       );
       if (!lost) continue;
-      // Without contexts the order of versions shows that nothing replaced the write.
+      // Without causal contexts, the order of the versions is enough to show that the write was not replaced.
       const isPlain = held.length === 0 || !descent.hasContexts && !operation.siblings;
       const sentence = `${describeOperation(operation)}, but in the end ${replica} holds ${
         nameVersions(held)
@@ -117,8 +117,8 @@ function lostWrites(
 }
 
 /**
- * Reports writes whose version is not greater than that of an earlier write, unless the clock difference
- * explains the order.
+ * Reports writes whose version is not greater than that of an earlier write, unless clock skew explains the
+ * order.
  */
 function misorderedWrites(writes: readonly Operation[], history: History): Violation[] {
   const violations: Violation[] = [];
@@ -130,7 +130,7 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
   for (const later of [...writes].sort((a, b) => a.invokedMs - b.invokedMs)) {
     const { invokedMs, version } = later;
     const spreadMs = history.clockSpreadMs;
-    // Each origin has one clock, which never goes back, even after a restart.
+    // Each origin has one clock, which never goes backwards, even after a restart.
     const own = byOrigin.get(version!.origin)!.endedBefore(invokedMs);
     const any = byAll.endedBefore(invokedMs - spreadMs);
     const [earlier, clocks] = own && compareVersions(own.version!, version!) >= 0
@@ -146,8 +146,8 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
 }
 
 /**
- * The operation with the greatest version among the operations that ended before `ms`. Requires: `ms` never
- * decreases between calls.
+ * Finds the operation with the greatest version among those that ended before a given time `ms`. Requires:
+ * `ms` never decreases between calls.
  */
 class Greatest {
   readonly #operations: readonly Operation[];
@@ -198,7 +198,7 @@ function sharedVersions(operations: readonly Operation[]): Violation[] {
 /**
  * Reports stale reads. If the quorums of a read and an earlier acknowledged write overlap, the read must
  * return the write, or a version that replaced it, unless a lost disk or a collected tombstone may explain
- * why it did not.
+ * the stale result.
  */
 function staleReads(
   reads: readonly Operation[],
@@ -237,8 +237,8 @@ function staleReads(
 }
 
 /**
- * The writes that ended before `ms`, except those in the context of a later such write. Requires: `ms`
- * never decreases between calls.
+ * Finds the writes that ended before a given time `ms` and are not in the causal context of a later write
+ * that also ended before `ms`. Requires: `ms` never decreases between calls.
  */
 class Unreplaced {
   readonly #operations: readonly Operation[];
@@ -263,8 +263,8 @@ class Unreplaced {
 function isLostWithDisks(operation: Operation, history: History): boolean {
   const isLost = (replica: string): boolean =>
     history.diskLosses.some((loss) => loss.replica === replica && loss.atMs >= operation.invokedMs);
-  // If the history does not name the replicas that acknowledged the operation, any disk that was lost later
-  // may be the reason.
+  // If the history does not name the replicas that acknowledged the operation, any later disk loss may
+  // explain why the version is missing.
   if (operation.acked.length === 0) return history.diskLosses.some(({ replica }) => isLost(replica));
   // A read may have returned a version that only one of its replicas held.
   return operation.op === "get" ? operation.acked.some(isLost) : operation.acked.every(isLost);

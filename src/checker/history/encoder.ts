@@ -1,4 +1,4 @@
-/** Encodes a history as NDJSON (`HISTORY.md`), at once or line by line during a run. @module */
+/** Encodes a history as NDJSON (`HISTORY.md`), either all at once or line by line during a run. @module */
 import {
   heldVersions,
   type History,
@@ -48,7 +48,7 @@ export function encodeSnapshot({ replica, atMs, state }: Snapshot): string {
   return lines.join("");
 }
 
-/** Encodes the replicas of one key. */
+/** Encodes the list of replicas that hold one key. */
 export function encodeHolders(key: string, replicas: Iterable<string>): string {
   return line({ type: "holders", key, replicas: [...replicas] });
 }
@@ -73,7 +73,7 @@ export function encodeCopies(copies: number): string {
   return line({ type: "copies", copies });
 }
 
-/** Encodes invocations, completions, faults and lost disks in order of time. */
+/** Encodes invocations, completions, faults and disk losses in chronological order. */
 function eventsByTime({ operations, faults = [], diskLosses }: History): string[] {
   const events: { readonly ms: number; readonly text: string }[] = [];
   for (const fault of faults) events.push({ ms: fault.atMs, text: encodeFault(fault) });
@@ -106,7 +106,7 @@ export function encodeInvocation(operation: Omit<Operation, "endedMs" | "outcome
   });
 }
 
-/** Encodes the completion of an operation. `coordinator` is set if it differs from the invocation's. */
+/** Encodes the completion of an operation. Pass `coordinator` if it has changed since the invocation. */
 export function encodeCompletion(
   operation: Operation,
   { coordinator }: { readonly coordinator?: string } = {},
@@ -141,7 +141,7 @@ function unlessEmpty(names: readonly string[]): readonly string[] | undefined {
   return names.length === 0 ? undefined : names;
 }
 
-/** Encodes one line, without undefined fields. */
+/** Encodes one line and omits undefined fields. */
 function line(fields: Readonly<Record<string, unknown>>): string {
   return `${JSON.stringify(fields)}\n`;
 }

@@ -1,6 +1,6 @@
 /**
- * A history: the operations of all clients with true times, faults, and the states of replicas. A history is
- * recorded during a run or read from a file (`HISTORY.md`).
+ * A history holds the operations of all clients with their real times, the faults, and the states of the
+ * replicas. It is recorded during a run or read from a file (`HISTORY.md`).
  * @module
  */
 
@@ -10,7 +10,7 @@ export interface HistoryVersion {
   readonly origin: string;
 }
 
-/** All kinds of operations. File format: only append. */
+/** All kinds of operations. The list is part of the file format, so only append to it. */
 export const OPS = ["get", "put", "delete", "compare_and_set"] as const;
 
 /** The kind of an operation. */
@@ -19,8 +19,8 @@ export type Op = typeof OPS[number];
 /** One operation. All times are in milliseconds, and come from one clock. */
 export interface Operation {
   /**
-   * The number of the client. A client has one operation at a time, so a client with concurrent requests
-   * counts as several clients.
+   * The client's ID. A client runs one operation at a time, so a client with concurrent requests counts as
+   * several clients.
    */
   readonly client: number;
   readonly op: Op;
@@ -44,17 +44,20 @@ export interface Operation {
    * that failed with `conflict` did not find the expected value.
    */
   readonly outcome: "ok" | "fail" | "info";
-  /** The version written or read, possibly of a deletion. Absent if unknown, and if a get found none. */
+  /**
+   * The version that was written or read, which may be a tombstone. Absent if the version is unknown or a get
+   * found no version.
+   */
   readonly version?: HistoryVersion;
   /**
-   * All versions that a get returned, if there were several: greatest first, including deletions and the
-   * version of `value`.
+   * All versions that a get returned, if there were several, in descending order. The list includes
+   * tombstones and the version of `value`.
    */
   readonly siblings?: readonly HeldVersion[];
   /**
-   * The causal context of a put or delete: versions that the client has seen. The write replaces these
-   * versions and all versions that they replaced, but no others. Absent if unknown, and if the greatest
-   * version always wins.
+   * The causal context of a put or delete: the versions that the client has seen. The write replaces these
+   * versions and all versions that they replaced, but no others. Absent if the context is unknown or the last
+   * write always wins.
    */
   readonly context?: readonly HistoryVersion[];
   /** Replicas that acknowledged the write or answered the read. */
@@ -64,8 +67,8 @@ export interface Operation {
   /** The session of the operation. If absent, each client is a session. */
   readonly session?: string;
   /**
-   * Present if the get reported that its answer may lack earlier writes of the session. Then the guarantees
-   * of the session do not apply to the get.
+   * Present if the get reported that its result may miss earlier writes of the session. The session
+   * guarantees do not apply to such a get.
    */
   readonly maybeStale?: true;
   /**
@@ -84,9 +87,11 @@ export interface DiskLoss {
 /** A fault during the run. Checkers use only the end of the last fault. The timeline shows all faults. */
 export interface HistoryFault {
   readonly atMs: number;
-  /** The end of the fault; absent if it is unknown, or if the fault is a single moment, such as a restart. */
+  /**
+   * The time at which the fault ended. Absent if unknown or if the fault is instantaneous, like a restart.
+   */
   readonly untilMs?: number;
-  /** The affected replicas; empty for all. */
+  /** The affected replicas. An empty list means all replicas. */
   readonly replicas: readonly string[];
   /** Description, such as `killed`, `cut off from r3, r4`, `clock +60 s`. */
   readonly text: string;
@@ -101,33 +106,33 @@ export interface Snapshot {
 
 /** The record of one run. */
 export interface History {
-  /** All operations. The operations of each client are in order of time. */
+  /** All operations. The operations of each client are in chronological order. */
   readonly operations: readonly Operation[];
-  /** Number of replicas of each key; the greatest number if it has changed. */
+  /** The replication factor, or its highest value if it changed during the run. */
   readonly copies: number;
   readonly diskLosses: readonly DiskLoss[];
   /** Limit on the difference between the clocks of two replicas; Infinity if unknown. */
   readonly clockSpreadMs: number;
   readonly keyspace?: string;
-  /** All replicas, in the order of the timeline. */
+  /** All replicas, in the order in which the timeline shows them. */
   readonly replicas?: readonly string[];
   /** Limit on the duration of a request. */
   readonly deadlineMs?: number;
-  /** Time after the last fault and write in which all replicas must converge. */
+  /** Time within which all replicas must converge after the last fault and the last write. */
   readonly convergenceBoundMs?: number;
   readonly faults?: readonly HistoryFault[];
-  /** Snapshots in order of time. The last snapshot of each replica is its final state. */
+  /** Snapshots in chronological order. The last snapshot of each replica is its final state. */
   readonly snapshots?: readonly Snapshot[];
   /**
-   * Whether tombstones are collected after all copies have them. Then a deleted key may look as if it had
-   * never been written.
+   * Whether a tombstone is collected once all replicas of its key have it. If so, a deleted key may look as
+   * if it had never been written.
    */
   readonly collectsTombstones?: boolean;
-  /** The replicas of each key. Keys that all replicas in `snapshots` hold may be missing. */
+  /** The replicas of each key. A key may be omitted if all replicas in `snapshots` hold it. */
   readonly holders?: Holders;
 }
 
-/** The replicas of each key. All replicas hold a key that is not listed. */
+/** The replicas of each key. A key that is not listed is held by all replicas. */
 export type Holders = ReadonlyMap<string, ReadonlySet<string>>;
 
 /** The states of the replicas that hold the key. */
@@ -140,7 +145,7 @@ export function statesOf(
   return [...states].filter(([replica]) => ids?.has(replica) ?? true);
 }
 
-/** A version with its value: null is a tombstone, absent is unknown. */
+/** A version with its value. The value is null for a tombstone, and absent if it is unknown. */
 export interface HeldVersion extends HistoryVersion {
   readonly value?: string | null;
 }
@@ -171,7 +176,7 @@ export function touchedVersions({ version, siblings, value }: Operation): readon
 }
 
 /**
- * All values that a get returned, or the value to write; empty for a deletion, and if a get found nothing.
+ * The values that a get returned, or the value of a write. Empty for a deletion or a get that found nothing.
  */
 export function touchedValues({ siblings, value }: Operation): readonly string[] {
   if (siblings) return siblings.flatMap((sibling) => sibling.value ?? []);
@@ -183,7 +188,7 @@ export function finalStates({ snapshots = [] }: Pick<History, "snapshots">): Map
   return new Map(snapshots.map(({ replica, state }) => [replica, state]));
 }
 
-/** The order of versions: stamp, then origin. */
+/** Compares versions by stamp, then by origin. */
 export function compareVersions(a: HistoryVersion, b: HistoryVersion): number {
   if (a.stamp !== b.stamp) return a.stamp - b.stamp;
   return a.origin < b.origin ? -1 : a.origin > b.origin ? 1 : 0;

@@ -1,6 +1,6 @@
 /**
- * Checks the fields of one object, such as a line of a history or a table of a scenario, and keeps the first
- * problem.
+ * Validates the fields of one object, such as a line of a history or a table in a scenario file, and records
+ * the first problem.
  * @module
  */
 import { plainWord } from "../../base/typed_text.ts";
@@ -11,9 +11,9 @@ export interface FieldKind<T> {
   is(value: unknown): value is T;
   /** Describes the valid values in error messages. */
   readonly allowed: string;
-  /** The result for a required field that is missing or wrong. */
+  /** The placeholder that is returned for a missing or invalid required field. */
   readonly blank: T;
-  /** Maps variants to valid values, such as a word in another case. */
+  /** Maps an alternative spelling, such as a word in a different letter case, to the valid value. */
   readonly meant?: (value: unknown) => unknown;
 }
 
@@ -37,7 +37,7 @@ export const COUNT: FieldKind<number> = {
   blank: 0,
 };
 
-/** The number of a client. */
+/** A client ID. */
 export const CLIENT: FieldKind<number> = { is: isInteger, allowed: "an integer", blank: 0 };
 
 /** Any valid Unicode text, including empty text. */
@@ -124,7 +124,7 @@ export const LEVELS: FieldKind<Readonly<Record<string, number>>> = {
   blank: {},
 };
 
-/** One word of a list. */
+/** A field whose value must be one of `words`. */
 export function oneOf<const T extends string>(words: readonly [T, ...T[]]): FieldKind<T> {
   return {
     is: (value): value is T => words.some((word) => word === value),
@@ -140,7 +140,7 @@ export class LineFields {
   readonly #asked = new Set<string>();
   #problem: string | undefined;
 
-  /** If the JSON is not an object, the line has no fields and one problem. */
+  /** If `json` is not an object, records that as a problem and treats the line as having no fields. */
   constructor(json: unknown) {
     this.#fields = isObject(json) ? json : {};
     if (!isObject(json)) this.refuse(`${show(json)} is not an object; each line must be one JSON object`);
@@ -151,26 +151,26 @@ export class LineFields {
     return this.#problem;
   }
 
-  /** A required field. */
+  /** Reads a required field. Returns `kind.blank` if the field is missing or invalid. */
   required<T>(name: string, kind: FieldKind<T>): T {
     return this.#take(name, kind) ?? kind.blank;
   }
 
-  /** An optional field; undefined if it is absent or wrong. */
+  /** Reads an optional field. Returns undefined if the field is absent or invalid. */
   optional<T>(name: string, kind: FieldKind<T>): T | undefined {
     return Object.hasOwn(this.#fields, name) ? this.#take(name, kind) : this.#skip(name);
   }
 
   /**
-   * An optional field as an object to spread. The value of `as` is the name of its only property. The object
-   * is empty if the field is absent or wrong.
+   * Reads an optional field into an object for use with spread syntax. The object has a single property,
+   * named by `as`, or is empty if the field is absent or invalid.
    */
   spread<T, const N extends string>(name: string, kind: FieldKind<T>, as: N): { [name in N]?: T } {
     const value = this.optional(name, kind);
     return (value === undefined ? {} : { [as]: value }) as { [name in N]?: T };
   }
 
-  /** Reports a problem of this line. Only the first problem is kept. */
+  /** Records a problem in this line. Only the first problem is kept. */
   refuse(problem: string): void {
     this.#problem ??= problem;
   }

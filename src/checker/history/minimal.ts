@@ -10,12 +10,13 @@ const WORK_MAX = 1_000_000;
 
 /**
  * Finds a small subset that still violates the model. No single operation can be removed without losing the
- * violation, except a write that a remaining read may have read. The subset may be larger if the search
- * reaches the limit on work.
+ * violation, except a write whose value a remaining read may have returned. The subset may be larger if the
+ * search reaches `WORK_MAX`.
  *
  * Writes that may have been read are kept. Why: removing a put, but not the get that returned its value,
- * would add a violation ("no client had put it") that the history does not have. Requires:
- * `isWrong(operations)`.
+ * would add a violation ("no client had put it") that the history does not have.
+ *
+ * Requires: `isWrong(operations)`.
  */
 export function smallestWrong(
   operations: readonly Operation[],
@@ -27,8 +28,8 @@ export function smallestWrong(
     workLeft -= subset.length;
     return workLeft > 0 && isWrong(subset);
   };
-  // Conflicts are removed first. Why: as long as a conflict remains, all earlier writes of its key must
-  // remain too.
+  // Compare-and-set operations that failed with a conflict are removed first. Why: as long as such an
+  // operation remains, all earlier writes of its key must remain too.
   const withoutConflicts = operations.filter((operation) => !hasLost(operation));
   let kept = isStillWrong(withoutConflicts) ? withoutConflicts : operations;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = Math.floor(size / 2)) {
@@ -52,7 +53,7 @@ export function smallestWrong(
   return kept;
 }
 
-/** Some operations with all writes that they may have read, directly or indirectly. */
+/** Returns `some` together with all writes that these operations may have read, directly or indirectly. */
 export function withWriters(
   some: readonly Operation[],
   operations: readonly Operation[],
@@ -71,7 +72,7 @@ class Writers {
     this.#byKey = Map.groupBy(writes, ({ key }) => key);
   }
 
-  /** Some operations with all writes from `all` that they may have read, directly or indirectly. */
+  /** Returns `some` together with all writes in `all` that they may have read, directly or indirectly. */
   close(some: readonly Operation[], all: readonly Operation[]): readonly Operation[] {
     const kept = new Set(some);
     // The loop also visits the elements that it adds.

@@ -1,16 +1,16 @@
-/** Describes operations, versions and values in the sentences of all checkers. @module */
+/** Formats operations, versions and values for the messages of all checkers. @module */
 import type { HistoryVersion, Operation } from "./history.ts";
 
 const VALUE_CHARS_MAX = 20;
 
 /**
- * Limit on the operations in one list. A table on the timeline page lists all operations of the violation.
+ * Maximum number of operations shown in one list. The timeline page shows all operations of the violation.
  */
 const SHOWN_MAX = 8;
 
 /**
- * Describes an operation, without unknown parts: `client 1 put 7 = v5 (r1.a@5) through r1 at 10.0–20.0 ms,
- * acknowledged by r1 and r2`.
+ * Describes an operation and omits any unknown details: `client 1 put 7 = v5 (r1.a@5) through r1 at 10.0–20.0
+ * ms, acknowledged by r1 and r2`.
  */
 export function describeOperation(operation: Operation): string {
   const { client, op, version, siblings, context = [], coordinator, outcome, code, acked } = operation;

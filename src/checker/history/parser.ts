@@ -1,4 +1,4 @@
-/** Parses the text of a history (`HISTORY.md`), and reports wrong lines with their numbers. @module */
+/** Parses the text of a history (`HISTORY.md`), and reports invalid lines by line number. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import {
   compareVersions,
@@ -34,15 +34,13 @@ import {
 /** The only format version. */
 export const HISTORY_FORMAT = 1;
 
-/** Limit on the lines of one history. */
+/** Maximum number of lines in a history. */
 const HISTORY_LINES_MAX = 1_000_000;
 
-/**
- * Limit on the characters of one line: a value of 1 MiB with the longest JSON escaping, and the other fields.
- */
+/** Maximum line length, in characters: a 1 MiB value with worst-case JSON escaping, plus the other fields. */
 export const HISTORY_LINE_CHARS_MAX = 6 * 1024 * 1024 + 64 * 1024;
 
-/** Number of wrong lines after which parsing stops. */
+/** Number of invalid lines after which parsing stops. */
 export const PROBLEMS_MAX = 20;
 
 /** A problem in one line. */
@@ -70,7 +68,7 @@ const TYPES = [
   "holders",
 ] as const;
 
-/** Parses a history. The failure lists the first problems, with their lines. */
+/** Parses a history. On failure, returns the first problems with their line numbers. */
 export function parseHistory(text: string): Result<History, readonly LineProblem[]> {
   const parser = new HistoryParser();
   const problems: LineProblem[] = [];
@@ -134,7 +132,7 @@ class HistoryParser {
     return line.problem;
   }
 
-  /** The parsed history. Requires: a header, and no problems. */
+  /** The parsed history. Requires: the header has been parsed, and no line had a problem. */
   history(): History {
     const { levels: _levels, ...header } = this.#header!;
     return {
@@ -311,7 +309,7 @@ class HistoryParser {
   }
 
   /**
-   * Checks that the lines of a client are in order of time. Lines of different clients may be in any order.
+   * Checks that a client's lines are in chronological order. Lines of different clients may be in any order.
    */
   #step(line: LineFields, client: number, ms: number): void {
     const lastMs = this.#lastMs.get(client) ?? 0;

@@ -8,7 +8,7 @@
  * operations in order of time, and keeps a set of *configurations*. Each configuration consists of a possible
  * content of the register, and the open operations that already have a position in the order. An operation
  * must have a position when it ends. Otherwise the search places open operations one after the other until
- * the ended operation is placed. The other open operations can wait (Lowe's just-in-time linearization, 2017;
+ * that operation is placed. The other open operations can wait (Lowe's just-in-time linearization, 2017;
  * Wing and Gong 1993 describe the search without it). Equal configurations are merged. If no configuration is
  * left, no order fits.
  *
@@ -27,9 +27,9 @@
  * ```
  *
  * **Unknown outcomes.** A write without an answer may take effect at any later time, or never, and so stays
- * open forever and need not be placed. Ten such writes would double the configurations ten times. But such a
- * write matters only if the next operation reads its value. If another write follows, the result is the same
- * without the first one. So the search places such a write only directly before a read of its value. Gets
+ * open forever and need not be placed. Each such write would double the number of configurations. But such a
+ * write matters only if the next operation reads its value. If another write follows, omitting the first
+ * write changes nothing. So the search places such a write only directly before a read of its value. Gets
  * that failed or have an unknown outcome are ignored. A compare-and-set that failed with `conflict` has read
  * a value other than the expected one.
  *
@@ -59,13 +59,13 @@ import type { Judgement, Violation } from "../verdict.ts";
 import { linearize } from "./linearization.ts";
 import { hasLost } from "./register.ts";
 
-/** Limit on the steps for a whole history. A million steps take about a second. */
+/** Maximum number of search steps for a whole history. A million steps take about a second. */
 const STEPS_MAX = 5_000_000;
 
 /** Limit on the total steps of all attempts to reduce one violation. */
 const TRIAL_STEPS_MAX = 5_000_000;
 
-/** Limit on the reported keys. */
+/** Maximum number of keys to report. */
 const REPORTED_MAX = 3;
 
 /** Reports the first keys that are not linearizable, with one violation for each. */
@@ -105,7 +105,7 @@ export function judgeLinearizability(
 function violationOf(operations: readonly Operation[], atMs: number): Violation {
   const budget = { steps: TRIAL_STEPS_MAX };
   const isWrong = (subset: readonly Operation[]): boolean => linearize(subset, budget).outcome === "none";
-  // Try without the later operations first. Why: such operations seldom matter, although the search looks
+  // First try without the operations invoked after `atMs`. Why: they seldom matter, although the search looks
   // ahead.
   const early = withWriters(operations.filter(({ invokedMs }) => invokedMs <= atMs), operations);
   const smallest = [...smallestWrong(isWrong(early) ? early : operations, isWrong)]

@@ -1,6 +1,6 @@
 /**
- * Searches for an order of one key's operations that fits their times and results. `linearizability.ts`
- * explains the algorithm and why it is exact.
+ * Searches for an order of one key's operations that is consistent with their times and results.
+ * `linearizability.ts` explains the algorithm and why it is exact.
  * @module
  */
 import type { Operation } from "../history/history.ts";
@@ -14,7 +14,7 @@ export interface Budget {
 /** The result of a search. */
 export type Linearization =
   | { readonly outcome: "found" | "exhausted" }
-  /** No order exists. The search found this when it had reached the time `atMs`. */
+  /** No valid order exists. `atMs` is the time in the history at which the search failed. */
   | { readonly outcome: "none"; readonly atMs: number };
 
 /** Searches for an order. Requires: operations of one key. */
@@ -30,8 +30,8 @@ export function linearize(operations: readonly Operation[], budget: Budget): Lin
 }
 
 /**
- * Begin and end events in order of time. Operations with touching intervals are concurrent, so at equal times
- * begin events come first.
+ * Invocation and end events in chronological order. Operations whose intervals touch are concurrent, so
+ * invocations come first at equal times.
  */
 function eventsOf(
   steps: readonly RegisterStep[],
@@ -45,13 +45,13 @@ function eventsOf(
 /** The result of one possible order of the operations so far. */
 interface Configuration {
   readonly content: Content;
-  /** Bits of the open steps that have a position in the order. */
+  /** Bit set of the open steps that already have a position in the order. */
   readonly placed: bigint;
-  /** Whether the next placed step must read the content that the last one wrote. */
+  /** Whether the next step to be placed must read the content that the previous step wrote. */
   readonly needsReader: boolean;
 }
 
-/** The steps that still read or write a content. */
+/** Tracks the remaining steps that read or write one register value. */
 interface Uses {
   /** Number of steps that must read the content and have not ended. */
   readersLeft: number;
@@ -77,7 +77,7 @@ class Search {
   readonly #uses = new Map<Content, Uses>();
   /** Open steps that failed with a conflict. A write that no other step reads may explain the conflict. */
   #conflicts = 0n;
-  /** The begin times of conflicts that have not begun yet, in descending order. */
+  /** The invocation times of the conflicting steps that have not begun yet, in descending order. */
   readonly #conflictBeginsMs: number[];
   readonly #overwritten: Overwritten;
 
@@ -97,7 +97,7 @@ class Search {
     this.#keep(this.#configurations, { content: NOTHING, placed: 0n, needsReader: false });
   }
 
-  /** Whether no order is left. */
+  /** Whether no valid order remains. */
   get isStuck(): boolean {
     return this.#configurations.size === 0;
   }
@@ -123,7 +123,7 @@ class Search {
     this.#configurations = next;
   }
 
-  /** Places a step in every order, because its operation has ended. */
+  /** Places a step in every configuration, because its operation has ended. */
   onEnd(step: RegisterStep): void {
     const bit = this.#bits.get(step)!;
     const next = new Map<string, Configuration>();
@@ -156,7 +156,10 @@ class Search {
     }
   }
 
-  /** The configuration after placing a write next; undefined if the write cannot or need not be next. */
+  /**
+   * The configuration that results from placing this write next. Undefined if the write cannot or need not
+   * come next.
+   */
   #after(current: Configuration, step: RegisterStep, isDue: boolean): Configuration | undefined {
     const bit = this.#bits.get(step)!;
     const { content, placed, needsReader } = current;
@@ -174,7 +177,9 @@ class Search {
     return { content: writes, placed: now | found, needsReader: step.isOptional && found === 0n };
   }
 
-  /** Open steps that only read, and whose reads fit the content. Such a step can always be placed at once. */
+  /**
+   * The open read-only steps that are consistent with `content`. Such a step can always be placed at once.
+   */
   #fittingReads(content: Content, placed: bigint): bigint {
     let bits = 0n;
     for (const step of this.#open) {
@@ -248,9 +253,9 @@ class Search {
 
 /** Finds the time by which the current content of the register is certainly overwritten. */
 class Overwritten {
-  /** Successful writes in order of their begin times. */
+  /** Successful writes, sorted by invocation time. */
   readonly #writes: readonly RegisterStep[];
-  /** For each write, the earliest end time of this write and all later writes. */
+  /** For each write, the earliest end time among that write and all later writes. */
   readonly #endsMs: readonly number[];
 
   constructor(steps: readonly RegisterStep[]) {

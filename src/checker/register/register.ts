@@ -1,4 +1,8 @@
-/** Operations as steps of a register: the value that each must read, and the value that it writes. @module */
+/**
+ * Models each operation as a step on a register, with the value that the step must read and the value that it
+ * writes.
+ * @module
+ */
 import type { Operation } from "../history/history.ts";
 
 /**
@@ -15,7 +19,7 @@ export interface RegisterStep {
   readonly operation: Operation;
   /** The content that the operation must have read. */
   readonly reads?: Content;
-  /** The expected content of a failed compare-and-set, which must have read something else. */
+  /** The content that a failed compare-and-set expected. The operation must have read a different content. */
   readonly readsOtherThan?: Content;
   /** The content that the operation writes; absent if it writes nothing. */
   readonly writes?: Content;
@@ -24,8 +28,9 @@ export interface RegisterStep {
 }
 
 /**
- * The operations of one key as steps, in order. Leaves out gets with unknown outcome, and failed operations
- * except conflicts. A conflict is left out only if no operation tried to write the value that it expected.
+ * Converts the operations of one key to steps, in order. Omits gets with an unknown outcome, and failed
+ * operations other than conflicts. A conflict is omitted only if no operation tried to write the expected
+ * value.
  */
 export function registerSteps(operations: readonly Operation[]): RegisterStep[] {
   const contents = new Map<string, Content>();

@@ -7,7 +7,7 @@
  * @module
  */
 
-/** Pixels between two successive instants: at least `first`, and at most `last`. */
+/** The distance between two successive instants, in pixels. `first` is the minimum and `last` the maximum. */
 export interface StretchWidths {
   readonly first: number;
   /** Width of an interval of median length. */
@@ -35,8 +35,8 @@ const TICK_PX_MIN = 76;
 const TICK_STEPS_MS: readonly number[] = tickSteps();
 
 /**
- * Ticks are added between two others only if at most this many steps fit between them. Avoids a tick at
- * 312 ms between 200 ms and 400 ms.
+ * Ticks are added between two existing ticks only if at most this many steps fit between them. The limit
+ * avoids a tick at 312 ms between 200 ms and 400 ms.
  */
 const STEPS_MAX = 20;
 
@@ -80,7 +80,7 @@ export class TimeAxis {
     return this.#gaps;
   }
 
-  /** The position of a time. Times outside the axis are at its ends. */
+  /** The position of a time. A time outside the axis is clamped to the nearer end. */
   x(ms: number): number {
     if (ms <= this.firstMs) return 0;
     if (ms >= this.lastMs) return this.width;

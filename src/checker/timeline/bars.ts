@@ -5,14 +5,17 @@ import type { TimelineStory } from "./story.ts";
 
 /** Options for the bars of one picture. */
 export interface BarOptions {
-  /** The name of this picture, unique on the page. */
+  /** The ID of the picture, unique on the page. */
   readonly id: string;
   readonly size: PictureSize;
-  /** The index of each key in the filter. */
+  /** The index of each key in the page's key filter. */
   readonly keyIndexes: ReadonlyMap<string, number>;
 }
 
-/** Draws the bars of all operations. Marked operations come last, so that the others do not cover them. */
+/**
+ * Draws the bars of all operations. The operations of the violation come last, so that no other bar covers
+ * them.
+ */
 export function drawBars(story: TimelineStory, layout: Layout, options: BarOptions): Markup[] {
   const isGuilty = ({ operation }: Bar): boolean => story.numbers.has(operation);
   const ordered = [...layout.bars.filter((bar) => !isGuilty(bar)), ...layout.bars.filter(isGuilty)];
@@ -92,7 +95,7 @@ function links(
   ]);
 }
 
-/** The open end of an operation with unknown outcome. */
+/** Draws the dashed end of the bar of an operation whose outcome is unknown. */
 function openEnd(x: number, end: number, top: number, height: number): Markup {
   const bottom = top + height;
   return joinMarkup([

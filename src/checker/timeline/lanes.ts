@@ -1,6 +1,6 @@
 /**
- * The layout of a picture: bars are packed into rows, and rows into the lanes of clients. The lanes of
- * replicas are below.
+ * Computes the layout of a timeline picture: bars are packed into rows, and rows into one lane per client.
+ * The replica lanes are below the client lanes.
  * @module
  */
 import type { HistoryFault, Operation } from "../history/history.ts";
@@ -16,18 +16,18 @@ export interface PictureSize {
   /** Width of one character of a label. */
   readonly characterWidth: number;
   /**
-   * Whether every bar has a label above and its result below. Otherwise a bar has a label only if there is
-   * room.
+   * Whether every bar has a label above it and its result below it. If false, a bar has a label only if the
+   * label fits.
    */
   readonly hasLines: boolean;
-  /** Length of the open end of a bar. With Infinity, the open end extends beyond the time axis. */
+  /** Width of the dashed end that marks an unknown outcome. Infinity extends it beyond the time axis. */
   readonly openWidth: number;
 }
 
 /** One operation in the picture. */
 export interface Bar extends Place {
   readonly y: number;
-  /** The label of the bar; empty if there is no room. */
+  /** The label of the bar; empty if no label fits. */
   readonly label: string;
   readonly labelX: number;
 }
@@ -37,7 +37,7 @@ interface Place {
   readonly operation: Operation;
   readonly x: number;
   readonly width: number;
-  /** Earliest position of the next bar in the row. */
+  /** Leftmost position at which the next bar in the row may start. */
   readonly end: number;
 }
 
@@ -56,7 +56,7 @@ export interface Span {
   readonly width: number;
 }
 
-/** The smallest width at which a bar can be seen and pointed at. */
+/** The smallest width at which a bar is visible and the mouse can hover over it. */
 const BAR_PX_MIN = 5;
 
 /** Space for ticks, and for the lane of faults below them. */
@@ -153,15 +153,12 @@ export function layOut(
   return { axis, left, width: right + MARGIN_PX, height: y + 8, clients, replicas, bars, spans, faults };
 }
 
-/** Whether an operation has an open end. */
+/** Whether the outcome of an operation is unknown, so that its bar is open-ended. */
 export function isOpen({ endedMs, outcome }: Operation): boolean {
   return outcome === "info" || endedMs === Infinity;
 }
 
-/**
- * The time at which the operation ended or the client stopped waiting. If unknown, the time of the
- * invocation.
- */
+/** The time at which the operation ended or the client stopped waiting. Falls back to the invocation time. */
 export function solidEndMs({ endedMs, gaveUpMs, invokedMs }: Operation): number {
   return Number.isFinite(endedMs) ? endedMs : gaveUpMs ?? invokedMs;
 }
@@ -187,12 +184,14 @@ function linesWidth(operation: Operation, story: TimelineStory, size: PictureSiz
   return Math.max(label + badgeWidth(operation, story, size), receipt) + 8;
 }
 
-/** Width of the number of a marked operation. */
+/** Width of the numbered badge on an operation of the violation; 0 for other operations. */
 function badgeWidth(operation: Operation, story: TimelineStory, { hasLines }: PictureSize): number {
   return story.numbers.has(operation) ? hasLines ? 22 : 8 : 0;
 }
 
-/** Puts each bar into the first row that is free at its beginning. Requires: sorted by `x`. */
+/**
+ * Puts each bar into the first row that is free where the bar starts. Requires: `places` is sorted by `x`.
+ */
 function packRows(places: readonly Place[]): Place[][] {
   const rows: Place[][] = [];
   for (const place of places) {
@@ -203,7 +202,9 @@ function packRows(places: readonly Place[]): Place[][] {
   return rows;
 }
 
-/** The label of a bar: above it, or inside or after it if there is room. */
+/**
+ * Chooses a bar's label and its position: above the bar, or else inside or after the bar if the label fits.
+ */
 function pickLabel(
   { end, operation, width, x }: Place,
   roomEnd: number,

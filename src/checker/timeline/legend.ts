@@ -1,7 +1,10 @@
-/** The legend below a picture of the timeline page, and the fill patterns that both use. @module */
+/**
+ * The legend below a timeline picture, and the fill patterns that the legend and the picture share.
+ * @module
+ */
 import { type Markup, trustedMarkup } from "./markup.ts";
 
-/** Explains the marks of a picture. */
+/** Renders the legend, which explains the symbols in a picture. */
 export function legend(): Markup {
   const sample = (name: string, drawing: string, text: string): string =>
     `<li><svg width="46" height="18" class="${name}" aria-hidden="true">${drawing}</svg>${text}</li>`;

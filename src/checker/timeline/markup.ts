@@ -1,6 +1,6 @@
 /** Builds the markup of the timeline page. Text from a history is untrusted and always escaped. @module */
 
-/** Finished markup. Only this file creates markup from text. */
+/** Markup that is safe to insert into the page. Only this file creates markup from text. */
 export type Markup = string & { readonly __brand: "markup" };
 
 /** The value of an attribute; `undefined` omits it. */
@@ -16,13 +16,13 @@ const ENTITIES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Characters that would reorder, hide or break other text: controls, direction marks and invisible
+ * Characters that would reorder, hide or break other text: control characters, direction marks and invisible
  * characters.
  */
 // deno-lint-ignore no-control-regex
 const UNSEEN = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
 
-/** Text with visible replacements for the characters of `UNSEEN`. */
+/** Replaces the characters that match `UNSEEN` with visible symbols or escape sequences. */
 export function visibleText(text: string): string {
   return text.toWellFormed().replace(UNSEEN, (unit) => {
     if (unit === "\n") return "⏎";
@@ -45,7 +45,9 @@ export function cutText(text: string, lengthMax: number): string {
     : `${characters.slice(0, Math.max(1, lengthMax - 1)).join("")}…`;
 }
 
-/** Markup from the source code, without external text. */
+/**
+ * Marks text as markup without escaping it. Requires: the text comes from the source code, not from input.
+ */
 export function trustedMarkup(text: string): Markup {
   return text as Markup;
 }
@@ -55,7 +57,7 @@ export function joinMarkup(pieces: readonly Markup[], separator = ""): Markup {
   return pieces.join(separator) as Markup;
 }
 
-/** An element. Attribute values are escaped here. Text children must already be escaped. */
+/** Builds an element and escapes its attribute values. Text children must already be escaped. */
 export function element(
   name: string,
   attributes: Readonly<Record<string, AttributeValue>>,
@@ -69,7 +71,7 @@ export function element(
   return `<${name}${pairs.join("")}>${children.join("")}</${name}>` as Markup;
 }
 
-/** A number with at most three decimal places, the same on every engine. */
+/** Formats a number with at most three decimal places, identically on every JavaScript engine. */
 export function numberText(value: number): string {
   return String(Math.round(value * 1000) / 1000);
 }
@@ -81,7 +83,7 @@ export function columnCount(text: string): number {
   return count;
 }
 
-/** The data of a path, with numbers rounded as in attributes. */
+/** Template tag for SVG path data. Rounds numbers with `numberText`. */
 export function pathText(pieces: TemplateStringsArray, ...numbers: readonly number[]): string {
   return pieces.map((piece, index) => piece + (index < numbers.length ? numberText(numbers[index]!) : ""))
     .join("");

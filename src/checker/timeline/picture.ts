@@ -17,7 +17,7 @@ import {
 } from "./markup.ts";
 import { faultKind, type TimelineStory } from "./story.ts";
 
-/** The scale for few operations, each with full labels. */
+/** The scale for a picture with few operations, each fully labelled. */
 export const CLOSE_SIZE: PictureSize = {
   stretches: { first: 44, median: 110, last: 200 },
   barHeight: 16,
@@ -102,7 +102,7 @@ export function drawPicture(story: TimelineStory, options: PictureOptions): Mark
   ]);
 }
 
-/** The picture in pieces for printing, hidden on the screen. */
+/** Splits the picture into page-wide strips for printing. The strips are hidden on screen. */
 function strips(id: string, width: number, height: number): Markup {
   const count = Math.max(1, Math.ceil(width / STRIP_PX));
   const strip = (index: number): Markup => {

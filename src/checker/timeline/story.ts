@@ -1,6 +1,6 @@
 /**
- * The texts of the timeline page: operations, versions, times and faults. The texts do not depend on pixels
- * or markup.
+ * Describes operations, versions, times and faults in words for the timeline page. The descriptions do not
+ * depend on the layout or the markup.
  * @module
  */
 import {
@@ -27,23 +27,21 @@ const FAULT_WORDS: readonly (readonly [FaultKind, RegExp])[] = [
   ["down", /did not answer|kill|crash|power|blackout|wipe|disk lost|down|restart|died/i],
 ];
 
-/**
- * If the first operation begins after this time, pictures and tables show times relative to its beginning.
- */
+/** If the first operation starts after this time, pictures and tables show times relative to that start. */
 const PLAIN_TIME_MS_MAX = 100_000_000;
 
-/** Limit on the characters of a value in a sentence. */
+/** Maximum number of characters of a value that a sentence shows. */
 const VALUE_LENGTH_MAX = 120;
 
-/** A history and its verdict, with the texts for both. */
+/** Holds a history and its verdict, and describes their parts in words. */
 export class TimelineStory {
   readonly history: History;
   readonly verdict: Verdict;
   /** The first reported violation, if any. */
   readonly violation: Violation | undefined;
-  /** The operations of the violation, by time: the same objects as in the history. */
+  /** The operations of the violation, sorted by time. They are the same objects as in the history. */
   readonly guilty: readonly Operation[];
-  /** All faults and lost disks, by time. */
+  /** All faults and disk losses, sorted by time. */
   readonly faults: readonly HistoryFault[];
   /** The final state of each replica that has a snapshot. */
   readonly finals: ReadonlyMap<string, FinalState>;
@@ -51,7 +49,7 @@ export class TimelineStory {
   readonly replicas: readonly string[];
   /** The time that pictures and tables show as 0. */
   readonly originMs: number;
-  /** The numbers of the operations of the violation. */
+  /** The number that the page shows for each operation of the violation, starting at 1. */
   readonly numbers: ReadonlyMap<Operation, number>;
   readonly #ordinals = new Map<string, ReadonlyMap<string, number>>();
 
@@ -209,7 +207,9 @@ export function faultKind({ text }: HistoryFault): FaultKind {
   return FAULT_WORDS.find(([, pattern]) => pattern.test(text))?.[0] ?? "other";
 }
 
-/** Sorts by invocation, then by client, key and end, so that equal histories have equal pages. */
+/**
+ * Compares by invocation time, then by client, key and end time, so that equal histories give equal pages.
+ */
 export function byTime(a: Operation, b: Operation): number {
   if (a.invokedMs !== b.invokedMs) return a.invokedMs - b.invokedMs;
   if (a.client !== b.client) return a.client - b.client;
@@ -217,7 +217,7 @@ export function byTime(a: Operation, b: Operation): number {
   return a.endedMs === b.endedMs ? 0 : a.endedMs - b.endedMs;
 }
 
-/** Sorts names with numbers: r2 before r10. */
+/** Compares names in natural order: r2 comes before r10. */
 export function byName(a: string, b: string): number {
   const [, wordA = "", digitsA = ""] = /^(\D*)(\d*)/.exec(a) ?? [];
   const [, wordB = "", digitsB = ""] = /^(\D*)(\d*)/.exec(b) ?? [];
@@ -227,7 +227,7 @@ export function byName(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** A value in a table or a sentence. */
+/** Quotes a value for a table or a sentence, and shortens the value if it is long. */
 export function quoted(value: string): string {
   const cut = cutText(value, VALUE_LENGTH_MAX);
   return `“${cut}”${cut === value ? "" : ` (${value.length} characters)`}`;
@@ -250,7 +250,10 @@ function shortValue(value: string | undefined, lengthMax: number): string {
     : visibleText(cutText(value, lengthMax));
 }
 
-/** Identifies an operation within its history, because a client has one operation at a time. */
+/**
+ * Identifies an operation within its history. The result is unique because a client runs one operation at a
+ * time.
+ */
 function nameOf({ client, invokedMs, key, op, value }: Operation): string {
   return JSON.stringify([client, invokedMs, op, key, value]);
 }

@@ -1,6 +1,6 @@
 /** The style sheet and the script of the timeline page. Both are constant. @module */
 
-/** The style sheet. Colours are light or dark as the reader prefers, and always light in print. */
+/** The style sheet. Colours follow the browser's light or dark mode, and are always light in print. */
 export const TIMELINE_STYLE = `
 :root{color-scheme:light dark;--paper:#fff;--ink:#1d2430;--soft:#5b6676;--line:#d5dbe3;--odd:#f5f7fa;--replica:#eef1f5;
 --put:#2f6fd6;--get:#1a8f63;--delete:#9a5b13;--cas:#7a4bc2;--fail:#8a93a0;--guilty:#c81e3a;--guilty-soft:#fdecef;
@@ -110,8 +110,8 @@ tr{break-inside:avoid}}
 `;
 
 /**
- * The script for the filter by key, the details of the selected bar, and scrolling to marked operations. The
- * page also works without scripts.
+ * The script that filters by key, shows the details of the selected bar, and scrolls to the operations of the
+ * violation. The page also works without scripts.
  */
 export const TIMELINE_SCRIPT = `
 const all=document.getElementById("all");

@@ -9,7 +9,9 @@ const HELD_KEYS_MAX = 40;
 
 const OUTCOMES = { ok: "ok", fail: "failed", info: "unknown" } as const;
 
-/** A table with one row for each operation. With `keyIndexes`, the filter by key applies to the table. */
+/**
+ * A table with one row per operation. If `keyIndexes` is given, the page's key filter applies to the table.
+ */
 export function operationTable(
   story: TimelineStory,
   caption: string,

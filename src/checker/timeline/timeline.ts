@@ -30,13 +30,13 @@ import { faultTable, heldTable, heldText, operationTable } from "./table.ts";
  */
 const DRAWN_MAX = 1000;
 
-/** Limit on the operations in the separate picture of the violation. */
+/** Maximum number of operations in the close-up picture of the violation. */
 const CLOSE_MAX = 40;
 
 /** Limit on the violations listed after the first one. */
 const OTHERS_MAX = 20;
 
-/** The separate picture omits the final versions if its operations use more than this many keys. */
+/** The close-up picture of the violation omits the final versions if it involves more than this many keys. */
 const NOTED_KEYS_MAX = 2;
 
 const STAMPS = { ok: "✓ OK", violated: "✗ VIOLATED", unknown: "? UNKNOWN" } as const;
@@ -256,8 +256,8 @@ function wideSection(story: TimelineStory): Markup {
 }
 
 /**
- * Selects all operations if there is room. Otherwise prefers the operations of the violation, then operations
- * on the same keys, then operations at nearly the same time.
+ * Selects at most `DRAWN_MAX` operations. Prefers the operations of the violation, then operations on the
+ * same keys, then the operations closest in time.
  */
 function nearest(story: TimelineStory, operations: readonly Operation[]): readonly Operation[] {
   if (operations.length <= DRAWN_MAX) return [...operations].sort(byTime);
@@ -271,7 +271,7 @@ function nearest(story: TimelineStory, operations: readonly Operation[]): readon
     .slice(0, DRAWN_MAX).sort(byTime);
 }
 
-/** The time from the first request until the last one was answered or given up. */
+/** The time from the first invocation until the last operation ended or its client stopped waiting. */
 function spanText(operations: readonly Operation[]): string {
   const firstMs = operations.reduce((least, { invokedMs }) => Math.min(least, invokedMs), Infinity);
   const lastMs = operations.reduce((most, operation) => Math.max(most, solidEndMs(operation)), -Infinity);
