@@ -12,8 +12,8 @@ import { describeSoak, runsToShrink, SoakTally } from "./soak/soak_tally.ts";
 import { runTask } from "./task.ts";
 
 /**
- * Offsets of the first seeds from `--from`. There are several searches. Why: a single count depends on
- * chance.
+ * The starting seeds of the searches for each planted bug, as offsets from `--from`. Why: the result of a
+ * single search depends too much on chance.
  */
 const PLANTED_STARTS = [0, 1000, 2000];
 const FIRST_PROGRESS_MS = 2000;
@@ -56,7 +56,7 @@ async function soak(options: SoakOptions): Promise<number> {
   });
   let isStopped = false;
   const onSignal = (): void => {
-    // The second signal ends the soak at once.
+    // A second signal makes the process exit at once.
     if (isStopped) Deno.exit(EXIT_STOPPED);
     isStopped = true;
     processes.stop();
@@ -74,7 +74,7 @@ async function soak(options: SoakOptions): Promise<number> {
     });
     if (kept) say(`seed ${seed}: ${describeKept(kept)}`);
   }
-  if (!isComplete) say("a process that ran seeds has failed; see its error on stderr");
+  if (!isComplete) say("a worker process failed; see its error on stderr");
   say(`${runCount - failedCount} passed, ${failedCount} failed`);
   if (isJson) print(JSON.stringify(summary));
   if (isStopped && failedCount === 0) return EXIT_STOPPED;

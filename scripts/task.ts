@@ -3,7 +3,7 @@ import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
 import { print, printError } from "./print.ts";
 
-/** Runs a task and exits with the code that it resolves to, or with 64 after a `UsageError`. */
+/** Runs a task and exits with the task's exit code, or with 64 if the task throws `UsageError`. */
 export async function runTask(
   name: string,
   run: (args: readonly string[]) => Promise<number>,
@@ -18,8 +18,9 @@ export async function runTask(
 }
 
 /**
- * Handles the arguments of a task that takes none. With arguments, prints `page` and returns the exit code: 0
- * for `--help`, or 2 after an error message. Without arguments, returns undefined, and the task should run.
+ * Checks the command line of a task that takes no arguments. Returns undefined if there are no arguments and
+ * the task should run. Otherwise prints the help text `page` and returns the exit code: 0 for `--help`, or 2
+ * for any other argument.
  */
 export function answerWords(args: readonly string[], page: string): number | undefined {
   if (args.length === 0) return undefined;

@@ -13,14 +13,17 @@ import { ROOT, runDeno } from "./repository.ts";
 /** The list of test files that run only with `--all` or a filter. */
 const SLOW_LIST = "tests/slow.txt";
 
-/** The tests that match some filters. */
+/** The tests that the command-line filters select. */
 export interface Selection {
   readonly paths: readonly string[];
   /** Part of a test's name. */
   readonly name?: string;
 }
 
-/** Finds the files and the name that the filters select. `testFiles` are paths relative to the repository. */
+/**
+ * Splits the filters into matching test files and a test name. `testFiles` are paths relative to the
+ * repository.
+ */
 export function pickTests(filters: readonly string[], testFiles: readonly string[]): Selection {
   const paths: string[] = [];
   const names: string[] = [];
@@ -41,7 +44,7 @@ export function pickTests(filters: readonly string[], testFiles: readonly string
   };
 }
 
-/** The test files in a directory and its subdirectories, relative to the repository, with `/`. */
+/** Lists the test files under a directory, as `/`-separated paths relative to the repository. */
 export async function* testFilesIn(directory: string): AsyncGenerator<string> {
   for await (const entry of Deno.readDir(directory)) {
     const path = join(directory, entry.name);
@@ -56,16 +59,19 @@ export async function slowTestFiles(): Promise<string[]> {
   return lines.filter((line) => line !== "" && !line.startsWith("#"));
 }
 
-/** The number of parts for each parallel job. With fewer parts, more cores would be idle at the end. */
+/**
+ * The number of shared test modules per parallel job. With fewer modules, more cores would be idle at the
+ * end.
+ */
 const PARTS_PER_CORE = 4;
 
 /**
- * A line that keeps the event loop running. Why: on a busy machine Deno 2.8 sometimes overlooks a pending file
- * operation, and then ends the test that waits for it.
+ * A line of code that keeps the event loop running. Why: on a busy machine, Deno 2.8 sometimes overlooks a
+ * pending file operation and aborts the test that is waiting for the operation.
  */
 const KEPT_RUNNING = "setInterval(() => {}, 60_000);\n";
 
-/** In a test file, allows tests to end before all of their timers and requests have ended. */
+/** A test file that contains this text allows its tests to end with timers or requests still pending. */
 const LEAVES_WORK = "sanitizeOps: false";
 
 /**
@@ -119,9 +125,9 @@ do not run.
   deno task test "a receipt is one line"
   deno task test hints -- --fail-fast
 
-Some tests use random cases. After a failure, the seed is printed; with QUARTET_SEED=SEED the cases are the same.`;
+Some tests use random cases. After a failure, the seed is printed; set QUARTET_SEED=SEED to repeat the same cases.`;
 
-/** Runs the tests of a command line. Resolves to the exit code. Throws `TypeError`. */
+/** Runs the tests that the command line selects. Resolves to the exit code. Throws `TypeError`. */
 async function run(args: readonly string[]): Promise<number> {
   const end = args.indexOf("--");
   const words = end < 0 ? args : args.slice(0, end);
@@ -160,7 +166,7 @@ async function run(args: readonly string[]): Promise<number> {
     if (code !== 0 || !isChecked || hasMatch(parseTestResults(await Deno.readTextFile(report)), name)) {
       return code;
     }
-    throw new TypeError(`no test ran: no name of a test in the chosen files contains "${name}"`);
+    throw new TypeError(`no test ran: no test name in the selected files contains "${name}"`);
   }).finally(() => Deno.remove(directory, { recursive: true }));
   if (code !== 0) {
     const shown = args.map((word) => /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);

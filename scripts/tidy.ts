@@ -12,7 +12,7 @@ import { readSources } from "./tidy/source_files.ts";
 import { SourceText } from "./tidy/source_text.ts";
 import { checkNames, checkWordsBelowTheEdge } from "./tidy/word_rules.ts";
 
-/** The allowed imports of each folder of `src/`. Files and inner folders can have further rows. */
+/** The allowed imports of each folder of `src/`. Files and subfolders can have additional entries. */
 const IMPORTS: ImportTable = {
   base: [],
   ports: ["base"],
@@ -103,8 +103,8 @@ const IMPORTS: ImportTable = {
 };
 
 /**
- * The files and folders that may use packages and access the real machine. `settle.ts` needs a turn of the
- * event loop, but no clock.
+ * The edges: the files and folders that may import packages and access the real clock, disk and network.
+ * `settle.ts` is listed because it yields to the event loop; it needs no clock.
  */
 const EDGES = [
   "host",
@@ -140,7 +140,7 @@ export function checkTree(files: readonly { readonly path: string; readonly text
         path,
         line: 1,
         rule: `unknown folder ${folder}`,
-        wayOut: "add a row for it to the table in scripts/tidy.ts",
+        wayOut: "add a row for the folder to the table in scripts/tidy.ts",
       });
     }
   }
@@ -153,7 +153,9 @@ export async function checkRepository(root: string): Promise<Problem[]> {
   return [...checkTree(files), ...checkTopLevel(await trackedPaths(root))];
 }
 
-/** The files that git tracks; empty without git. The directory may contain other files too. */
+/**
+ * Lists the files that git tracks, which excludes untracked files. The list is empty if git is unavailable.
+ */
 async function trackedPaths(root: string): Promise<string[]> {
   try {
     const { success, stdout } = await new Deno.Command("git", {

@@ -1,4 +1,7 @@
-/** Lists the marks in the sources, and the marks that a soak has not reached. @module */
+/**
+ * Lists the marks (named rare branches) in the sources, and the marks that a soak test has not reached.
+ * @module
+ */
 import { ROOT } from "../repository.ts";
 import { markNames } from "../tidy/mark_rules.ts";
 import { readSources } from "../tidy/source_files.ts";
@@ -11,8 +14,8 @@ export async function listMarks(): Promise<string[]> {
 }
 
 /**
- * Lines with the number of marks that were reached, and the names of all others. `runCounts` maps each mark
- * to the number of runs that reached it.
+ * Formats the number of marks that were reached, and the names of the marks that were missed. `runCounts`
+ * maps each mark to the number of runs that reached the mark.
  */
 export function describeMarks(runCounts: Readonly<Record<string, number>>): string[] {
   const names = Object.keys(runCounts);

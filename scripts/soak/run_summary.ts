@@ -1,18 +1,18 @@
-/** One simulated run as a line of JSON, which a process of the soak prints. @module */
+/** The summary of one simulated run, which a soak test worker prints as a line of JSON. @module */
 import type { MarkCounts } from "../../src/base/mark.ts";
 import type { Op, Operation } from "../../src/checker/history/history.ts";
 import type { RunResult } from "../../src/sim/run_judges.ts";
 
-/** The counts of one run, which a soak adds up. */
+/** The counters of one run, which a soak test sums over all runs. */
 export interface RunCounts {
   readonly operationCount: number;
   readonly okCount: number;
   readonly simulatedMs: number;
-  /** The number of operations by type and outcome, including the last reads, unlike `operationCount`. */
+  /** The number of operations by type and outcome. Unlike `operationCount`, includes the final reads. */
   readonly operations: Readonly<Partial<Record<Op, Readonly<Record<Operation["outcome"], number>>>>>;
   /** The number of faults that happened, by kind. */
   readonly faults: Readonly<Record<string, number>>;
-  /** For each checker, the number of histories that it checked, and of runs in which it found a violation. */
+  /** For each checker, the number of histories checked and the number of runs with a violation. */
   readonly judges: Readonly<
     Record<string, { readonly historyCount: number; readonly objectionCount: number }>
   >;
@@ -23,7 +23,7 @@ export interface RunSummary extends RunCounts {
   readonly seed: number;
   /** The first finding, or the error that ended the run. */
   readonly wrong?: string;
-  /** Whether the run did not end, because the simulator or the code in it threw an error. */
+  /** Whether the run was aborted because the simulator or the code under test threw an error. */
   readonly isBroken?: true;
   readonly trace: string;
   /** The marks that the run reached. */

@@ -8,7 +8,7 @@ const FLAGS: Flags = {
   seconds: { value: "N", help: "start no more seeds after N seconds" },
   from: { value: "SEED", help: "the first seed; default: 0" },
   strong: { help: "make every keyspace strong; otherwise about two runs in five have one strong keyspace" },
-  moves: { help: "change the members of each cluster and the copies of its keys, while clients work" },
+  moves: { help: "change the members and replication factors of each cluster under client load" },
   bug: { value: "BUG", help: "run code with this bug, to see what a failure looks like" },
   keep: { value: "N", help: "shrink at most this many failures, which may take a minute each; default: 3" },
   cores: { value: "N", help: "number of processes; default: one for each core" },
@@ -36,7 +36,7 @@ The exit code is 1 after a failure, or when a planted bug was not found, and 130
   deno task soak --seeds 20 --bug skip_read_repair
   deno task soak --planted`;
 
-/** The options of a soak. */
+/** The options of a soak test. */
 export interface SoakOptions {
   readonly seeds: number;
   readonly seconds: number;
@@ -51,7 +51,10 @@ export interface SoakOptions {
   readonly isPlanted: boolean;
   readonly isJson: boolean;
   readonly isHelp: boolean;
-  /** Set in the processes that a soak starts: the share of the seeds to run. */
+  /**
+   * The index of this worker process, which determines the seeds that it runs. Undefined in the parent
+   * process.
+   */
   readonly share: number | undefined;
 }
 
@@ -61,7 +64,7 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
   if (words.length > 0) throw new UsageError(`soak takes only flags, not "${words[0]}"`);
   const unused = [...flags.keys()].find((name) => !["planted", "from", "json", "help"].includes(name));
   if (flags.has("planted") && unused !== undefined) {
-    throw new UsageError(`--${unused} with --planted: only --from and --json are possible`);
+    throw new UsageError(`--${unused} with --planted: only --from and --json are allowed`);
   }
   const number = (name: string, fallback: number): number => {
     const text = flags.get(name);
@@ -88,7 +91,7 @@ export function parseSoakOptions(args: readonly string[]): SoakOptions {
   };
 }
 
-/** The flags with which a process runs its share of the seeds. */
+/** The command-line flags that pass these options to a worker process. */
 export function runFlags({ seeds, seconds, from, cores, isStrong, isMoving, bugs }: SoakOptions): string[] {
   return [
     ...(seeds === Infinity ? [] : ["--seeds", String(seeds)]),

@@ -1,5 +1,6 @@
 /**
- * The processes of a soak. Each process runs its share of the seeds and prints a line of JSON for each run.
+ * The worker processes of a soak test. Each worker runs its share of the seeds and prints a line of JSON for
+ * each run.
  * @module
  */
 import { fromFileUrl } from "@std/path";
@@ -25,7 +26,7 @@ export async function runShare(options: SoakOptions, share: number): Promise<voi
   for (let index = share; index < seeds && performance.now() < endMs; index += cores) {
     const seed = from + index;
     const marks: MarkCounts = new Map();
-    // Errors are caught. Why: an error is a failure of this seed, and the next seeds must still run.
+    // Errors are caught. Why: an error fails only this seed, and the remaining seeds must still run.
     const summary = await runSeed(seed, options, marks).then(
       (result) => summariseRun(result, marks),
       (cause) => brokenRun(seed, cause),
@@ -35,12 +36,12 @@ export async function runShare(options: SoakOptions, share: number): Promise<voi
 }
 
 /**
- * Why: simulations produce much garbage, and the other cores are busy too. With these flags, a soak runs a
- * seventh more seeds per second.
+ * Garbage collector flags that let a soak test run about 14 % more seeds per second. Why: simulations produce
+ * a lot of garbage, and no core is free for parallel collection.
  */
 const V8_FLAGS = "--v8-flags=--min-semi-space-size=32,--max-semi-space-size=64,--single-threaded-gc";
 
-/** The processes of one soak. */
+/** The worker processes of one soak test. */
 export class SoakProcesses {
   readonly #children: readonly Deno.ChildProcess[];
   readonly #onRun: (run: RunSummary) => void;
@@ -60,7 +61,7 @@ export class SoakProcesses {
   /** Ends all processes. The runs in progress are lost. */
   stop(): void {
     this.#isStopped = true;
-    // A process that has ended cannot be killed.
+    // `kill` throws if the process has already exited.
     for (const child of this.#children) attempt(() => child.kill("SIGTERM"));
   }
 

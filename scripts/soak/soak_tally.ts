@@ -1,15 +1,15 @@
-/** Adds up the runs of a soak. @module */
+/** Aggregates the results of all runs in a soak test. @module */
 import { OPS } from "../../src/checker/history/history.ts";
 import { FAULT_KINDS } from "../../src/sim/scenario/scenario.ts";
 import { NO_COUNTS, type RunCounts, type RunSummary } from "./run_summary.ts";
 
-/** The maximum number of traces in a summary. */
+/** The maximum number of trace hashes in a summary. */
 const TRACE_COUNT = 10;
 
 /** A run that failed. */
 export type FailedRun = Required<Pick<RunSummary, "seed" | "wrong">> & Pick<RunSummary, "isBroken">;
 
-/** The sum of many runs. */
+/** The totals over all runs of a soak test. */
 export interface SoakSummary extends RunCounts {
   readonly runCount: number;
   readonly seconds: number;
@@ -17,7 +17,7 @@ export interface SoakSummary extends RunCounts {
   readonly failed: readonly FailedRun[];
   /** For each mark in the sources, the number of runs that reached it. */
   readonly marks: Readonly<Record<string, number>>;
-  /** The trace hashes of the smallest seeds. */
+  /** The trace hashes of the runs with the lowest seeds. */
   readonly traces: readonly Pick<RunSummary, "seed" | "trace">[];
 }
 
@@ -54,7 +54,7 @@ export class SoakTally {
     }
   }
 
-  /** The sum of all runs so far, which took `seconds`. */
+  /** Returns the totals so far. `seconds` is the elapsed time of the soak test. */
   summary(seconds: number): SoakSummary {
     const counts = structuredClone(this.#counts);
     const judges = Object.fromEntries(Object.entries(counts.judges).sort(([a], [b]) => a < b ? -1 : 1));

@@ -1,9 +1,9 @@
-/** Finds circular imports. Files in a circle can only be understood together. @module */
+/** Finds import cycles. The files in a cycle can only be understood together. @module */
 import { importsOf, resolvePath } from "./import_rules.ts";
 import type { Problem } from "./problem.ts";
 import type { SourceText } from "./source_text.ts";
 
-/** One problem for each import that closes a circle. */
+/** Reports each import that closes a cycle. */
 export function checkCircles(files: readonly SourceText[]): Problem[] {
   const problems: Problem[] = [];
   const sources = new Map(files.map((file) => [file.path, file]));
@@ -24,7 +24,7 @@ export function checkCircles(files: readonly SourceText[]): Problem[] {
           path,
           line: file.lineOf(offset),
           rule: `closes a circular import: ${[...way.slice(begin), target].join(" → ")}`,
-          wayOut: "move the shared code to a file that imports none of them",
+          wayOut: "move the shared code to a file that imports no file of the cycle",
         });
       }
     }

@@ -6,9 +6,10 @@ import type { Problem } from "./problem.ts";
 import type { SourceText } from "./source_text.ts";
 
 /**
- * The allowed imports of each folder of `src/`, in addition to its own files. An entry is a folder, a file,
- * or a pattern in which one `*` matches any characters. The row of a file or inner folder adds to the row of
- * its folder. An inner folder with its own row may import files next to it only if a row names them.
+ * The allowed imports of each folder of `src/`, in addition to the folder's own files. An allowed import is a
+ * folder, a file, or a pattern in which one `*` matches any characters. The row for a file or subfolder
+ * extends the row of its parent folder. A subfolder with its own row may import other files of its parent
+ * folder only if a row names those files.
  */
 export type ImportTable = Readonly<Record<string, readonly string[]>>;
 
@@ -21,9 +22,8 @@ export interface Import {
 }
 
 /**
- * Finds the imports in `main.ts` and `src/` that are not allowed. Files outside `main.ts` and `edges` may
- * import only `crc32` and `Buffer` from packages. Only `exports.ts`, an entry of the npm package, may
- * re-export.
+ * Finds forbidden imports in `main.ts` and `src/`. Files outside `main.ts` and `edges` may import only
+ * `crc32` and `Buffer` from packages. Only `exports.ts`, an entry point of the npm package, may re-export.
  */
 export function checkImports(file: SourceText, table: ImportTable, edges: readonly string[]): Problem[] {
   const problems: Problem[] = [];
@@ -41,8 +41,8 @@ export function checkImports(file: SourceText, table: ImportTable, edges: readon
     } else if (!specifier.startsWith(".")) {
       if (isEdge || isDeterministic(found)) continue;
       report(
-        `imports "${specifier}"; outside the edges, the only allowed package imports are crc32 of node:zlib and Buffer of node:buffer`,
-        `move the code that needs it to ${edges.join(", ")}`,
+        `imports "${specifier}"; outside the EDGES of scripts/tidy.ts, the only allowed package imports are crc32 of node:zlib and Buffer of node:buffer`,
+        `move the code that needs the package to ${edges.join(", ")}`,
       );
     } else {
       const target = ownerOf(resolvePath(file.path, specifier));
@@ -63,7 +63,10 @@ function isAllowed(owner: string, target: string, table: ImportTable): boolean {
   return allowedFor(owner, table).some((pattern) => matches(target, pattern));
 }
 
-/** The innermost folder that contains the file and has a row; if there is none, the outermost folder. */
+/**
+ * The innermost folder that contains the file and has a row in the table, or else the file's top-level
+ * folder.
+ */
 function homeOf(owner: string, table: ImportTable): string {
   const folders = Object.keys(table).filter((key) => !key.endsWith(".ts") && isWithin(owner, key));
   return folders.sort((a, b) => b.length - a.length)[0] ?? folderOf(owner);
@@ -92,14 +95,17 @@ function folderOf(owner: string): string {
   return owner.split("/")[0]!;
 }
 
-/** Whether the pattern matches a file or folder. Without `*`, it also matches everything in a folder. */
+/**
+ * Whether the pattern matches a file or folder. A folder pattern without `*` also matches the folder's
+ * contents.
+ */
 export function matches(owner: string, pattern: string): boolean {
   const [before = "", after] = pattern.split("*");
   if (after === undefined) return isWithin(owner, pattern);
   return owner.length >= pattern.length - 1 && owner.startsWith(before) && owner.endsWith(after);
 }
 
-/** Whether the import contains only names that give the same result everywhere. */
+/** Whether the import is `crc32` or `Buffer`, which behave identically on every machine. */
 function isDeterministic({ specifier, names }: Import): boolean {
   const name = /^\{\s*(\w+)(?:\s+as\s+\w+)?\s*,?\s*\}$/.exec(names.trim())?.[1];
   return specifier === "node:zlib" && name === "crc32" || specifier === "node:buffer" && name === "Buffer";

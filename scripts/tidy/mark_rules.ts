@@ -1,6 +1,6 @@
 /**
- * Rules about marks, which are the names of rare branches. Each name must be a plain string in the correct
- * form, and must be used only once.
+ * Checks the calls of `mark`, which label rare branches. Each label must be a unique string literal of the
+ * form `noun: what happened`.
  * @module
  */
 import type { Problem } from "./problem.ts";
@@ -46,7 +46,7 @@ export function checkMarks(files: readonly SourceText[]): Problem[] {
 }
 
 function callsIn(file: SourceText): MarkCall[] {
-  // The file that declares `mark` contains no name.
+  // Skips the file that declares `mark`, because the declaration would look like a call.
   if (file.path === "src/base/mark.ts") return [];
   return [...file.code.matchAll(/(?<![\w.$#])mark\(\s*/g)].map((match) => {
     const begin = match.index + match[0].length;

@@ -9,7 +9,7 @@ export interface Problem {
   readonly wayOut: string;
 }
 
-/** One line of text about a problem, beginning with the path and line so that editors can open them. */
+/** Formats a problem as one line that begins with `path:line`, so that editors can jump to the location. */
 export function describeProblem({ path, line, rule, wayOut }: Problem): string {
   return `${path}:${line}: ${rule}. Fix: ${wayOut}.`;
 }

@@ -3,14 +3,14 @@ import { join, relative } from "@std/path";
 
 /** The path and the text of one file. */
 export interface SourceFile {
-  /** The path relative to the repository, with `/`. */
+  /** The `/`-separated path relative to the repository. */
   readonly path: string;
   readonly text: string;
 }
 
 /**
- * Reads the TypeScript files at and below these paths of the repository at `root`. Files that do not exist
- * are left out.
+ * Recursively reads the TypeScript files under `paths`, which are relative to `root`. Missing files are
+ * skipped.
  */
 export async function readSources(root: string, paths: readonly string[]): Promise<SourceFile[]> {
   const files: SourceFile[] = [];

@@ -9,9 +9,9 @@ const BEFORE_REGEX = new Set(
   "return typeof case in of delete void throw new else do yield await instanceof".split(" "),
 );
 
-/** The text of a file, and its code without comments and the contents of strings. */
+/** The text of a file, and a copy of the text in which comments and string contents are blanked out. */
 export class SourceText {
-  /** The path relative to the repository, with `/`. */
+  /** The `/`-separated path relative to the repository. */
   readonly path: string;
   /** The complete text of the file. */
   readonly text: string;

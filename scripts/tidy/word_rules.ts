@@ -1,4 +1,7 @@
-/** Finds the bare name `node`, and globals that only some folders may use, such as clocks. @module */
+/**
+ * Finds identifiers named just `node`, and uses of globals (such as clocks) that only some folders may use.
+ * @module
+ */
 import type { Problem } from "./problem.ts";
 import type { SourceText } from "./source_text.ts";
 
@@ -7,7 +10,7 @@ interface WordRule {
   readonly wayOut: string;
 }
 
-const TIME = "take the time from `now`, keep deadlines and compare them on `tick`";
+const TIME = "read the time from `now`; store deadlines and check them on `tick`";
 
 /** The functions of `Math` that return the same results in every engine version. */
 const EXACT_MATH = "abs ceil clz32 floor imul max min round sign sqrt trunc".split(" ");
@@ -47,13 +50,13 @@ const BELOW_THE_EDGE: readonly WordRule[] = [
 /** The bare name `node`, which could mean a replica, a member, a peer or a tree node. */
 const BARE_NAME = /(?<![\w$-])(?:node|nodes|Node)(?![\w$-])/g;
 
-/** Finds the forbidden globals in a file outside the edges. */
+/** Finds forbidden globals in a file. Applies to files that `EDGES` in `scripts/tidy.ts` does not list. */
 export function checkWordsBelowTheEdge(file: SourceText): Problem[] {
   return BELOW_THE_EDGE.flatMap(({ pattern, wayOut }) =>
     [...file.code.matchAll(pattern)].map((match) => ({
       path: file.path,
       line: file.lineOf(match.index),
-      rule: `uses ${match[0].replaceAll(/\s/g, "")}, which only the edges in scripts/tidy.ts may use`,
+      rule: `uses ${match[0].replaceAll(/\s/g, "")}, which only the EDGES listed in scripts/tidy.ts may use`,
       wayOut,
     }))
   );

@@ -1,6 +1,9 @@
-/** Assertions, also enabled in production: a false invariant is a bug, and the replica must stop. @module */
+/**
+ * Assertions, also enabled in production: a violated invariant is a bug, and the replica must stop.
+ * @module
+ */
 
-/** Thrown when an invariant is false. A replica must then stop. */
+/** Thrown when an invariant is violated. The replica must then stop. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }

@@ -13,7 +13,7 @@ const encoder = new TextEncoder();
 // The decoders set `ignoreBOM`. Why: the decoder then keeps a byte-order mark, which may be part of a value.
 const looseDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** The character with which the loose decoder replaces invalid bytes. */
+/** The character that the non-strict decoder substitutes for invalid bytes. */
 const REPLACEMENT = "\uFFFD";
 
 /** The bytes as a byte string. */
@@ -46,7 +46,7 @@ export function bytesOf(text: ByteString): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * The end of the range of all strings that start with `prefix`. Requires: `prefix` has a byte other than
+ * The exclusive upper bound of all strings that start with `prefix`. Requires: `prefix` has a byte other than
  * 0xff.
  */
 export function prefixEnd(prefix: ByteString): ByteString {
@@ -75,7 +75,8 @@ export function encodeShortText(text: string): Uint8Array {
 }
 
 /**
- * Writes a well-formed string as UTF-8 into `bytes` at `at`, and returns the end. Requires: the text fits.
+ * Writes a well-formed string as UTF-8 into `bytes` at offset `at`, and returns the offset after the last
+ * byte written. Requires: the text fits.
  */
 export function putText(bytes: Uint8Array, at: number, text: string): number {
   return at + encoder.encodeInto(text, at === 0 ? bytes : bytes.subarray(at)).written;
@@ -85,10 +86,10 @@ export function putText(bytes: Uint8Array, at: number, text: string): number {
 export const BYTES_PER_UNIT_MAX = 3;
 
 /**
- * Decodes UTF-8. Throws `TypeError` when the bytes are not valid.
+ * Decodes UTF-8. Throws `TypeError` if the bytes are not valid.
  *
- * The strict decoder runs only if the text has a replacement character. Why: it is slower than the loose
- * decoder.
+ * The strict decoder runs only if the decoded text contains a replacement character. Why: the strict decoder
+ * is slower than the non-strict decoder.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = looseDecoder.decode(bytes);
@@ -100,7 +101,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }
 
-/** Compares in byte order: negative, zero or positive. A prefix comes first. */
+/**
+ * Compares two arrays lexicographically, and returns a negative number, zero or a positive number. A prefix
+ * sorts before the longer array.
+ */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {

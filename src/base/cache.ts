@@ -1,9 +1,9 @@
 /** A cache with a size limit in bytes. @module */
 
 /**
- * Keeps entries in two generations. When the young generation is full, it replaces the old generation. A read
- * copies an old entry to the young generation. There is no LRU list. Why: each read would have to update the
- * list.
+ * Keeps entries in two generations. When the young generation is full, it replaces the old generation.
+ * Reading an old entry copies the entry to the young generation. There is no LRU list. Why: each read would
+ * have to update the list.
  */
 export class Cache<K, V> {
   readonly #bytesMax: number;
@@ -18,7 +18,7 @@ export class Cache<K, V> {
     this.#sizeOf = sizeOf;
   }
 
-  /** Size of both generations. An entry that is in both counts twice. */
+  /** The total size of both generations. An entry that is in both generations is counted twice. */
   get bytes(): number {
     return this.#youngBytes + this.#oldBytes;
   }
@@ -32,7 +32,7 @@ export class Cache<K, V> {
     return old;
   }
 
-  /** Whether a key is cached. Does not count as a use. */
+  /** Whether a key is cached. Unlike `get`, does not copy the entry to the young generation. */
   has(key: K): boolean {
     return this.#young.has(key) || this.#old.has(key);
   }

@@ -1,6 +1,8 @@
-/** Numbers with their nouns. @module */
+/** Formats a count with a singular or plural noun. @module */
 
-/** A count with its noun, such as `1 key` or `2 keys`. Requires: the plural is the noun with an s. */
+/**
+ * Formats a count with its noun, such as `1 key` or `2 keys`. Requires: the plural is formed by adding an s.
+ */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -1,12 +1,12 @@
 /**
- * A non-cryptographic 64-bit hash, for example for the cells of text keys: 64-bit FNV-1a, then the finaliser
- * of MurmurHash3 (`fmix64`), which distributes short and similar keys evenly. The hash is part of the disk
- * format and must never change.
+ * A non-cryptographic 64-bit hash, used for example to partition text keys: 64-bit FNV-1a, followed by the
+ * finaliser of MurmurHash3 (`fmix64`), which distributes short and similar keys evenly. The hash is part of
+ * the disk format and must never change.
  * @module
  */
 import type { ByteString } from "./bytes.ts";
 
-/** Sixty-four bits as two unsigned halves. */
+/** A 64-bit value, split into two unsigned 32-bit halves. */
 export interface Hash64 {
   readonly high: number;
   readonly low: number;
@@ -17,7 +17,7 @@ const BASIS: Hash64 = { high: 0xcbf29ce4, low: 0x84222325 };
 /** The lower part of FNV's prime, which is 2^40 + 0x1b3. */
 const PRIME_LOW = 0x1b3;
 
-/** FNV-1a, 64 bits, of the bytes. */
+/** Computes the 64-bit FNV-1a hash of the bytes. */
 export function fnv1a64(bytes: ByteString): Hash64 {
   let { high, low } = BASIS;
   for (let i = 0; i < bytes.length; i++) {
@@ -47,7 +47,7 @@ export function hash64(bytes: ByteString): Hash64 {
   return mix64(fnv1a64(bytes));
 }
 
-/** The hash as 16 hex digits, which sort like the numbers. */
+/** Formats the hash as 16 hex digits. The strings sort in the same order as the hash values. */
 export function hexOf({ high, low }: Hash64): string {
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }

@@ -1,9 +1,9 @@
 /**
- * Marks name rare branches. The simulator counts them, and a soak reports the branches that no seed has
- * reached. In production a mark only checks a variable.
+ * Marks are labels for rare branches: the simulator counts how often each mark is reached, and a soak test
+ * reports the marks that no seed has reached. In production, `mark` only checks a variable.
  *
- * A name is a string literal that is used once, in the form `noun: what happened`. Use marks only in rare
- * branches, not in the path of each put or get. For branches that must never run use `assert`.
+ * The name of a mark is a unique string literal of the form `noun: what happened`. Use marks only in rare
+ * branches, not on the hot path of puts and gets. For branches that must never run, use `assert`.
  * @module
  */
 import { assert } from "./assert.ts";
@@ -18,7 +18,10 @@ export function mark(name: string): void {
   if (counts !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
 }
 
-/** Counts marks until the returned function is called. Requires: no other count is running. */
+/**
+ * Counts marks in `target` until the returned function is called. Requires: marks are not already being
+ * counted.
+ */
 export function countMarks(target: MarkCounts): () => void {
   assert(counts === undefined, "marks are already being counted");
   counts = target;

@@ -1,23 +1,26 @@
 /** A map for many short-lived entries, such as the requests in flight. @module */
 
 /**
- * The entries are copied into a new `Map` after at least this many calls of `set`, and at least four times as
- * many as there are entries.
+ * The minimum number of `set` calls before the entries are copied into a new `Map`. The number of calls must
+ * also be at least four times the number of entries.
  */
 const INSERTIONS_MIN = 1024;
 
 /**
- * A `Map` whose deleted entries are usually collected soon.
+ * A `Map` whose deleted entries are usually garbage-collected soon.
  *
- * Why: V8 often replaces the table of a plain `Map`, and links the old table to the new one. If one old table
- * has reached the old generation, all later tables and their entries survive until a full collection. With
- * 256 requests in flight, a plain `Map` costs a third of the CPU time of a client, and a fifth of the CPU
- * time of a replica that answers gets.
+ * Why: V8 often replaces the hash table of a plain `Map`, and links the old table to the new table. Once an
+ * old table has reached the old generation, all later tables and their entries survive until a full
+ * collection. With 256 requests in flight, a plain `Map` costs a third of the CPU time of a client, and a
+ * fifth of the CPU time of a replica that answers gets.
  */
 export class PassingMap<Key, Value> {
   #map = new Map<Key, Value>();
   #insertionCount = 0;
-  /** The number of iterations that have not ended. Why: an iteration would not see changes in a new `Map`. */
+  /**
+   * The number of active iterators. The entries are not copied while an iterator is active. Why: the iterator
+   * would not see changes to the new `Map`.
+   */
   #iterationCount = 0;
 
   get size(): number {
@@ -55,7 +58,7 @@ export class PassingMap<Key, Value> {
     this.#map.clear();
   }
 
-  /** The entries in the order of insertion. Changes during the iteration act as in a `Map`. */
+  /** Iterates over the entries in insertion order. Changes during iteration behave as they do in a `Map`. */
   *[Symbol.iterator](): Generator<[Key, Value], void, void> {
     this.#iterationCount++;
     try {

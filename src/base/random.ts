@@ -17,8 +17,8 @@ export class Random {
   }
 
   /**
-   * The stream for one purpose of a run, derived from a name. Why: further draws elsewhere do not change this
-   * stream, as they would with `fork`.
+   * Derives an independent stream from a seed and a name. Why: unlike a stream from `fork`, the derived
+   * stream does not change when other code draws more random numbers.
    */
   static of(seed: number, name: string): Random {
     const hash = new TraceHash();
@@ -69,7 +69,7 @@ export class Random {
     return result;
   }
 
-  /** An independent stream: draws from it do not change later draws from this one. */
+  /** Creates an independent stream. Drawing numbers from the new stream does not affect the parent stream. */
   fork(): Random {
     return new Random(this.uint32() * 0x20_0000 + (this.uint32() >>> 11));
   }

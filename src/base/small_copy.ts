@@ -1,9 +1,9 @@
 /**
- * Copies byte arrays for records that are kept, with a shared buffer for small copies. Why: allocating a
- * buffer takes longer than encoding a small record.
+ * Copies byte arrays for records that stay in memory, and places small copies in a shared buffer. Why:
+ * allocating a buffer takes longer than encoding a small record.
  *
  * A single copy can keep a whole buffer in memory. The buffer is usually freed soon, because most records
- * leave memory when their log segments are freed, and caches make their own copies.
+ * leave memory when their WAL segments are freed, and caches make their own copies.
  * @module
  */
 

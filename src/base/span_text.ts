@@ -1,4 +1,4 @@
-/** Durations as text. @module */
+/** Formats and parses durations. @module */
 import { plainWord, ungrouped } from "./typed_text.ts";
 
 /** Formats a duration, such as `2.5 s`, `2 min 0 s` or `3 h 20 min`. */

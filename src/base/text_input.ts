@@ -1,14 +1,14 @@
 /**
  * Decodes text files and request bodies, but not values, which are stored unchanged. A byte-order mark
- * selects the encoding and is removed, and invalid text is rejected with its line number.
+ * selects the encoding and is removed; invalid text is rejected with the number of the first invalid line.
  * @module
  */
 import { decodeText } from "./bytes.ts";
 import { fail, ok, type Result } from "./failure.ts";
 
-/** The first problem in bytes that are not valid text. */
+/** The first decoding error in the input. */
 export interface TextProblem {
-  /** The problem, such as `is not UTF-8`. Messages put a subject before it. */
+  /** The error, such as `is not UTF-8`. Callers prepend a subject to form a message. */
   readonly reason: string;
   /** The number of the first invalid line, counted from 1. */
   readonly line: number;

@@ -1,9 +1,10 @@
 /**
- * Typed or pasted text: normalises words, names invisible characters, and removes thousands separators.
+ * Handles text that a user typed or pasted: normalises words, names invisible characters, and removes
+ * thousands separators.
  * @module
  */
 
-/** Trims a word whose case does not matter, and converts it to lower case. */
+/** Trims a case-insensitive word and converts the word to lower case. */
 export function plainWord(text: string): string {
   return text.trim().toLowerCase();
 }
@@ -22,8 +23,8 @@ const NAMES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Matches an invisible character, except those of normal text: the space, and zero-width joiners and
- * non-joiners.
+ * Matches an invisible character, except for characters that occur in normal text: the space, the zero-width
+ * joiner and the zero-width non-joiner.
  */
 const INVISIBLE = /^(?![ \u200C\u200D])[\p{Cc}\p{Cf}\p{Z}]$/u;
 
@@ -34,7 +35,9 @@ export function invisibleName(character: string): string | undefined {
   return NAMES.get(character) ?? `an invisible character (U+${code})`;
 }
 
-/** A number without the dots that group its digits: `100000` for `100.000`. Undefined for other text. */
+/**
+ * Removes dots used as thousands separators: `100.000` becomes `100000`. Returns undefined for other text.
+ */
 export function ungrouped(text: string): string | undefined {
   return /^[+-]?[1-9]\d{0,2}(\.\d{3})+$/.test(text) ? text.replaceAll(".", "") : undefined;
 }

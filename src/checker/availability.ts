@@ -12,7 +12,7 @@ import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import type { Judgement, Violation } from "./verdict.ts";
 
-/** Errors that too few live replicas can cause. Other errors, such as a full disk, are allowed. */
+/** Errors that can occur when too few replicas are live. Other errors, such as a full disk, are allowed. */
 const UNREACHABLE = ["unavailable", "no_leader", "timeout", "connection_lost"];
 
 /** Reports failed requests, slow requests and possibly stale answers despite enough live replicas. */

@@ -1,6 +1,6 @@
 /**
- * Checks convergence: after the last fault and write, all replicas of a key must end up with the same
- * versions of it.
+ * Checks convergence: after the last fault and the last write, all replicas of a key must end up with the
+ * same versions of the key.
  * @module
  */
 import {
@@ -44,8 +44,8 @@ export function judgeConvergence(
 }
 
 /**
- * Checks whether the replicas converge, within `convergenceBoundMs` if it is set. Measures the time until
- * convergence.
+ * Checks that the replicas converge, and do so within `convergenceBoundMs` if that limit is set. Measures the
+ * time until convergence.
  */
 export function judgeConvergenceInTime(history: History): Judgement {
   const { snapshots = [], convergenceBoundMs: boundMs, holders, collectsTombstones = false } = history;
@@ -145,7 +145,10 @@ function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombston
   });
 }
 
-/** Names the versions on two replicas. If the versions are equal, shows one whose values differ. */
+/**
+ * Describes the versions on two replicas. If the versions are equal, describes a version whose value differs
+ * between the replicas.
+ */
 function show(a: HeldKey | undefined, b: HeldKey | undefined): readonly [string, string] {
   const [one, two] = [heldVersions(a), heldVersions(b)];
   const names = [nameVersions(one), nameVersions(two)] as const;

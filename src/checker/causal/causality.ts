@@ -1,9 +1,9 @@
 /**
- * Checks causality across sessions: once a client has read a write, it also sees all writes that the writer
- * had seen. Without siblings, one order of all writes must explain all reads.
+ * Checks causality across sessions: once a client has read a write, the client also sees all writes that the
+ * writer had seen. Without siblings, a single total order of the writes must explain all reads.
  *
  * `patterns.ts` finds a violation. This file reduces the violation to a small set of operations, and explains
- * it.
+ * the result.
  * @module
  */
 import type { History, Operation } from "../history/history.ts";
@@ -12,7 +12,7 @@ import { describeOperation, describeOperations } from "../history/operation_text
 import type { Judgement, Violation } from "../verdict.ts";
 import { findPattern, type Pattern, type Step } from "./patterns.ts";
 
-/** Limit on the steps of a cycle that one message describes. */
+/** The maximum number of cycle steps that one message describes. */
 const SHOWN_MAX = 4;
 
 /** Reports at most one violation of causality. `sessions.ts` checks the guarantees of single sessions. */
@@ -53,7 +53,7 @@ function sentenceOf(pattern: Pattern, operations: readonly Operation[]): string 
   return `${describeOperation(later)}, although before that, ${before} (${name})`;
 }
 
-/** Explains a causal cycle, beginning with a get that returned one of its own effects. */
+/** Explains a causal cycle, beginning with a get that returned a write that causally depends on that get. */
 function ownCauseSentence(cycle: readonly Operation[]): string {
   const begin = cycle.findIndex(({ op }, index) => op === "get" && cycle.at(index - 1)!.op !== "get");
   const [read, ...others] = [...cycle.slice(begin), ...cycle.slice(0, begin)];

@@ -1,9 +1,9 @@
 /**
- * Determines whether one version of a key replaced another.
+ * Determines whether one version of a key replaced another version.
  *
- * A put with a causal context replaces the versions in the context, and all versions that those had replaced.
- * A put without a context may have replaced any lower version, unless a get returned both versions together.
- * Without contexts and siblings, each version replaces all lower versions.
+ * A put with a causal context replaces the versions in the context, and all versions that those versions had
+ * replaced. A put without a context may have replaced any lower version, unless a get returned both versions
+ * together. Without contexts and siblings, each version replaces all lower versions.
  * @module
  */
 import { compareVersions, type HistoryVersion, type Operation } from "../history/history.ts";
@@ -12,15 +12,15 @@ import { nameVersion } from "../history/operation_text.ts";
 /** A version and its relations to other versions. */
 interface Known {
   readonly version: HistoryVersion;
-  /** The put or delete with this version, if it has a context. */
+  /** The put or delete that wrote this version, if that operation had a causal context. */
   writer?: Operation;
   /** The versions in the writer's context; absent if unknown. */
   seen?: readonly Known[];
-  /** The versions that a get returned together with this version, each with the get. */
+  /** Maps each sibling of this version to a get that returned both versions together. */
   beside?: Map<Known, Operation>;
 }
 
-/** The versions of one key. */
+/** Tracks which versions of one key replaced which other versions. */
 export class Descent {
   readonly #byName = new Map<string, Known>();
   #hasContexts = false;
@@ -34,12 +34,18 @@ export class Descent {
     }
   }
 
-  /** Whether a known version of this key has a context. Then several versions may exist as siblings. */
+  /**
+   * Whether any known version of this key was written with a causal context. If so, the key may have
+   * siblings.
+   */
   get hasContexts(): boolean {
     return this.#hasContexts;
   }
 
-  /** Whether there are neither contexts nor siblings. Then each version replaces all lower versions. */
+  /**
+   * Whether the key has neither causal contexts nor siblings. If so, each version replaces all lower
+   * versions.
+   */
   get isPlain(): boolean {
     return !this.#hasContexts && !this.#hasSiblings;
   }
@@ -76,7 +82,9 @@ export class Descent {
     return versions.find((version) => !covers(version));
   }
 
-  /** A version that another version in the list replaced, with the writer of the replacement. */
+  /**
+   * Finds a version that another version in the list replaced, and the operation that wrote the replacement.
+   */
   replacedWithin(
     versions: readonly HistoryVersion[],
   ): { readonly version: HistoryVersion; readonly writer: Operation } | undefined {
@@ -104,8 +112,8 @@ export class Descent {
   }
 
   /**
-   * The versions in `held` and the versions that they are known to have replaced, down to `least`. The
-   * context of the versions in `ends` is unknown.
+   * Returns in `reached` the versions in `held` and all versions that they are known to have replaced, down
+   * to `least`. `ends` lists the reached versions whose causal context is unknown.
    */
   #past(
     held: readonly HistoryVersion[],
@@ -141,14 +149,14 @@ export class Descent {
 }
 
 /**
- * Whether `end`, whose context is unknown, may have replaced a version: the version is less than `end`, and
- * no get returned both together.
+ * Whether `end`, whose causal context is unknown, may have replaced `known`: `known` is lower than `end`, and
+ * no get returned both versions together.
  */
 function mayReplace(end: Known, known: Known): boolean {
   return compareVersions(end.version, known.version) > 0 && !end.beside?.has(known);
 }
 
-/** The least version. */
+/** The lowest version in the list; undefined if the list is empty. */
 export function leastOf(versions: readonly HistoryVersion[]): HistoryVersion | undefined {
   const [first, ...others] = versions;
   return first && others.reduce((a, b) => compareVersions(a, b) <= 0 ? a : b, first);

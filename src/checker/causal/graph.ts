@@ -4,15 +4,15 @@
  */
 
 /**
- * Limit on the starting points in the search for the shortest cycle. If there are more, the result may be a
- * longer cycle.
+ * The maximum number of start vertices in the search for the shortest cycle. If the graph has more
+ * candidates, the result may not be the shortest cycle.
  */
 const STARTS_MAX = 200;
 
 /** The direct predecessors of each vertex. */
 export type Graph<T> = ReadonlyMap<T, readonly T[]>;
 
-/** All vertices in topological order, except vertices on a cycle or after one. */
+/** All vertices in topological order, except vertices that are on a cycle or reachable from a cycle. */
 export function sortedBy<T>(before: Graph<T>): readonly T[] {
   const after = successorsOf(before);
   const waiting = new Map([...before].map(([vertex, list]) => [vertex, list.length]));
@@ -29,8 +29,8 @@ export function sortedBy<T>(before: Graph<T>): readonly T[] {
 }
 
 /**
- * A cycle, usually the shortest one: each vertex comes before the next one. Requires: `sorted` is the result
- * of `sortedBy`, and lacks some vertices.
+ * Returns a cycle, usually the shortest, in which each vertex precedes the next. Requires: `sorted` is the
+ * result of `sortedBy`, and omits some vertices.
  */
 export function shortestCycle<T>(before: Graph<T>, sorted: readonly T[]): readonly T[] {
   const rest = new Set(before.keys());
@@ -56,7 +56,7 @@ function someCycle<T>(before: Graph<T>): readonly T[] {
   return [first!, ...others.reverse()];
 }
 
-/** The vertices on a cycle or between two cycles. Requires: each vertex is on a cycle or after one. */
+/** The vertices on a cycle or between two cycles. Requires: each vertex is reachable from a cycle. */
 function onCycles<T>(before: Graph<T>): readonly T[] {
   const forward = new Set(sortedBy(successorsOf(before)));
   return [...before.keys()].filter((vertex) => !forward.has(vertex));
@@ -69,8 +69,8 @@ function successorsOf<T>(before: Graph<T>): Graph<T> {
 }
 
 /**
- * The shortest path back from one vertex to another, including both; undefined if there is no path of at most
- * `stepsMax` steps.
+ * The shortest path from `from` to `to` along predecessor edges, including both ends; undefined if there is
+ * no path of at most `stepsMax` steps.
  */
 export function pathBack<T>(
   before: Graph<T>,

@@ -1,11 +1,11 @@
 /**
- * The causal order (happened-before) of a history: an operation comes after the earlier operations of its
- * session, a get also after the writes that it returned, and each after all predecessors of these operations.
- * Each operation has a vector clock: the number of operations on each line that happened before it.
+ * The causal order (happened-before) of a history: an operation transitively follows the earlier operations
+ * of its session, and a get also follows the writes that it returned.
  *
- * A line is the sequence of operations of one client in one session. Writes with unknown outcome have
- * separate lines, because only operations that read them come directly after them. Two such writes can share
- * a line if one happened before the other.
+ * A line is the sequence of operations of one client in one session. Each operation has a vector clock that
+ * counts, for each line, the operations that happened before the operation. Writes with an unknown outcome
+ * have separate lines, because their only direct successors are the gets that read them. Two such writes can
+ * share a line if one happened before the other.
  * @module
  */
 import type { Operation } from "../history/history.ts";
@@ -13,10 +13,10 @@ import { type Graph, pathBack, shortestCycle, sortedBy } from "./graph.ts";
 import { sessionOf } from "./sessions.ts";
 import type { Touches } from "./touches.ts";
 
-/** Limit on the entries of all vector clocks together. Each entry takes four bytes. */
+/** The maximum total number of entries in all vector clocks. Each entry takes four bytes. */
 const NUMBERS_MAX = 100_000_000;
 
-/** The line of an operation, and its position on this line. The first position is 1. */
+/** An operation's line (its index in the vector clocks), and its position on that line, counted from 1. */
 interface Place {
   readonly line: number;
   readonly number: number;
@@ -37,9 +37,12 @@ export class CausalOrder {
    * that it returned. Contains all operations that are known to have taken effect, in order of invocation.
    */
   readonly before: Graph<Operation>;
-  /** The operations of `before` in causal order, except those on a cycle or after one. */
+  /**
+   * The operations of `before` in causal order, except operations that are on a cycle or reachable from a
+   * cycle.
+   */
   readonly sorted: readonly Operation[];
-  /** Whether the history is too large for vector clocks. Then only `cycle` and `between` may be called. */
+  /** Whether the history is too large for vector clocks. If so, only `cycle` and `between` may be called. */
   readonly isTooLong: boolean;
   readonly #places = new Map<Operation, Place>();
   readonly #pasts = new Map<Operation, Past>();
@@ -53,7 +56,8 @@ export class CausalOrder {
   }
 
   /**
-   * A cycle of operations, usually the shortest one, each before the next one; undefined if there is none.
+   * Returns a cycle, usually the shortest, in which each operation precedes the next; undefined if there is
+   * no cycle.
    */
   cycle(): readonly Operation[] | undefined {
     return this.sorted.length === this.before.size ? undefined : shortestCycle(this.before, this.sorted);
@@ -115,7 +119,8 @@ export class CausalOrder {
       const other = this.#pasts.get(each)!;
       const { line, number } = this.#places.get(each)!;
       const isSameLine = each.outcome !== "info" && lineName(each) === name;
-      // Usually an operation has the same past as the previous one of its line. Then both share one clock.
+      // An operation usually has the same vector clock as the previous operation on its line. In that case,
+      // both operations share one array.
       if (past.length === 0 && isSameLine) past = other;
       else {
         const least = isSameLine ? undefined : { line, number };

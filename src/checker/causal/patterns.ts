@@ -1,9 +1,11 @@
 /**
  * Finds patterns that violate causal consistency (Bouajjani, Enea, Guerraoui and Hamza, *On verifying causal
- * consistency*, POPL 2017). The causal order follows from sessions and from reads. So the search works
- * without versions if the write that each get returned is known. Three patterns violate causal consistency
- * (CC). Two more violate only its convergent form (CCv), in which all clients see the same order of all
- * writes. If writes have versions, this must be the order of the versions.
+ * consistency*, POPL 2017).
+ *
+ * The causal order follows from sessions and from reads, so the search works without versions if the write
+ * that each get returned is known. Three patterns violate causal consistency (CC). Two more violate only
+ * causal convergence (CCv), in which all clients see all writes in the same order. If writes have versions,
+ * that order must be the order of the versions.
  *
  * | here          | in the paper       | meaning |
  * | ------------- | ------------------ | ------- |
@@ -55,13 +57,16 @@ export interface Step {
   readonly because?: Operation;
 }
 
-/** The result of a search, and the reason if the search was incomplete. */
+/** The pattern that a search found, if any, and the reason why the search was incomplete, if it was. */
 export interface Search {
   readonly pattern?: Pattern;
   readonly unknown?: string;
 }
 
-/** The first pattern in these operations. The patterns of causal consistency (CC) have priority. */
+/**
+ * Finds the first violation pattern in the operations. Violations of causal consistency (CC) take priority
+ * over violations of causal convergence (CCv).
+ */
 export function findPattern(operations: readonly Operation[]): Search {
   const touches = new Touches(operations);
   const order = new CausalOrder(operations, touches);
@@ -94,8 +99,8 @@ class PatternSearch {
   /** The last get of each key with siblings, on each line of the causal order (`order.ts`). */
   readonly #lastGets = new Map<string, Operation>();
   /**
-   * The writes that must come before a write, each with the get that proves this order: the get returned the
-   * later write although the earlier one had happened before the get.
+   * For each write, the writes that must precede it, each with the get that proves the order: the get
+   * returned the later write although the earlier write had happened before the get.
    */
   readonly #earlier = new Map<Operation, Map<Operation, Operation>>();
 
@@ -126,7 +131,7 @@ class PatternSearch {
     const touch = this.#touches.of(operation);
     if (!touch) return this.#missingBefore(operation);
     const [source] = operation.op === "get" ? touch.sources : [];
-    // Writes before the source were already compared with it, unless the outcome of the source is unknown.
+    // Writes that precede `source` have already been compared with `source`, unless its outcome is unknown.
     const isSourceUnknown = source?.outcome === "info";
     const lasts = this.#lines.lastBefore(operation, isSourceUnknown ? undefined : source);
     if (isSourceUnknown) lasts.push(...this.#lines.lastBefore(source));
@@ -152,8 +157,8 @@ class PatternSearch {
   }
 
   /**
-   * A get that found nothing may have read any deletion, except a deletion that was overwritten before the
-   * get or that happened after it.
+   * Checks a get that found nothing. Such a get may have read any deletion, except a deletion that was
+   * overwritten before the get or that happened after the get.
    */
   #missingBefore(operation: Operation): Pattern | undefined {
     const lasts = this.#lines.lastBefore(operation);
@@ -172,7 +177,8 @@ class PatternSearch {
 
   /**
    * Finds a version that a get should have returned as a sibling, or should not have returned. Checks only
-   * writes since the previous get on the line, because `sessions.ts` compares the two gets.
+   * the writes since the client's previous get of the key in this session, because `sessions.ts` compares the
+   * two gets.
    */
   #missingSibling(operation: Operation): Pattern | undefined {
     const touch = operation.op === "get" ? this.#touches.of(operation) : undefined;
@@ -239,7 +245,9 @@ class PatternSearch {
   }
 }
 
-/** Joins successive steps of the causal order. The result begins with a step that a get requires. */
+/**
+ * Merges consecutive happened-before steps into one step. The result begins with a step that a get forces.
+ */
 function withoutDetours(steps: readonly Step[]): readonly Step[] {
   const begin = steps.findIndex(({ because }) => because);
   const turned = [...steps.slice(begin), ...steps.slice(0, begin)];

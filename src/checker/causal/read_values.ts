@@ -16,7 +16,7 @@ import {
 import { describeOperation, nameVersion, showValue } from "../history/operation_text.ts";
 import type { Violation } from "../verdict.ts";
 
-/** The writes of each key by value. */
+/** The writes, indexed by key and then by value. */
 type Writes = ReadonlyMap<string, ReadonlyMap<string, readonly Operation[]>>;
 
 /** Reports each get of an impossible value, and puts that were applied twice. */
@@ -55,7 +55,7 @@ function impossibleReads(operations: readonly Operation[], writes: Writes): Viol
   return violations;
 }
 
-/** A version that has the value of a put. */
+/** An observation of a put's value under a particular version. */
 interface Sighting {
   readonly version: string;
   /** The operation that wrote or returned the value; absent if the value is in a snapshot of a replica. */

@@ -2,8 +2,8 @@
  * Checks the session guarantees: read your writes, monotonic reads, monotonic writes, writes follow reads
  * (Terry et al. 1994).
  *
- * All four have the same form: within a session, an operation on a key must not read or write an older
- * version than the operations before it. Operations that overlap are not compared.
+ * All four guarantees have the same form: within a session, an operation on a key must not read or write an
+ * older version than earlier operations did. Concurrent operations are not compared.
  * @module
  */
 import { counted } from "../../base/counted.ts";
@@ -14,7 +14,7 @@ import type { Judgement, Violation } from "../verdict.ts";
 import { type Touch, Touches } from "./touches.ts";
 import { type Demand, operationsOf, WriteOrder } from "./write_order.ts";
 
-/** Limit on the steps of a cycle that one message describes after the first step. */
+/** The maximum number of cycle steps that one message describes after the first step. */
 const SHOWN_MAX = 4;
 
 /** Reports each broken guarantee. Without versions, reports at most one cycle for each key. */
@@ -37,7 +37,8 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
 }
 
 /**
- * Reduces a cycle and describes it. Why: with fewer operations, several steps of a session become one step.
+ * Minimises a cycle and describes the result. Why: removing operations merges several steps of a session into
+ * one step.
  */
 function cycleViolation(cycle: readonly Demand[]): Violation {
   const cycleOf = (operations: readonly Operation[]): readonly Demand[] | undefined =>
@@ -52,10 +53,11 @@ export function sessionOf({ session, client }: Operation): string {
 }
 
 /**
- * The guarantees of all sessions as demands: each operation on a key must not touch an older write than the
- * session's last completed operation on the key. With siblings, a put need not replace the previous put, so a
- * get is compared with the session's last get and with all writes of the session since then. A get that may
- * be stale has no demands itself. Later operations are still compared with the operations before that get.
+ * Expresses the session guarantees as ordering constraints: an operation on a key must not read or write an
+ * older version than the session's last completed operation on the key. With siblings, a put need not replace
+ * the previous put, so a get is compared with the session's last get and with all of the session's writes
+ * since then. A get that may be stale is not constrained itself, but later operations are still compared with
+ * the operations before that get.
  */
 function* sessionDemands(operations: readonly Operation[], touches: Touches): Generator<Demand> {
   const bySessionAndKey = new Map<string, Touch[]>();
@@ -78,7 +80,7 @@ function* sessionDemands(operations: readonly Operation[], touches: Touches): Ge
   }
 }
 
-/** The demands of all sessions, by key. */
+/** The ordering constraints of all sessions, grouped by key. */
 export function writeOrders(
   operations: readonly Operation[],
   touches: Touches,
@@ -98,7 +100,7 @@ function brokenBy({ earlier, later }: Demand): string {
   return `with an older version than its session had written: ${before} (monotonic writes)`;
 }
 
-/** Explains a cycle, beginning with the demand whose later operation ended last. */
+/** Explains a cycle, beginning with the constraint whose later operation ended last. */
 function cycleSentence(cycle: readonly Demand[]): string {
   const [last, ...others] = [...cycle].sort((a, b) => b.later.operation.endedMs - a.later.operation.endedMs);
   const sequence = ({ earlier, later }: Demand): string =>

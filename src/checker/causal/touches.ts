@@ -1,31 +1,31 @@
 /**
- * Finds the write that each operation touched: the write that it made or read.
+ * Maps each operation to the write that the operation performed or read. Such a pair is called a touch.
  *
- * Versions identify writes. If some operations on a key have no version, values identify its writes, unless a
- * value was put twice.
+ * Writes are identified by their versions. If some operations on a key have no version, the writes of that
+ * key are identified by their values, unless a value was put twice.
  * @module
  */
 import { compareVersions, type HistoryVersion, type Operation, touchedVersions } from "../history/history.ts";
 import { nameVersion, nameVersions } from "../history/operation_text.ts";
 import { Descent } from "./descent.ts";
 
-/** One operation and the write that it touched, or several writes if a get returned siblings. */
+/** An operation and the write that it performed or read. A get that returned siblings has several writes. */
 export interface Touch {
   readonly operation: Operation;
   /** Identifies the write within its key; `NOTHING_YET` if a get found no write. */
   readonly write: string;
-  /** The versions, greatest first; absent if values identify writes, or if a get found no write. */
+  /** The versions, highest first; absent if writes are identified by value, or if a get found no write. */
   readonly versions?: readonly HistoryVersion[];
-  /** The operations that made the write, if the history has them. */
+  /** The operations that performed the write, if the history contains them. */
   readonly sources: readonly Operation[];
-  /** The versions of this key. */
+  /** Tracks which versions of this key replaced which other versions. */
   readonly descent: Descent;
 }
 
 /** The name of a key's state before its first write. */
 export const NOTHING_YET = "nothing yet";
 
-/** The touches of one history. */
+/** Maps the operations of one history to the writes that they performed or read. */
 export class Touches {
   readonly #byOperation = new Map<Operation, Touch>();
   readonly #descents = new Map<string, Descent>();
@@ -39,14 +39,14 @@ export class Touches {
   }
 
   /**
-   * The touch of an operation. Undefined if the operation failed, its write cannot be identified, or its
-   * outcome is unknown and no get returned its write.
+   * Returns the write that an operation performed or read. Undefined if the operation failed, its write
+   * cannot be identified, or its outcome is unknown and no get returned its write.
    */
   of(operation: Operation): Touch | undefined {
     return this.#byOperation.get(operation);
   }
 
-  /** The versions of a key. */
+  /** Returns the record of which versions of a key replaced which other versions. */
   descentOf(key: string): Descent {
     return this.#descents.get(key) ?? new Descent([]);
   }
@@ -118,7 +118,8 @@ export class Touches {
   }
 
   /**
-   * Adds a touch. A write with unknown outcome is added only if a get returned it, and so proved its effect.
+   * Records an operation with its write. A write with an unknown outcome is recorded only if a get returned
+   * the write, which proves that the write took effect.
    */
   #add(touch: Touch): void {
     this.#byOperation.set(touch.operation, touch);
@@ -153,7 +154,9 @@ class Sources {
     return !this.#named(content) && this.#withValue(content).length > 1;
   }
 
-  /** The write with this content. */
+  /**
+   * The write with this version, or else the only write with this value; undefined if there is no such write.
+   */
   of(content: Content): Operation | undefined {
     const named = this.#named(content);
     if (named) return named;
@@ -179,9 +182,9 @@ class Sources {
 }
 
 /**
- * Whether `later` touched an older write than `earlier`; undefined if the answer needs versions that are
- * missing. With siblings, a get is older if it lacks a version that `earlier` touched, and also every
- * replacement of that version.
+ * Whether `later` read or wrote an older version than `earlier`; undefined if the versions needed to decide
+ * are missing. With siblings, a get is older if it returned neither a version that `earlier` read or wrote
+ * nor a replacement of that version.
  */
 export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   // A get also finds nothing after a deletion.

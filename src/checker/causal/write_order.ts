@@ -1,25 +1,27 @@
 /**
- * Demands on the order of one key's writes: one write must not be older than another.
+ * Ordering constraints ("demands") on the writes of one key: one write must not be older than another.
  *
- * If the writes have versions, each demand is checked at once. Otherwise most demands are edges between
- * writes, and a cycle of edges is a violation.
+ * If the writes have versions, each constraint is checked immediately. Otherwise most constraints become
+ * edges between writes, and a cycle of edges is a violation.
  * @module
  */
 import type { Operation } from "../history/history.ts";
 import { shortestCycle, sortedBy } from "./graph.ts";
 import { isOlder, type Touch } from "./touches.ts";
 
-/** The write that `later` touched must not be older than the write that `earlier` touched. */
+/**
+ * An ordering constraint: the write that `later` performed or read must not be older than that of `earlier`.
+ */
 export interface Demand {
   readonly earlier: Touch;
   readonly later: Touch;
 }
 
-/** The writes of one key. */
+/** Checks the ordering constraints on the writes of one key. */
 export class WriteOrder {
-  /** Demands that are violated on their own, without a cycle. */
+  /** Constraints that are violated on their own, without a cycle. */
   readonly broken: Demand[] = [];
-  /** Edges by their first write, then by their second write. */
+  /** The edges, indexed by the earlier write and then by the later write. */
   readonly #edges = new Map<string, Map<string, Demand>>();
 
   constructor(demands: Iterable<Demand>) {
@@ -37,7 +39,7 @@ export class WriteOrder {
     if (!edges.has(later.write)) edges.set(later.write, demand);
   }
 
-  /** A cycle of contradictory demands, usually the shortest one; undefined if there is none. */
+  /** Returns a cycle of contradictory constraints, usually the shortest; undefined if there is no cycle. */
   shortestCycle(): readonly Demand[] | undefined {
     const before = new Map([...this.#edges.keys()].map((write) => [write, [] as string[]]));
     for (const [earlier, edges] of this.#edges) {
@@ -54,7 +56,10 @@ export class WriteOrder {
   }
 }
 
-/** All operations of these demands, and the operations that explain them, in order of time. */
+/**
+ * The operations in these constraints, and the operations that explain the constraints, in order of
+ * invocation.
+ */
 export function operationsOf(demands: readonly Demand[]): Operation[] {
   const operations = new Set<Operation>();
   for (const { earlier, later } of demands) {

@@ -2,7 +2,7 @@
 import type { Operation } from "../history/history.ts";
 import type { CausalOrder } from "./order.ts";
 
-/** The writes of one key on one line of the causal order. */
+/** The writes of one key on one line of the causal order. `order.ts` defines lines. */
 interface WrittenLine {
   readonly line: number;
   readonly writes: Operation[];
@@ -10,7 +10,9 @@ interface WrittenLine {
   readonly numbers: number[];
 }
 
-/** The writes of all keys. Requires: each operation passed to a method is in `sorted` of the order. */
+/**
+ * An index of all writes by key and line. Requires: each operation passed to a method is in `order.sorted`.
+ */
 export class WrittenLines {
   readonly #order: CausalOrder;
   readonly #byKey = new Map<string, Map<number, WrittenLine>>();
@@ -63,7 +65,10 @@ export class WrittenLines {
   }
 }
 
-/** Counts the numbers that are at most `number`. Requires: ascending numbers. */
+/**
+ * Counts the elements of `numbers` that are at most `number`. Requires: `numbers` is sorted in ascending
+ * order.
+ */
 function countUpTo(numbers: readonly number[], number: number): number {
   let [first, end] = [0, numbers.length];
   while (first < end) {
