@@ -1,4 +1,7 @@
-/** The findings of one checker, and the verdict of all checkers of a model. @module */
+/**
+ * Types for the findings of one checker, and for the combined verdict of all checkers of a consistency model.
+ * @module
+ */
 import type { Operation } from "./history/history.ts";
 
 /** The names of all checkers. */
@@ -18,7 +21,7 @@ export type JudgeName = typeof JUDGES[number];
 /** One violation of the model. */
 export interface Violation {
   readonly judge: JudgeName;
-  /** Describes the violation for people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
   /** Operations that show the violation; empty if only replica states are wrong. */
   readonly operations: readonly Operation[];
@@ -29,7 +32,7 @@ export interface Judgement {
   readonly violations: readonly Violation[];
   /** The reason for an incomplete check; absent if the check was complete. */
   readonly unknown?: string;
-  /** A summary of the check, for the verdict `ok`. */
+  /** A summary of what was checked, shown if the verdict is `ok`. */
   readonly measured?: string;
 }
 

@@ -1,4 +1,4 @@
-/** `quartet client`: runs one verb, or a console or script of verbs. @module */
+/** `quartet client`: runs a single verb, an interactive console, or a script. @module */
 import { Caller } from "../client/caller.ts";
 import { accessOf } from "./cluster/access.ts";
 import { CLIENT_FLAGS, clientPage, SESSION_FLAGS, verbPage } from "./console/client_help.ts";
@@ -13,7 +13,7 @@ import type { Action } from "./text/verb.ts";
 import { STATUS } from "./verbs/status.ts";
 import { findVerb, flagsOf, refuseForeignFlags, refuseHelpAsValue, verbOf, VERBS } from "./verb_table.ts";
 
-/** All names that may follow `quartet client`, except the verbs that need a cluster. */
+/** The names that may follow `quartet client` and need no cluster. */
 const LOCAL_NAMES: readonly string[] = [...LOCAL_VERBS.map((verb) => verb.name), "help"];
 
 /** Runs `quartet client …` and returns the exit code. */
@@ -43,7 +43,8 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
     const timeoutText = given.flags.get("timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
     const { options, config, file, found } = await accessOf(given.flags, timeoutMs);
-    // Only the console and `status` print this note. Why: scripts would print it again and again.
+    // Only the console and `status` report which cluster was found. Why: a shell script would repeat the note
+    // for every command.
     const isAboutCluster = action === undefined ? isAtTerminal() : findVerb(name!)?.name === STATUS.name;
     if (found !== undefined && isAboutCluster) output.note(found);
     if (action === undefined) {
@@ -109,8 +110,8 @@ function refuseSwallowedVerb({ words, flags }: Arguments): void {
 }
 
 /**
- * Throws `UsageError` for `--level` and `--consistency`, unless a word names a verb with the flag `--level`.
- * Verbs such as `get` take the level as an argument.
+ * Throws `UsageError` for `--level` and `--consistency`, unless `args` names a verb that has a `--level`
+ * flag. Verbs such as `get` take the consistency level as an argument.
  */
 function refuseLevelFlag(args: readonly string[]): void {
   const flag = args.find((word) => /^--(level|consistency)(=|$)/.test(word));

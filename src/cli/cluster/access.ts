@@ -1,4 +1,4 @@
-/** Finds the cluster for a command line, and its secret. @module */
+/** Finds the cluster that a command should connect to, and the cluster's secret. @module */
 import { Caller, type CallerOptions } from "../../client/caller.ts";
 import { type ReplicaAddress, TcpLink } from "../../client/tcp_link.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
@@ -11,28 +11,31 @@ import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts
 import { findSecret } from "./secret.ts";
 
 /**
- * If the addresses are from a cluster file and `--timeout` is not set, the client waits this much longer than
- * a replica, because the replica's timeout error is more specific.
+ * How much longer than a replica's request timeout the client waits, if the addresses come from a cluster
+ * file and `--timeout` is not set. Why: the replica's timeout error is more specific.
  */
 const GRACE_MS = 500;
 
-/** The timeout without `--timeout`, if the addresses of the replicas are not from a cluster file. */
+/** Default for `--timeout` if the replica addresses do not come from a cluster file. */
 const TIMEOUT_DEFAULT_MS = 2500;
 
 /** How a client reaches its cluster. */
 export interface Access {
   readonly options: CallerOptions;
-  /** The cluster file; absent with `--connect`, or if there is none. */
+  /** The parsed cluster file. Absent if `--connect` is given or there is no cluster file. */
   readonly config?: ClusterConfig;
   /** The path of the cluster file; absent if there is none. */
   readonly file?: string;
-  /** Text that names the cluster; absent if a flag or `cluster.toml` names it, or if its name is unknown. */
+  /**
+   * A note that tells the user which cluster was found. Absent if a flag or `cluster.toml` selects the
+   * cluster, or if the cluster's name is unknown.
+   */
   readonly found?: string;
 }
 
 /**
- * Finds the cluster: the address of `--connect`, the file of `--config`, the file of `defaultFile`, or a
- * cluster that runs on this machine. Throws `UsageError`.
+ * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
+ * and a cluster that is running on this machine. Throws `UsageError`.
  */
 export async function accessOf(flags: Arguments["flags"], timeoutMs: number | undefined): Promise<Access> {
   const connect = flags.get("connect");
@@ -104,7 +107,7 @@ async function runningAccess(
   }
   const { place, known } = running;
   const at = placeText(place);
-  // The request probably fails, with an error that names the reason.
+  // The server did not report its cluster. Send the request anyway, so that the user sees the actual error.
   if (known === undefined) return { options: connectOptions(place, { id: at, secret, timeoutMs }) };
   const { cluster, members } = known;
   const remote = remoteMember(members);
@@ -127,7 +130,7 @@ async function runningAccess(
   };
 }
 
-/** The options of a caller that knows one address. */
+/** The options for a `Caller` that knows only one address. */
 function connectOptions(
   place: Place,
   { id, secret, timeoutMs = TIMEOUT_DEFAULT_MS }: {
@@ -149,11 +152,11 @@ function requireMember(
   throw new UsageError(`--coordinator ${coordinator}: no such replica in ${where}; known: ${known}`);
 }
 
-/** Advice to start the cluster; undefined if some replicas may be on other machines. */
+/** Advice on how to start the cluster; undefined if some replicas may be on other machines. */
 async function startAdvice(members: ClusterConfig["members"], path: string): Promise<string | undefined> {
   if (remoteMember(members) !== undefined) return undefined;
   const config = path === DEFAULT_FILE || path === LOCAL_FILE ? "" : ` --config ${path}`;
-  // Only the repository has tasks. An installed command usually runs in another directory.
+  // `deno task` works only in the source repository. An installed command usually runs in another directory.
   const hasTasks = !Deno.build.standalone && await exists("scripts/cluster.ts");
   if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${config} starts it`;
   return `${typedProgram()} replica --local ${members.length}${config} starts it`;

@@ -10,7 +10,7 @@ export interface Question {
   readonly isConditional?: boolean;
 }
 
-/** Prints the advice on a failure, if there is any. */
+/** Prints advice on a failed request, if any advice applies. */
 export function noteAdvice(call: Call, failure: Failure, question: Question): void {
   const advice = adviceOn(failure, call, question);
   if (advice !== undefined) call.output.note(advice);

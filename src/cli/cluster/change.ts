@@ -1,4 +1,8 @@
-/** Changes the configuration: asks the user, proposes the change, and waits until it takes effect. @module */
+/**
+ * Changes the cluster configuration: asks for confirmation, proposes the change, and waits until the change
+ * takes effect.
+ * @module
+ */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Agreed, type ClusterTable, configOf, isSameContent } from "../../config/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -14,17 +18,17 @@ import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/chan
 import { askStatuses, statusesIn, type StatusView, unexpectedAnswer } from "../view/cluster.ts";
 import { missingForUp } from "../verbs/wait.ts";
 
-/** Time limit for a change to take effect, unless --timeout sets one. A large copy may take longer. */
+/** Default for `--timeout`: the time that a change has to take effect. Copying much data may take longer. */
 const TIMEOUT_DEFAULT_MS = 600_000;
 const POLL_INTERVAL_MS = 100;
-/** While keys are copied, the progress is shown at this interval. */
+/** Time between two progress reports while keys are being copied. */
 const PROGRESS_INTERVAL_MS = 5000;
 const ANSWER_MS = 2000;
 
 /** The flags of most verbs that change the configuration. */
 export const CHANGE_FLAGS: Flags = {
-  "dry-run": { help: "only print what changes" },
-  yes: { help: "do not ask" },
+  "dry-run": { help: "print the changes without applying them" },
+  yes: { help: "do not ask for confirmation" },
 };
 
 /** How to make a change. */
@@ -110,7 +114,8 @@ function isDown({ result }: StatusView): boolean {
 }
 
 /**
- * The move of keys in progress; undefined if none is known. `views` are statuses that the caller already has.
+ * Finds the move of keys that is in progress; undefined if no replica reports one. `views` holds the replica
+ * statuses that the caller has already fetched.
  */
 export async function findMove(
   call: Pick<Call, "caller">,
@@ -122,7 +127,7 @@ export async function findMove(
   const newest = newestOf(known);
   const config = newest?.step && configOf(newest);
   if (!config || !config.ok) return undefined;
-  // The cluster file of the caller may lack new members.
+  // The client's cluster file may not list newly added members.
   const others = config.value.members.filter(({ id }) => !views.some(({ replica }) => replica.id === id));
   call.caller.learn(others);
   const statuses = statusesIn([...views, ...await askStatuses(call.caller, others, ANSWER_MS)]);
@@ -131,7 +136,7 @@ export async function findMove(
   return { step: newest!.step!, ...waiting, copies: copyProgress(newest!, statuses) };
 }
 
-/** The newest configuration in the answers of the replicas. */
+/** The newest configuration that any replica reports. */
 export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
   const all = await askConfigurations(call);
   const known = all.flatMap((answer) => answer.ok ? [answer.value] : []);
@@ -170,8 +175,8 @@ export async function askConfigurations(
 }
 
 /**
- * Proposes the change, waits until it is in effect, and returns the number of the configuration. `down` lists
- * the replicas that were down before the change. Only a move of keys waits for these replicas.
+ * Proposes the change, waits until it is in effect, and returns the new configuration number. `down` lists
+ * the replicas that were down before the change. The change waits for these replicas only if it moves keys.
  */
 async function carryOut(
   call: Call,
@@ -216,8 +221,8 @@ async function carryOut(
 }
 
 /**
- * Proposes a change, and retries until `endMs` while its outcome is unknown. Returns the number of the
- * configuration.
+ * Proposes a change, and retries until `endMs` while the outcome is unknown. Returns the new configuration
+ * number.
  */
 async function propose(
   call: Call,

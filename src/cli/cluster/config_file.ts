@@ -1,4 +1,8 @@
-/** Reads the cluster file. Each problem is one line of text, with file, line and key if known. @module */
+/**
+ * Reads the cluster file. Reports each problem as one line of text that names the file, line and key if
+ * known.
+ * @module
+ */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type ClusterConfig, parseClusterConfig, placeText, settingNames } from "../../config/cluster.ts";
 import type { ConfigProblem } from "../../config/table.ts";
@@ -7,7 +11,7 @@ import { findSecret } from "./secret.ts";
 import { textOf } from "./text_file.ts";
 import { parseToml, withPlainComments } from "./toml_text.ts";
 
-/** Maximum size of a cluster file. 64 members and many keyspaces need much less. */
+/** Maximum size of a cluster file. Even a file with 64 members and many keyspaces is much smaller. */
 const FILE_BYTES_MAX = 1024 * 1024;
 
 const NO_FILE = "no such file";
@@ -63,7 +67,7 @@ async function parseConfigFile(path: string): Promise<Result<ClusterConfig, read
   return parseConfigText(text, path);
 }
 
-/** Parses the text of a cluster file. Problems name the file as `name`. */
+/** Parses the text of a cluster file. `name` is the file name to use in error messages. */
 export function parseConfigText(text: string, name: string): Result<ClusterConfig, readonly string[]> {
   const document = parseToml(text);
   if (!document.ok) {
@@ -105,7 +109,7 @@ function withoutNameless(problems: readonly ConfigProblem[]): readonly ConfigPro
   ];
 }
 
-/** The message of a problem. The message for an unknown key may contain a suggestion. */
+/** Returns the message for a problem. For an unknown key, adds a suggestion if there is one. */
 function suggest({ path, message }: ConfigProblem): string {
   const [, known] = /^unknown key; known here: (.*)$/.exec(message) ?? [];
   if (known === undefined) return message;
@@ -115,21 +119,24 @@ function suggest({ path, message }: ConfigProblem): string {
   return nearest === undefined ? message : message.replace(";", `; did you mean ${nearest}?`);
 }
 
-/** A table or a key in the text. */
+/** The location of a table or key in the cluster file. */
 interface Place {
   /** The path of the table or key, such as `keyspace.main.replication` or `replica[2].id`. */
   readonly path: string;
-  /** Line number, from 1. */
+  /** Line number, starting at 1. */
   readonly line: number;
   readonly text: string;
 }
 
-/** The line of the key that has the problem, else of its table; undefined if neither is in the file. */
+/**
+ * The line of the key that has the problem, or else the line of its table. Undefined if neither is in the
+ * file.
+ */
 function lineOf(problem: ConfigProblem, lines: readonly string[]): number | undefined {
   const places = placesIn(lines);
   const exact = places.filter(({ path }) => path === problem.path);
   // Some problems, such as two replicas with the same id, have a path without an index: `replica.id`. Report
-  // them at the last entry that contains the value in the message.
+  // such a problem at the last entry that contains the value quoted in the message.
   const loose = places.filter(({ path }) => path.replace(/\[\d+\]/g, "") === problem.path);
   const value = /^"[^"]*"/.exec(problem.message)?.[0];
   const named = loose.filter(({ text }) => value !== undefined && text.includes(value));

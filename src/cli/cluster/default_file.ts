@@ -1,17 +1,17 @@
-/** Finds the cluster file that commands read without `--config`. @module */
+/** Finds the cluster file that commands read if `--config` is not given. @module */
 
 /** The user's own cluster file, in the current directory. */
 export const DEFAULT_FILE = "cluster.toml";
 
-/** The cluster file that `quartet replica --local` writes where there is no `cluster.toml`. */
+/** The cluster file that `quartet replica --local` writes if there is no `cluster.toml`. */
 export const LOCAL_FILE = "quartet-local/cluster.toml";
 
-/** `cluster.toml` if it exists, else the file of the local cluster if that exists, else `cluster.toml`. */
+/** Returns `LOCAL_FILE` if it exists and `cluster.toml` does not. Otherwise returns `cluster.toml`. */
 export async function defaultFile(): Promise<string> {
   return !await exists(DEFAULT_FILE) && await exists(LOCAL_FILE) ? LOCAL_FILE : DEFAULT_FILE;
 }
 
-/** Whether there is a file, directory or link at this path. True if that cannot be checked. */
+/** Whether there is a file, directory or link at this path. Also true if the path cannot be checked. */
 export async function exists(path: string): Promise<boolean> {
   try {
     await Deno.lstat(path);

@@ -38,7 +38,7 @@ export function withKeyspace(
   options: ClusterTable,
 ): Result<ClusterTable, string> {
   const keyspaces = tableIn(content, "keyspace");
-  if (Object.hasOwn(keyspaces, name)) return fail(`keyspace "${name}" exists already`);
+  if (Object.hasOwn(keyspaces, name)) return fail(`keyspace "${name}" already exists`);
   return ok({ ...content, keyspace: { ...keyspaces, [name]: options } });
 }
 
@@ -71,7 +71,7 @@ export function withSetting(content: ClusterTable, name: string, text: string): 
     const nearest = nearestOf(name, settingNames());
     return fail(
       `unknown setting "${name}"; ` +
-        (nearest === undefined ? "quartet client setting lists all" : `did you mean ${nearest}?`),
+        (nearest === undefined ? "quartet client setting lists all settings" : `did you mean ${nearest}?`),
     );
   }
   return ok({ ...content, settings: { ...tableIn(content, "settings"), [name]: value } });

@@ -9,7 +9,7 @@ import { newClusterFile } from "./new_file.ts";
 
 const REPLICAS_DEFAULT = 3;
 
-/** `init` */
+/** The `init` verb. */
 export const INIT: LocalVerb = {
   name: "init",
   words: "",
@@ -45,7 +45,7 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   } catch (cause) {
     if (cause instanceof Deno.errors.AlreadyExists) {
       throw new UsageError(
-        `${DEFAULT_FILE} already exists, and was not changed; to see a new one: init --stdout`,
+        `${DEFAULT_FILE} already exists, and was not changed; to print a new file, run init --stdout`,
       );
     }
     const reason = cause instanceof Error ? cause.message : String(cause);
@@ -63,7 +63,7 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   return 0;
 }
 
-/** Parses a number of replicas; `flag` is the flag that sets it. Throws `UsageError`. */
+/** Parses a replica count. `flag` names the flag in the error message. Throws `UsageError`. */
 export function parseReplicaCount(text: string, flag: string): number {
   const count = /^[0-9]{1,9}$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= MEMBERS_MAX) return count;

@@ -1,10 +1,10 @@
-/** The text of a new cluster file, with comments about the options that users change most. @module */
+/** Generates a new cluster file, with comments on the most commonly changed options. @module */
 
-/** Ports of the first replica; the others have the ports that follow. */
+/** Ports of the first replica. The other replicas use consecutive ports. */
 export const WIRE_PORT = 7411;
 const HTTP_PORT = 8411;
 
-/** Copies of each key, if there are enough replicas. */
+/** The replication factor, if there are enough replicas. */
 const COPIES = 3;
 
 /** The text of a cluster file with replicas on this machine. With `hasFaults`, clients may inject faults. */
@@ -34,7 +34,7 @@ default_keyspace = "main"         # for requests that name no keyspace
 # Required if other machines can reach a replica. Then also run: chmod 600 cluster.toml
 # secret = "at least sixteen characters"
 
-# Lets clients cut links and pause replicas, to try what happens (quartet help faults). Not for production.
+# Lets clients cut links and pause replicas, to test failures (quartet help faults). Not for production.
 ${hasFaults ? "" : "# "}faults = true
 
 # To use several machines, replace 127.0.0.1 with their addresses.

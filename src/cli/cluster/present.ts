@@ -12,18 +12,18 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
 
-/** Time limit for the answer of each replica. */
+/** Timeout of the request to each replica. */
 const ANSWER_MS = 1000;
 
 /**
- * Time limit for the other answers after the first one. The limit is short. Why: a paused replica does not
- * answer.
+ * How long to wait for the other replicas after the first answer. The wait is short. Why: a paused replica
+ * never answers.
  */
 const OTHERS_MS = 100;
 
 /**
- * The newest configuration in the answers of more than half of these replicas, or of those that answer soon.
- * Undefined if the answers contain no change of the running cluster, or if no replica answers.
+ * The newest configuration that these replicas report. Waits for a majority, but for at most `OTHERS_MS`
+ * after the first answer. Undefined if no replica reports a configuration change, or if no replica answers.
  */
 export function changedConfig(
   caller: Pick<Caller, "ask">,
@@ -58,8 +58,8 @@ export interface PresentCluster {
 }
 
 /**
- * The newest members and configuration that replicas report, or those that the client knows if no replica
- * reports a change. Later requests can be sent to all these members.
+ * The newest members and configuration that the replicas report. Falls back to what the client already knows
+ * if no replica reports a change. Afterwards, `caller` can send requests to all returned members.
  */
 export async function presentCluster(
   { caller, config }: Pick<Call, "caller" | "config">,

@@ -13,7 +13,7 @@ const HOST = "127.0.0.1";
 const PORTS = Array.from({ length: 4 }, (_, index) => WIRE_PORT + index);
 const ANSWER_MS = 500;
 
-/** The searched addresses, as text. */
+/** The range of addresses that is searched, formatted for messages. */
 export const SEARCHED = `${placeText({ host: HOST, port: PORTS[0]! })} to ${PORTS.at(-1)}`;
 
 /** A server that was found, and its cluster. */
@@ -24,7 +24,7 @@ export interface RunningCluster {
   readonly known?: { readonly cluster: string; readonly members: readonly ReplicaAddress[] };
 }
 
-/** Finds the cluster of the lowest default port that answers; undefined if none does. */
+/** Finds the cluster of the server on the lowest default port that answers; undefined if no port answers. */
 export async function findRunningCluster(secret: string | undefined): Promise<RunningCluster | undefined> {
   const found = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, secret)));
   return found.find((each) => each !== undefined);

@@ -1,4 +1,7 @@
-/** Finds the cluster's secret, and checks the mode of its file. No message contains the secret. @module */
+/**
+ * Finds the cluster's secret, and checks the permissions of the secret file. No message contains the secret.
+ * @module
+ */
 import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
@@ -17,7 +20,8 @@ export interface Secret {
 }
 
 /**
- * Finds the secret in the environment, else in the configuration read from `path`; undefined if none is set.
+ * Looks for the secret in the environment, then in the configuration that was read from `path`. Returns
+ * undefined if no secret is set.
  */
 export async function findSecret(
   config?: Pick<ClusterConfig, "secret" | "secretFile">,
@@ -37,7 +41,10 @@ export async function findSecret(
   return await readSecret(resolve(dirname(path), config.secretFile), `${path}: secret_file`);
 }
 
-/** Reports addresses that other machines can reach without a secret: anyone could read, write and join. */
+/**
+ * If no secret is set, reports the addresses that other machines can reach. Anyone could then read, write and
+ * join the cluster.
+ */
 export function openAddressProblem({ members, secret }: ClusterConfig): string | undefined {
   const open = members.flatMap(({ id, host, http = { host } }) =>
     [...new Set([host, http.host])].filter((each) => !isLoopback(each)).map((each) => `${id} ${each}`)
@@ -53,8 +60,8 @@ export function secretProblem(
 ): { readonly text: string; readonly mend: string } | undefined {
   const text = openAddressProblem(config);
   if (text === undefined) return undefined;
-  // Faults require a secret even with --insecure. Why: the flag allows strangers to read and write, but not
-  // to inject faults.
+  // Fault injection requires a secret even with --insecure. Why: the flag lets unauthenticated clients read
+  // and write, but not inject faults.
   if (config.faults) {
     return {
       text: `faults = true, but ${text}: anyone could inject faults`,
@@ -69,7 +76,7 @@ export function secretProblem(
 
 /** Whether users other than the owner have any access to a file or directory. */
 export function isOpenToOthers({ mode }: Deno.FileInfo): boolean {
-  // Windows has no mode.
+  // Windows has no Unix permission bits.
   return mode !== null && (mode & 0o077) !== 0;
 }
 
@@ -78,12 +85,14 @@ export function modeText({ mode }: Deno.FileInfo): string {
   return ((mode ?? 0) & 0o7777).toString(8).padStart(4, "0");
 }
 
-/** Reads a variable, without the carriage return of an env file that was saved on Windows. */
+/**
+ * Reads an environment variable. Strips the trailing carriage return left by an env file saved on Windows.
+ */
 function variable(name: string): Result<string | undefined, string> {
   try {
     return ok(Deno.env.get(name)?.replace(/\r$/, ""));
   } catch (cause) {
-    // Do not report `cause.message`. Why: that message contains the value.
+    // Do not report `cause.message`. Why: that message contains the secret.
     if (cause instanceof Deno.errors.InvalidData) return fail(`${name} is not UTF-8`);
     throw cause;
   }
@@ -93,7 +102,7 @@ async function readSecret(path: string, by: string): Promise<Result<Secret, stri
   let bytes: Uint8Array;
   try {
     const file = await Deno.stat(path);
-    if (file.isDirectory) return fail(`${by}: ${path} is a directory; name the file with the secret`);
+    if (file.isDirectory) return fail(`${by}: ${path} is a directory; name the file that holds the secret`);
     if (isOpenToOthers(file)) {
       return fail(
         `${by}: other users have access to ${path} (mode ${modeText(file)}); run chmod 600 ${path}`,

@@ -1,7 +1,10 @@
-/** Reads text files in UTF-8 or UTF-16, as editors save them. @module */
+/** Reads text files encoded in UTF-8 or UTF-16. @module */
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
 
-/** Reads a text file. Throws a read error, or `TypeError` if the file is not text. Users see the message. */
+/**
+ * Reads a text file. Throws the I/O error, or `TypeError` if the file is not text. The error message is shown
+ * to the user.
+ */
 export async function readTextFile(path: string): Promise<string> {
   return textOf(await Deno.readFile(path));
 }

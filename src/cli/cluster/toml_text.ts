@@ -5,7 +5,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { parseTextInput } from "../../base/text_input.ts";
 import { invisibleName, ungrouped } from "../../base/typed_text.ts";
 
-/** A syntax error, or a number such as 100.000. Lines and columns are numbered from 1. */
+/** A syntax error, or an ambiguous number such as 100.000. Lines and columns are numbered from 1. */
 export interface TomlProblem {
   readonly line: number;
   readonly column: number;
@@ -80,7 +80,10 @@ function syntaxProblem(error: TomlError, text: string): string {
 
 const CURLY = /[“”„‟«»‘’‚‛]/;
 
-/** Recognises text copied from a chat or word processor, and habits from other languages. */
+/**
+ * Detects mistakes caused by copying from a chat or word processor, or by using the syntax of another
+ * language.
+ */
 function typingProblem(
   line: string,
   at: { readonly line: number; readonly index: number; readonly reason: string },
@@ -114,7 +117,7 @@ function bracketsHint(reason: string, line: string): string {
   return isReplica ? " (each replica starts with [[replica]], in double brackets)" : "";
 }
 
-/** Adds the key or table of the line to the reason, if the line has one. */
+/** Appends the line's key or table header, if it has one, to the error message. */
 function withSource(reason: string, line: string): string {
   // Never show the whole line. Why: a value, or a line without `=`, may be the secret.
   const [source = ""] = /^\s*(\[[^\]]*\]*|[A-Za-z0-9_.-]+\s*=)/.exec(line) ?? [];

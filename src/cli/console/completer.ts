@@ -8,12 +8,15 @@ import type { Flags } from "../text/arguments.ts";
 import type { CommandShape } from "../text/verb.ts";
 import { FAULT_FORMS } from "../verbs/fault_words.ts";
 
-/** Names in the cluster that completion can offer. */
+/** The keyspaces, replicas, keys and levels that completion can offer. */
 export interface Knowledge {
   readonly keyspaces: readonly string[];
   readonly replicas: readonly string[];
   readonly keys: readonly string[];
-  /** Levels of a keyspace; `undefined` means the current one, or in a shell the default one. */
+  /**
+   * The consistency levels of a keyspace. `undefined` means the current keyspace in the console, and the
+   * default keyspace in a shell.
+   */
   levelsOf(keyspace: string | undefined): readonly Level[];
 }
 
@@ -24,7 +27,7 @@ export interface Grammar {
   readonly aliases: ReadonlyMap<string, string>;
   /** Flags that are offered for every command. */
   readonly flags: Flags;
-  /** Flags of a line without a command. */
+  /** Flags that are offered only if the line has no command. */
   readonly flagsAlone?: Flags;
   readonly knowledge: Knowledge;
 }
@@ -61,7 +64,7 @@ export function flagValue(words: readonly string[], flag: string): string | unde
 interface Walk {
   /** The command and its operands. */
   readonly positionals: readonly string[];
-  /** The kind of the value that must follow, if the last word is a flag that takes one. */
+  /** The kind of value that must follow, if the last word is a flag that takes a value. */
   readonly valueFlag?: string;
   /** Whether `--` was typed. */
   readonly isOver: boolean;
@@ -74,7 +77,7 @@ function walk(words: readonly string[], grammar: Grammar): Walk {
     const word = words[at]!;
     if (word === "--") return { positionals: [...positionals, ...words.slice(at + 1)], isOver: true };
     const name = /^--[^=]+$/.test(word) ? word.slice(2) : "";
-    // Flags of other commands may have the same name and another kind of value.
+    // Another command may have a flag with the same name but a different kind of value.
     const flag = commandOf(positionals[0], grammar)?.flags?.[name] ?? flags[name];
     if (flag?.value !== undefined) {
       at++;
@@ -118,14 +121,14 @@ function flagCandidates(
   return fitting(unused.map(([flag, { help }]) => ({ text: `--${flag}`, summary: help })), partial);
 }
 
-/** The kind of the operand at this index, in `KEY VALUE [LEVEL]` or `[KEY…]`. */
+/** The kind of operand at this index in a usage string such as `KEY VALUE [LEVEL]` or `[KEY…]`. */
 function kindAt(words: string, index: number): string {
   const kinds = words.split(" ").map((word) => word.replaceAll(/[[\]]/g, ""));
   const last = kinds.at(-1)!;
   return (kinds[index] ?? (last.endsWith("…") ? last : "")).replace("…", "");
 }
 
-/** All words of a kind such as `KEY`, or of a list such as `on|off`. */
+/** The possible completions for an operand kind such as `KEY`, or for alternatives such as `on|off`. */
 function wordsOfKind(kind: string, { commands, knowledge }: Grammar, levels: readonly Level[]): Kind {
   const listed = (words: readonly string[]): Kind => words.map((text) => ({ text }));
   switch (kind) {

@@ -1,7 +1,4 @@
-/**
- * `completion`: prints the completion script of a shell, or the candidates that this script requests.
- * @module
- */
+/** `completion`: prints a shell completion script, or the candidates that such a script requests. @module */
 import { manualTopics } from "../../manual/manual.ts";
 import { LEVELS } from "../../protocol/level.ts";
 import { readConfigFile } from "../cluster/config_file.ts";
@@ -126,7 +123,10 @@ export function joinAssignments(words: readonly string[]): string[] {
   return joined;
 }
 
-/** Names from the cluster file. Errors are ignored: a completion script cannot show them. */
+/**
+ * Reads keyspace and replica names from the cluster file. Errors are ignored. Why: a completion script cannot
+ * show them.
+ */
 async function knowledgeOf(typed: readonly string[]): Promise<Knowledge> {
   const path = flagValue(typed, "--config") || await defaultFile();
   const config = await readConfigFile(path.replace(/^~(?=\/)/, Deno.env.get("HOME") ?? "~"));

@@ -11,27 +11,27 @@ import { LINE_FLAGS, type Session } from "./session.ts";
 import { SESSION_ALIASES, SESSION_VERBS } from "./session_verbs.ts";
 import { CommandReader, endsTooEarly, quoteWord, readTypedLine } from "./words.ts";
 
-/** Maximum number of lines that the arrow keys reach. */
+/** Maximum number of history lines that the arrow keys can recall. */
 const HISTORY_SIZE = 1000;
 
-/** Runs typed lines until the user leaves. Returns the exit code. */
+/** Runs the lines that the user types until the user exits. Returns the exit code. */
 export async function runConsole(session: Session, history: HistoryFile, isJson: boolean): Promise<number> {
   await new Console(session, history, isJson).over;
   return 0;
 }
 
 class Console {
-  /** Resolves when the user leaves; rejects after an internal error. */
+  /** Resolves when the user exits; rejects after an internal error. */
   readonly over: Promise<void>;
   readonly #session: Session;
   readonly #history: HistoryFile;
   readonly #isJson: boolean;
   readonly #terminal: Interface;
-  /** Typed lines that wait for the running command. */
+  /** Typed lines that are queued until the running command finishes. */
   #lines: string[] = [];
   /** Joins the lines of a quoted value into one command. */
   readonly #command = new CommandReader();
-  /** Aborts the running command; undefined while none runs. */
+  /** Aborts the running command; undefined while no command is running. */
   #running: AbortController | undefined;
   #isClosed = false;
 
@@ -89,12 +89,12 @@ class Console {
   #prompt(): void {
     if (this.#isClosed) return;
     this.#terminal.setPrompt(this.#promptText);
-    // Keep text that was typed while a command ran, and the position of the cursor in it.
+    // Keep the text that was typed while a command ran, and the cursor position.
     const keepsCursor = true;
     this.#terminal.prompt(keepsCursor);
   }
 
-  /** Within a quoted value of several lines, the prompt shows the open quote. */
+  /** The prompt. Inside a multi-line quoted value, it shows the open quote. */
   get #promptText(): string {
     const { openQuote } = this.#command;
     return openQuote === undefined ? this.#session.state.prompt : `${openQuote}> `;
@@ -112,7 +112,7 @@ class Console {
       // Create the controller before the first await. Why: a Ctrl-C right after the line must interrupt this
       // command.
       this.#running = new AbortController();
-      // Text typed while a command runs gets a line without a prompt.
+      // Show no prompt before text that is typed while a command runs.
       this.#terminal.setPrompt("");
       const output = new Output({ isJson: this.#isJson, aside: (write) => this.#aside(write) });
       const code = await this.#session.run(command, output, this.#running.signal);
@@ -134,8 +134,8 @@ class Console {
   }
 
   /**
-   * Whether pasted text may be inserted. Several lines after unquoted text are rejected. Why: three lines
-   * pasted after `put 7 ` would store the first and run the other two.
+   * Whether pasted text may be inserted. A multi-line paste after unquoted text is rejected. Why: pasting
+   * three lines after `put 7 ` would store the first line and run the other two as commands.
    */
   #takesPaste(text: string): boolean {
     const { line } = this.#terminal;
@@ -165,7 +165,8 @@ class Console {
   }
 
   /**
-   * Discards waiting lines. Why: the lines may be the rest of a value, and one of them could delete a key.
+   * Discards the queued lines. Why: they may be the rest of a value, and running one as a command could
+   * delete a key.
    */
   #dropPasted(): void {
     const count = this.#lines.length;
@@ -216,8 +217,8 @@ class Console {
 }
 
 /**
- * Returns the candidates for the last word of a line, and the text that they replace, in the form that
- * readline needs.
+ * Returns the candidates for the last word of a line, and the text that they replace, in readline's completer
+ * format.
  */
 export function completeLine(
   line: string,

@@ -1,17 +1,18 @@
 /**
- * The history of the console, in a file that others usually cannot read. An error never stops the console.
+ * Stores the console's command history in a file that is normally readable only by its owner. A file error
+ * never stops the console.
  * @module
  */
 import { dirname, join } from "@std/path";
 import { writeAll } from "../text/output.ts";
 
 /**
- * Maximum number of lines in memory. A file with more than twice as many is cut to this number at the next
- * start.
+ * Maximum number of lines in memory. A file with more than twice as many lines is truncated to this number
+ * when the console next starts.
  */
 const LINE_COUNT_MAX = 1000;
 
-/** A longer line, for example with a large value, is not written to the file. */
+/** Maximum length of a line in the file. A longer line, such as a put with a large value, is not saved. */
 const LINE_LENGTH_MAX = 4096;
 
 /** Path of the history file; undefined if the history is turned off, or no directory for it is known. */
@@ -24,7 +25,7 @@ export function historyPath(env: { get(name: string): string | undefined }): str
   return home ? join(home, ".quartet_history") : undefined;
 }
 
-/** Lines typed in this console and in earlier ones. */
+/** The lines typed in the current and earlier console sessions. */
 export class HistoryFile {
   readonly #path: string | undefined;
   readonly #onError: (message: string) => void;
@@ -43,7 +44,7 @@ export class HistoryFile {
     return this.#lines;
   }
 
-  /** Adds a line, unless it is blank or repeats the last one. Commands of several lines are not kept. */
+  /** Adds a line, unless it is blank or repeats the previous line. Multi-line commands are not kept. */
   add(line: string): void {
     if (line.trim() === "" || line.includes("\n") || line === this.#lines.at(-1)) return;
     this.#lines.push(line);

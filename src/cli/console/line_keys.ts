@@ -18,7 +18,7 @@ export interface LineKeysOptions {
   history(): readonly string[];
   /** Whether no command is running, so that a search may start. */
   isIdle(): boolean;
-  /** Shows the prompt and the line after a search. */
+  /** Redraws the prompt and the input line after a search. */
   onSearched(): void;
   /** Whether pasted text may be inserted into the line. If not, the console tells the user. */
   takesPaste(text: string): boolean;
@@ -28,7 +28,7 @@ export interface LineKeysOptions {
 const MARK_PASTES = "\x1b[?2004h";
 const NO_MARKS = "\x1b[?2004l";
 
-/** Filters the keys that readline receives. */
+/** Intercepts keystrokes before readline handles them. */
 export class LineKeys {
   readonly #terminal: Interface;
   readonly #options: LineKeysOptions;
@@ -71,8 +71,8 @@ export class LineKeys {
     this.#pasted = isBegin ? "" : undefined;
     if (isBegin || text === undefined || text === "") return;
     this.#endSearch();
-    // Insert the whole text at once. Why: its tabs are kept, and all its lines are queued before the first
-    // has run.
+    // Insert the whole text at once. Why: tabs are then kept, and all lines are queued before the first one
+    // finishes.
     if (this.#options.takesPaste(text)) this.#type(text, {});
   }
 
@@ -93,8 +93,8 @@ export class LineKeys {
   }
 
   /**
-   * Shows the latest line up to index `last` that contains the query. Without a match, the shown line does
-   * not change.
+   * Shows the most recent history line at or before index `last` that contains the query. If no line matches,
+   * the displayed line does not change.
    */
   #find(query: string, last = Infinity): void {
     const lines = this.#options.history();

@@ -9,7 +9,7 @@ import { CommandReader, endsTooEarly, isBlankLine } from "./words.ts";
 /** Maximum length of a line or command: enough for a key and the largest value with some escapes. */
 const LINE_LENGTH_MAX = 2 * VALUE_BYTES_CEILING + 4096;
 
-/** A longer failed line is cut in the message. */
+/** Maximum length of a failed line in the error message. A longer line is truncated. */
 const SHOWN_LENGTH_MAX = 60;
 
 /**
@@ -51,7 +51,7 @@ interface ScriptCommand {
   readonly line: number;
 }
 
-/** Joins lines into commands: a value in quotes may have several lines. */
+/** Joins lines into commands. A quoted value may span several lines. */
 async function* commandsOf(
   lines: AsyncIterable<string> | Iterable<string>,
   first = 1,
@@ -78,15 +78,15 @@ async function* commandsOf(
   }
   const [opening, ...rest] = reader.lines;
   if (opening === undefined) return;
-  // A quote is never closed, so the first line of the command fails. If the script continues, the next lines
-  // are read as commands.
+  // The script ended inside a quote, so the first line of the command fails. If the script continues after
+  // that failure, the remaining lines are read as separate commands.
   yield { text: opening, line: begin };
   yield* commandsOf(rest, begin + 1);
 }
 
 /**
- * Decodes a stream into lines. Throws `UsageError` if the stream is not text, and usually if a line is too
- * long.
+ * Decodes a stream into lines. Throws `UsageError` if the stream is not text, or if an unfinished line
+ * exceeds `LINE_LENGTH_MAX` at the end of a chunk.
  */
 export async function* linesOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let decoder: ScriptDecoder | undefined;

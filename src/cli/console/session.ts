@@ -1,7 +1,4 @@
-/**
- * A session with a cluster, which runs the commands of the console or a script through one coordinator.
- * @module
- */
+/** A client session, which sends the commands from the console or a script to one coordinator. @module */
 import { invisibleName } from "../../base/typed_text.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
@@ -27,12 +24,14 @@ import { knownCluster, type SessionState } from "./session_state.ts";
 import { findSessionVerb, HELP, lineVerbOf, refuseShellVerb } from "./session_verbs.ts";
 import { isBlankLine, WordReader } from "./words.ts";
 
-/** Flags of all verbs that need the cluster. The verbs of the session accept only `--json` and `--help`. */
+/**
+ * Flags of all verbs that need the cluster. Session verbs such as `use` accept only `--json` and `--help`.
+ */
 export const LINE_FLAGS: Flags = {
   keyspace: { value: "KEYSPACE", help: "keyspace for this line only" },
   timeout: {
     value: "TIME",
-    help: "timeout of wait, repair and changes of the configuration, such as 500ms, 2s, 1m",
+    help: "timeout for wait, repair and configuration changes, such as 500ms, 2s, 1m",
   },
   json: { help: "print JSON" },
   help: { help: "show the help of the verb", short: "h" },
@@ -41,7 +40,7 @@ export const LINE_FLAGS: Flags = {
 /** Number of keys to request for completion: enough for all byte keys. */
 const KEYS_OFFERED_MAX = 256;
 
-/** Timeout of the request for completion keys. */
+/** Timeout of the scan that fetches keys for tab completion. */
 const KEYS_MS = 500;
 
 /** Timeout of the status requests of `checkCoordinator`. */
@@ -68,7 +67,7 @@ export interface SessionOptions {
   history(): readonly string[];
 }
 
-/** A value that is longer than this is cut in the error message. */
+/** Maximum width of a value in an error message. A longer value is truncated. */
 const VALUE_WIDTH_MAX = 40;
 
 const COMMENT_ADVICE = "a comment needs a line of its own; put a value with spaces and # in quotes";
@@ -97,8 +96,8 @@ export class Session {
   }
 
   /**
-   * Runs one command and returns its exit code. When the signal is aborted, stops waiting for the verb,
-   * unless it is a verb of the session.
+   * Runs one command and returns its exit code. Stops waiting for the command when the signal is aborted.
+   * Session verbs such as `use` ignore the signal.
    */
   async run(command: string, output: Output, signal?: AbortSignal): Promise<number> {
     const reader = new WordReader();
@@ -108,7 +107,7 @@ export class Session {
       reader.add(command);
       const words = reader.end();
       isRead = true;
-      // Reject shell verbs before parsing the flags. Why: the flags of some shell verbs are unknown here.
+      // Reject shell-only verbs before parsing the flags. Why: the console does not know all of their flags.
       refuseShellVerb(words[0] ?? "");
       const given = parseArguments(words, { ...LINE_FLAGS, ...flagsOf(VERBS) });
       refuseDoubtfulBlank(given.words, reader.blanksBeside);
@@ -124,8 +123,8 @@ export class Session {
   }
 
   /**
-   * Keys for completion: some with this prefix, or all byte keys. Empty if the coordinator does not answer
-   * soon.
+   * Fetches keys for tab completion: up to `KEYS_OFFERED_MAX` keys with this prefix, or all keys of a
+   * keyspace with byte keys. Returns an empty list if the coordinator does not answer in time.
    */
   async keysLike(prefix: string, keyspace = this.state.keyspace): Promise<readonly string[]> {
     const request: Request = {
@@ -137,7 +136,7 @@ export class Session {
     };
     const { coordinator } = this.state;
     const begun = await this.caller.ask(coordinator, { ...request, prefix }, KEYS_MS);
-    // Byte keys have no prefixes: all of them are requested.
+    // A keyspace with byte keys rejects a prefix, so request all of its keys instead.
     const isRefused = prefix !== "" && !begun.result.ok && begun.result.failure.code === "malformed_request";
     const { result } = isRefused ? await this.caller.ask(coordinator, request, KEYS_MS) : begun;
     return result.ok && result.value.kind === "page"
@@ -146,9 +145,9 @@ export class Session {
   }
 
   /**
-   * Checks whether the coordinator is up. If not, returns a message that names the live replicas, if any.
-   * With `--failover`, switches to a live replica instead, and the message names that replica. `lost` is the
-   * verb that failed.
+   * Checks whether the coordinator is up. If it is down, returns a message that names any live replicas. With
+   * `--failover`, switches to a live replica instead, and the message names that replica. `lost` holds the
+   * verb that failed and its exit code.
    */
   async checkCoordinator(
     paint: Paint,
@@ -161,7 +160,7 @@ export class Session {
     })));
     const own = answers.find(({ id }) => id === coordinator);
     if (own === undefined || own.result.ok || !LOST.has(own.result.failure.code)) return undefined;
-    // Another line may have changed the coordinator meanwhile.
+    // Another command may have changed the coordinator in the meantime.
     if (this.state.coordinator !== coordinator) return undefined;
     const live = answers.flatMap(({ id, result }) =>
       result.ok && result.value.kind === "status" ? [{ id, status: result.value.status }] : []
@@ -190,7 +189,7 @@ export class Session {
     this.caller.turnTo(id, { stays: !this.failsOver });
   }
 
-  /** Switches to another coordinator if it answers. Returns the exit code. */
+  /** Makes replica `id` the coordinator if that replica answers. Returns the exit code. */
   async changeCoordinator(id: string, output: Output): Promise<number> {
     const { result } = await this.caller.ask(id, { op: "status" });
     if (!result.ok) {
@@ -208,8 +207,8 @@ export class Session {
     const present = await presentCluster({ caller: this.caller, config: this.#config });
     if (!present.ok) return;
     const { config } = present.value;
-    // If no replica reports a change, the result comes from the cluster file, which may be older than the
-    // known state.
+    // If no replica reports a change, the result comes from the cluster file, which may be older than what
+    // the session already knows.
     if (config === undefined || config !== this.#config) this.state.cluster = knownCluster(present.value);
   }
 
@@ -229,7 +228,7 @@ export class Session {
     }
     const verb = lineVerbOf(name);
     refuseForeignFlags(verb, given, { common: LINE_FLAGS });
-    // `trace on` adds the flag --trace to the verbs that have it.
+    // `trace on` adds --trace to every verb that supports the flag.
     const flags = this.state.isTracing && Object.hasOwn(verb.flags, "trace")
       ? new Map([...given.flags, ["trace", ""] as const])
       : given.flags;
@@ -291,7 +290,10 @@ function interrupted(verb: Verb, output: Output): number {
   return EXIT_STOPPED;
 }
 
-/** Throws `UsageError` if a value is next to an unusual blank, which may belong to the value. */
+/**
+ * Throws `UsageError` if a value is next to unusual whitespace, such as a no-break space, which may be meant
+ * as part of the value.
+ */
 function refuseDoubtfulBlank(words: readonly string[], blanksBeside: ReadonlyMap<string, string>): void {
   const [name = "", , ...values] = words;
   if (blanksBeside.size === 0 || !takesValue(findVerb(name))) return;

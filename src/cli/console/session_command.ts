@@ -1,4 +1,7 @@
-/** `quartet client` without a verb: a console on a terminal, else a script on stdin. @module */
+/**
+ * `quartet client` without a verb: opens a console on a terminal, and otherwise runs a script from stdin.
+ * @module
+ */
 import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import { Caller, type CallerOptions } from "../../client/caller.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
@@ -64,7 +67,7 @@ export async function sessionCommand(command: SessionCommand): Promise<number | 
   }
 }
 
-/** Finds all replicas and the first coordinator. Returns an exit code if the replicas cannot be listed. */
+/** Lists the replicas and picks the initial coordinator. Returns an exit code if the listing fails. */
 async function findPlace(
   { options, config, output, keyspace }: SessionCommand,
 ): Promise<{ caller: Caller; state: SessionState } | number> {

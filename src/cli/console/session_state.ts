@@ -16,7 +16,7 @@ export interface KnownCluster {
   readonly defaultKeyspace?: string;
 }
 
-/** The part of a cluster that a session remembers. */
+/** Extracts the replicas and keyspaces that a session needs to remember. */
 export function knownCluster({ members, config }: PresentCluster): KnownCluster {
   return {
     replicas: members.map(({ id }) => id),
@@ -34,7 +34,10 @@ export class SessionState {
   level: Level | undefined;
   coordinator: string;
   isTracing = false;
-  /** Recent keys by keyspace, latest first; `undefined` is the default keyspace if its name is unknown. */
+  /**
+   * Recently used keys by keyspace, most recent first. The map key `undefined` stands for the default
+   * keyspace if its name is unknown.
+   */
   readonly #recentKeys = new Map<string | undefined, readonly string[]>();
 
   constructor(cluster: KnownCluster, coordinator: string) {
@@ -63,7 +66,7 @@ export class SessionState {
     return this.keyspace ?? this.cluster.defaultKeyspace;
   }
 
-  /** Levels of gets in a keyspace. */
+  /** The consistency levels that a get may use in a keyspace. */
   levelsIn(keyspace: string | undefined): readonly Level[] {
     return levelsOf(this.#modeOf(keyspace));
   }
@@ -71,7 +74,7 @@ export class SessionState {
   /** The level set with `level`, if requests to this keyspace accept it. */
   levelIn(keyspace: string | undefined, { isWrite }: { readonly isWrite: boolean }): Level | undefined {
     const mode = this.#modeOf(keyspace);
-    // Writes of a strong keyspace have only one level.
+    // Writes to a strong keyspace have only one consistency level.
     if (this.level === undefined || mode === "strong" && isWrite) return undefined;
     return this.levelsIn(keyspace).includes(this.level) ? this.level : undefined;
   }
@@ -80,7 +83,7 @@ export class SessionState {
     return keyspace === undefined ? undefined : this.cluster.keyspaces.get(keyspace)?.mode;
   }
 
-  /** The level of a get without a LEVEL; undefined if it is unknown. */
+  /** The consistency level of a get that omits LEVEL; undefined if the level is unknown. */
   get levelName(): Level | undefined {
     const { keyspaceName } = this;
     return this.levelIn(keyspaceName, { isWrite: false }) ??

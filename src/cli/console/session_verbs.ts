@@ -16,11 +16,13 @@ export interface SessionControl {
   isOver: boolean;
   /** The lines of the history, oldest first. */
   readonly history: () => readonly string[];
-  /** Sends later requests to another replica, if it answers. */
+  /** Sends later requests to replica `id`, if that replica answers. */
   changeCoordinator(id: string, output: Output): Promise<number>;
 }
 
-/** A verb of the session. Without operands, a verb that sets a value shows the current one. */
+/**
+ * A verb that controls the session. A verb that sets a value shows the current value if it has no operands.
+ */
 export interface SessionVerb extends CommandShape {
   readonly details: string;
   /** Whether the verb needs the current replicas and keyspaces of the cluster. */
@@ -35,7 +37,7 @@ const HISTORY_SHOWN = 50;
 const USE: SessionVerb = {
   name: "use",
   words: "[KEYSPACE]",
-  summary: "sets the keyspace of the next lines",
+  summary: "sets the keyspace for later commands",
   details: `EXAMPLES
   use main`,
   isAboutCluster: true,
@@ -194,7 +196,7 @@ export const HELP: SessionVerb = {
   },
 };
 
-/** The verbs of the session, in the order of the help page. */
+/** The session verbs, in the order in which the help page lists them. */
 export const SESSION_VERBS: readonly SessionVerb[] = [
   USE,
   LEVEL,
@@ -206,7 +208,7 @@ export const SESSION_VERBS: readonly SessionVerb[] = [
   EXIT,
 ];
 
-/** Names that other stores use for the verbs of the session. */
+/** The names that other databases use for the session verbs. */
 export const SESSION_ALIASES: ReadonlyMap<string, string> = new Map([
   ["select", "use"],
   ["consistency", "level"],
@@ -215,7 +217,7 @@ export const SESSION_ALIASES: ReadonlyMap<string, string> = new Map([
   ["?", "help"],
 ]);
 
-/** Finds a verb of the session by name or alias, ignoring case. */
+/** Finds a session verb by name or alias, ignoring case. */
 export function findSessionVerb(name: string): SessionVerb | undefined {
   const word = name.toLowerCase();
   return SESSION_VERBS.find((verb) => verb.name === (SESSION_ALIASES.get(word) ?? word));
@@ -258,7 +260,7 @@ function allVerbsPage(): string {
   const rows = (verbs: readonly CommandShape[]): string[] =>
     rowLines(verbs.map(({ name, words, summary }) => [`${name} ${words}`.trimEnd(), summary]));
   return [
-    "Console of quartet: each line is a verb with its arguments",
+    "The quartet console: each line is a verb with its arguments",
     "",
     "VERBS",
     ...rows(LINE_VERBS),
@@ -272,7 +274,7 @@ function allVerbsPage(): string {
       ["up, down", "go through earlier lines"],
       ["Ctrl-R", "searches earlier lines: type part of one, Ctrl-R for the next match, Enter to run it"],
       ["Ctrl-C", "clears the line, or stops waiting for the running request"],
-      ["Ctrl-D", "leaves"],
+      ["Ctrl-D", "exits the console"],
     ]),
     "",
     `A value with spaces goes in quotes, '…' or "…", and may have several lines. A line that begins with # is a`,

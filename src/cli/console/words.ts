@@ -1,7 +1,9 @@
 /**
- * Splits lines into words, with the quoting of a shell: 'single', "double", $'with escapes', and \ before a
- * blank, a quote, # or \. There are no expansions. Text whose quotes or backslashes a shell would remove
- * unexpectedly, such as {"a":1} or C:\temp, is rejected, and the error says how to quote it.
+ * Splits lines into words with shell-style quoting: 'single', "double", $'with escapes', and \ before
+ * whitespace, a quote, # or \. Nothing is expanded.
+ *
+ * Text whose quotes or backslashes a shell would remove unexpectedly, such as {"a":1} or C:\temp, is
+ * rejected, and the error shows how to quote the text.
  * @module
  */
 import { parseLevel } from "../../protocol/level.ts";
@@ -24,7 +26,7 @@ type Quote = "'" | '"';
 
 const BLANK = /\s/;
 
-/** Characters that may have a special meaning within each quote. */
+/** Characters that may have a special meaning inside each kind of quotes. */
 const SPECIAL: Readonly<Record<Quote, RegExp>> = { "'": /['\\]/g, '"': /["\\]/g };
 
 /** Characters that a backslash outside quotes escapes. */
@@ -36,7 +38,7 @@ const SHELL_ONLY = /[$&;|<>!~`]/;
 /** A network path such as "\\server\share": a shell would turn the first two backslashes into one. */
 const NETWORK_PATH = /^"\\\\\w[^"\\]*\\\w/;
 
-/** Typed text that is longer than this is cut or omitted in messages. */
+/** Maximum length of typed text in a message. Longer text is truncated or omitted. */
 const SHOWN_MAX = 60;
 
 /** Splits a command into words. Throws `UsageError`. */
@@ -53,7 +55,7 @@ export function readTypedLine(line: string): TypedLine {
   return reader.typed;
 }
 
-/** Whether a quote within a value of several lines may have ended the value too early. */
+/** Whether a quote inside a multi-line value may have ended the value too early. */
 export function endsTooEarly(text: string): boolean {
   if (!text.includes("\n")) return false;
   try {
@@ -105,9 +107,9 @@ export class WordReader {
   #open: Quote | "\\" | undefined;
   /** The first rejected word: the cause, where the word begins, and its index among the words. */
   #error: { readonly cause: string; readonly begin: number; readonly index: number } | undefined;
-  /** Blanks since the last word. */
+  /** The whitespace since the last word. */
   #gap = "";
-  /** The blank before the current word, if it may be part of that word. */
+  /** The whitespace character before the current word, if the character may be meant as part of the word. */
   #blankBefore: string | undefined;
   /** Position of the current word, and its text so far. */
   #begin: number | undefined;
@@ -122,7 +124,9 @@ export class WordReader {
   #isEscaped = false;
   /** The quote that was closed just before the current character. */
   #closed: Quote | undefined;
-  /** Whether pieces in different quotes touch, as in 'it'"'"'s': such a word was written for a shell. */
+  /**
+   * Whether the word joins differently quoted parts, as in 'it'"'"'s'. Such a word was written for a shell.
+   */
   #isJoined = false;
   #hasQuotedBlank = false;
   /**
@@ -130,11 +134,14 @@ export class WordReader {
    */
   #isNamed = false;
 
-  /** A warning about quotes or backslashes that were removed, as a shell does. */
+  /** A warning that quotes or backslashes were removed, as a shell would remove them. */
   warning: string | undefined;
   /** Whether a word after the first begins with #, which may be meant as a comment. */
   hasComment = false;
-  /** Words next to an unusual blank, such as a no-break space: the blank may be part of the word. */
+  /**
+   * Maps a word to the unusual whitespace next to it, such as a no-break space, which may be part of the
+   * word.
+   */
   readonly blanksBeside = new Map<string, string>();
 
   /** The command so far. */
@@ -148,8 +155,8 @@ export class WordReader {
   }
 
   /**
-   * The open quote, if the quoted text continues on the next line. Text after a quote within a word, as
-   * in `don't`, does not continue.
+   * The open quote, if the quoted text continues on the next line. A quote inside a word, as in `don't`,
+   * never continues on the next line.
    */
   get openQuote(): Quote | undefined {
     return this.#error !== undefined || this.#open === "\\" || this.#isBare ? undefined : this.#open;
@@ -216,7 +223,7 @@ export class WordReader {
     this.#begin = begin;
     this.hasComment ||= character === "#" && this.#words.length > 0;
     const blank = this.#gap.at(-1) ?? "";
-    // A no-break space alone between two words separates them, and is not part of the second one.
+    // A lone no-break space between two words separates them, and is not part of the second word.
     const mayBelong = isForeign(blank) && !isForeign(this.#gap[0]!) && !/['"]/.test(character);
     this.#blankBefore = mayBelong ? blank : undefined;
     this.#gap = "";
@@ -230,7 +237,7 @@ export class WordReader {
       this.#open = character;
       if (++this.#quoteCount === 1) this.#isNamed = /^[^[{(<]*[:=/]$/.test(this.#partial);
       this.#isJoined ||= closed !== undefined && closed !== character;
-      // CSV and SQL write a quote within quotes twice, but a shell removes both.
+      // CSV and SQL escape a quote by doubling it, but a shell removes both quotes.
       if (closed === character) this.#reject(`${closed}${closed} does not stand for a quote`);
       // The value of a flag may be quoted like a word.
       const [, flag] = /^(--[a-z-]+=|)(\$?)$/.exec(this.#partial) ?? [];
@@ -284,7 +291,10 @@ export class WordReader {
     this.#error ??= { cause, begin: this.#begin!, index: this.#words.length };
   }
 
-  /** Shows how to quote the rejected text. A value extends to the end of the line, or to the level there. */
+  /**
+   * Shows how to quote the rejected text. A value extends to the end of the line, excluding a trailing
+   * consistency level.
+   */
   #quotingAdvice({ begin, index }: { readonly begin: number; readonly index: number }): string {
     const rest = this.#text.slice(begin).trimEnd();
     if (rest.includes("\n")) {
@@ -336,7 +346,8 @@ export class CommandReader {
 }
 
 /**
- * Whether a blank is unusual, such as a no-break space. Some editors and input methods insert such blanks.
+ * Whether a whitespace character is unusual, such as a no-break space. Some editors and input methods insert
+ * such characters.
  */
 function isForeign(blank: string): boolean {
   return blank !== "" && !/[ \t\n]/.test(blank);
