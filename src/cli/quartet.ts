@@ -1,6 +1,6 @@
 /**
- * The command line of the `quartet` binary: runs `quartet replica` or `quartet client`, or else prints the
- * version, help or an error.
+ * Dispatches the command line of the `quartet` binary: runs `quartet replica` or `quartet client`, or else
+ * prints the version, help or an error.
  * @module
  */
 import { clientCommand } from "./client_command.ts";

@@ -16,13 +16,13 @@ const EXIT: Readonly<Record<Verdict["outcome"], number>> = { ok: 0, violated: 1,
 /** Maximum size of a history file. Why: the whole history is read into memory. */
 const HISTORY_BYTES_MAX = 512 * 1024 * 1024;
 
-/** Maximum number of lines that are printed with the same error. */
+/** Maximum number of times that the same error message is printed. */
 const ALIKE_MAX = 2;
 
 /** Maximum number of violations that are printed after the first. */
 const SHOWN_MAX = 10;
 
-/** `check FILE` */
+/** The `check FILE` verb. */
 export const CHECK: LocalVerb = {
   name: "check",
   words: "FILE",
@@ -71,7 +71,10 @@ EXAMPLES
   },
 };
 
-/** The errors as lines. The same error is printed only a few times; then the last line counts the rest. */
+/**
+ * Formats the errors, one per line. Prints the same error at most `ALIKE_MAX` times; a final line counts the
+ * omitted errors.
+ */
 function problemLines(problems: readonly LineProblem[], path: string): string[] {
   const counts = new Map<string, number>();
   const lines = problems.flatMap(({ line, message }) => {
@@ -129,6 +132,6 @@ function print(verdict: Verdict, model: Model, page: string | undefined, output:
     output.line(`${paint.dim("also")}  ${printable(sentence)}`);
   }
   const restCount = violations.length - 1 - SHOWN_MAX;
-  if (restCount > 0) output.line(`and ${restCount} more; --json lists all`);
+  if (restCount > 0) output.line(`and ${restCount} more; --json lists all of them`);
   if (page !== undefined) output.note(`timeline written to ${page}`);
 }

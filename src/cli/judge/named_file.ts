@@ -1,10 +1,13 @@
-/** Reports errors in reading and writing files that the command line names. @module */
+/**
+ * Reads and writes files that are named on the command line, and reports I/O errors as usage errors.
+ * @module
+ */
 import { textOf } from "../cluster/text_file.ts";
 import { UsageError } from "../text/arguments.ts";
 
 /**
- * Waits for the work. If it fails, throws a `UsageError` that begins with `problem`, such as `x.toml cannot
- * be read`. A `UsageError` of the work itself is thrown unchanged.
+ * Awaits `work`. If `work` fails, throws a `UsageError` whose message begins with `problem`, such as `x.toml
+ * cannot be read`. A `UsageError` from `work` is rethrown unchanged.
  */
 export async function orUsageError<T>(problem: string, work: Promise<T>): Promise<T> {
   try {
@@ -16,8 +19,8 @@ export async function orUsageError<T>(problem: string, work: Promise<T>): Promis
 }
 
 /**
- * Reads a text of limited size from a file, or from stdin if the path is "-". Throws `UsageError` if the text
- * exceeds the limit.
+ * Reads text from a file, or from stdin if the path is "-". Throws `UsageError` if the input exceeds
+ * `bytesMax`.
  */
 export async function readText(path: string, bytesMax: number): Promise<string> {
   const refuse = (size: string): UsageError =>

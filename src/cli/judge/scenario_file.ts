@@ -1,4 +1,4 @@
-/** Draws a scenario from a seed, or reads it from a file. @module */
+/** Generates a simulation scenario from a seed, or reads a scenario from a file. @module */
 import { parseScenario } from "../../sim/scenario/document.ts";
 import { drawScenario } from "../../sim/scenario/draw.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
@@ -12,7 +12,7 @@ export function isScenarioFile(path: string): boolean {
   return /\.toml$/i.test(path);
 }
 
-/** The scenario drawn from a seed, or read from a file. Throws `UsageError`. */
+/** Generates the scenario if `name` is a seed, and otherwise reads the file `name`. Throws `UsageError`. */
 export async function scenarioOf(name: string): Promise<Scenario> {
   if (/^\d{1,15}$/.test(name)) return drawScenario(Number(name));
   if (!isScenarioFile(name)) {

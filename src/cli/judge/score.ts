@@ -1,6 +1,6 @@
 /**
- * `sim --score`: runs scenarios, scores the simulated cluster in each, and saves the scores or compares them
- * with saved ones.
+ * `sim --score`: runs scenarios and scores the simulated cluster in each. Saves the scores, or compares them
+ * with previously saved scores.
  * @module
  */
 import { basename, dirname, join } from "@std/path";
@@ -30,7 +30,7 @@ export const SCORE_FLAGS: Flags = {
 /** The file of saved scores, in the directory of the first scenario. */
 const SAVED_NAME = "scores.json";
 
-/** Scores all scenarios. Returns exit code 1 if one fails. Throws `UsageError`. */
+/** Scores all scenarios. Returns exit code 1 if any scenario fails. Throws `UsageError`. */
 export async function scoreCommand({ words, flags }: Arguments, output: Output): Promise<number> {
   const foreign = [...flags.keys()].find((flag) => !Object.hasOwn(SCORE_FLAGS, flag) && flag !== "json");
   if (foreign !== undefined) throw new UsageError(`sim --score takes no --${foreign}`);
@@ -67,7 +67,10 @@ export async function scoreCommand({ words, flags }: Arguments, output: Output):
   return failedCount > 0 ? 1 : 0;
 }
 
-/** The scenarios in a directory, or else the path itself. Throws `UsageError` if it is not a .toml file. */
+/**
+ * Lists the scenario files in a directory, or returns `path` itself if it names a .toml file. Otherwise
+ * throws `UsageError`.
+ */
 async function filesOf(path: string): Promise<string[]> {
   try {
     const entries = await Array.fromAsync(Deno.readDir(path));

@@ -35,7 +35,7 @@ export function scoreTable(rows: readonly ScoreRow[]): string[] {
   ];
 }
 
-/** The object that `sim --score --json` prints. `messages` does not include forwards. */
+/** The object that `sim --score --json` prints. `messages` does not include forwarding messages. */
 export function scoreObject(rows: readonly ScoreRow[]): Record<string, unknown> {
   return {
     ok: rows.every(({ problems }) => problems.length === 0),
@@ -59,7 +59,7 @@ export function scoreObject(rows: readonly ScoreRow[]): Record<string, unknown> 
   };
 }
 
-/** The results as JUnit XML for build servers. */
+/** Formats the results as JUnit XML for CI servers. */
 export function junitOf(rows: readonly ScoreRow[]): string {
   const failedCount = rows.filter(({ problems }) => problems.length > 0).length;
   const cases = rows.flatMap(({ name, problems }) => {
@@ -86,22 +86,25 @@ function rounded(value: number): number {
 }
 
 /**
- * The score of one scenario. Without `--save`, its problems include the measures that are clearly worse than
- * the saved ones.
+ * The score of one scenario. Without `--save`, `problems` also lists the metrics that are significantly worse
+ * than their saved values.
  */
 export interface ScoreRow extends Score {
   readonly name: string;
 }
 
-/** Saved scores by the name of the scenario. */
+/** Saved scores, keyed by scenario name. */
 export type SavedScores = Readonly<Record<string, Omit<Score, "problems">>>;
 
-/** A scenario fails if a measure exceeds its saved value by more than this share and `leastDifference`. */
+/**
+ * A scenario fails if a metric exceeds its saved value both by more than this fraction and by more than
+ * `leastDifference`.
+ */
 const WORSE_MAX = 0.05;
 
 /**
- * The measures to compare. A difference up to `leastDifference` is ignored: a code change can alter
- * the random draws, and so the scores.
+ * The metrics to compare. A difference up to `leastDifference` is ignored. Why: a code change can alter the
+ * sequence of random numbers, and therefore the scores.
  */
 const COMPARED: readonly {
   readonly what: string;
@@ -116,7 +119,7 @@ const COMPARED: readonly {
   { what: "ms without a leader", of: ({ leaderlessMs }) => leaderlessMs, leastDifference: 500 },
 ];
 
-/** One sentence for each measure that is worse than its saved value by more than the tolerance. */
+/** Returns one message for each metric that is worse than its saved value by more than the tolerance. */
 export function worsenedSince(before: Omit<Score, "problems">, now: Omit<Score, "problems">): string[] {
   return COMPARED.flatMap(({ what, of, leastDifference }) => {
     const [was, is] = [of(before), of(now)];

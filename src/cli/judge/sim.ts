@@ -1,5 +1,6 @@
 /**
- * `sim`: runs a simulated cluster from a seed, a range of seeds or a scenario file, and checks it.
+ * `sim`: runs a simulated cluster from a seed, a range of seeds or a scenario file, and checks the run for
+ * consistency violations.
  * @module
  */
 import { renderTimeline } from "../../checker/timeline/timeline.ts";
@@ -79,7 +80,7 @@ EXAMPLES
   },
 };
 
-/** One line of the trace. */
+/** Formats one line of the trace, prefixed with its time. */
 export function traceLine(atMs: number, line: string): string {
   return `${atMs.toFixed(3).padStart(10)} ${line}`;
 }

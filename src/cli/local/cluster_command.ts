@@ -16,18 +16,18 @@ const LOG_LINES = 100;
 export const CLUSTER_VERBS: Readonly<Record<string, readonly [names: string, help: string]>> = {
   status: ["", "show each replica, its process and its state"],
   logs: ["[r2]", `show the last ${LOG_LINES} log lines; with -f, also show new lines`],
-  stop: ["[r2]", "stop replicas; without a name all of them and the supervisor"],
+  stop: ["[r2]", "stop the named replicas, or else all replicas and the supervisor"],
   start: ["[r2]", "start replicas that are not running"],
   restart: ["r2", "stop and start, one replica after another"],
-  kill: ["r2", "end with SIGKILL, like a crash"],
+  kill: ["r2", "send SIGKILL to simulate a crash"],
   pause: ["r2", "stop the process with SIGSTOP: the other replicas see a dead replica"],
   resume: ["r2", "continue a paused replica (SIGCONT)"],
   clean: ["", "remove the data and logs of all replicas, which must be stopped"],
 };
 
-/** A command line, without the flags that choose the cluster. */
+/** A parsed command line, without the flags that select the cluster. */
 export interface ClusterWords {
-  /** Undefined to start the cluster. */
+  /** The verb to run; undefined if the command starts the cluster. */
   readonly verb: string | undefined;
   /** Ids of replicas. */
   readonly names: readonly string[];
@@ -78,8 +78,8 @@ function checkWords({ config, clusterCommand }: ClusterSetup, verb: string, ids:
 }
 
 /**
- * Sends a verb to the supervisor. Without a supervisor or its `cluster.json`, only `start` and `stop` for the
- * whole cluster can succeed.
+ * Sends a verb to the supervisor. If the supervisor or its `cluster.json` is missing, only `start` and `stop`
+ * of the whole cluster can succeed.
  */
 async function control(setup: ClusterSetup, verb: string, ids: readonly string[]): Promise<void> {
   const { dataDirectory, configFile, config, startCommand } = setup;

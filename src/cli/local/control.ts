@@ -5,13 +5,13 @@ import { equalsInConstantTime } from "../../transport/handshake.ts";
 
 const HOST = "127.0.0.1";
 
-/** Lines for the user, and whether the whole request succeeded. */
+/** The supervisor's reply: text for the user, and whether the whole request succeeded. */
 export interface ControlReply {
   readonly ok: boolean;
   readonly text: string;
 }
 
-/** Listens on a free port. Requests with the token run the verbs that control the cluster. */
+/** Listens on a free port, and passes the verb of each request that carries the token to `answer`. */
 export function serveControl(
   token: string,
   answer: (verb: string, ids: readonly string[]) => Promise<ControlReply>,

@@ -1,6 +1,6 @@
 /**
- * The data directory of a cluster on this machine: finds its processes, reads `cluster.json`, and claims the
- * directory for a start.
+ * Manages the data directory of a local cluster: finds the cluster's processes, reads `cluster.json`, and
+ * claims the directory at startup.
  * @module
  */
 import { join } from "@std/path";
@@ -25,8 +25,8 @@ export interface ClusterSetup extends Launch {
 }
 
 /**
- * The content of `cluster.json`, with which later commands find the supervisor. Only its owner may read the
- * file, because it contains the token.
+ * The content of `cluster.json`, which later commands use to find the supervisor. Only the file's owner may
+ * read it, because it contains the token for the control port.
  */
 export interface ClusterFile {
   readonly supervisor: OsProcess;
@@ -63,8 +63,8 @@ export function readClusterFile(dataDirectory: string): ClusterFile | undefined 
 }
 
 /**
- * Finds the running processes that `cluster.json` names. Without a valid file, finds those that were started
- * for this directory.
+ * Finds the running processes that `cluster.json` lists. If the file is missing or invalid, finds the
+ * processes whose command lines refer to this directory.
  */
 export function findCluster(dataDirectory: string): FoundCluster {
   const file = readClusterFile(dataDirectory);
@@ -88,8 +88,8 @@ export function leftoverText({ file, replicas }: FoundCluster, setup: ClusterSet
 
 /** Stops replicas whose supervisor has exited or cannot be reached. Returns one line for each replica. */
 export async function endLeftovers(dataDirectory: string, cluster: FoundCluster): Promise<string> {
-  // End the supervisor first, with a longer timeout. Why: the supervisor stops its replicas itself, and would
-  // report a problem if they ended first.
+  // Stop the supervisor first, with a longer timeout. Why: the supervisor stops its replicas itself, and
+  // would report a problem if they exited first.
   if (cluster.supervisor) await endProcess(cluster.supervisor, 2 * STOP_WITHIN_MS);
   const lines = await Promise.all(cluster.replicas.map(async (replica) => {
     const hasStopped = await endProcess(replica, STOP_WITHIN_MS);
@@ -100,7 +100,10 @@ export async function endLeftovers(dataDirectory: string, cluster: FoundCluster)
   return lines.join("\n");
 }
 
-/** Claims the data directory for a start. Throws an error that names the obstacle. */
+/**
+ * Claims the data directory before the cluster starts. Throws an error that says why the cluster cannot
+ * start.
+ */
 export async function claimDirectory(setup: ClusterSetup, report: (line: string) => void): Promise<void> {
   const { dataDirectory, clusterCommand } = setup;
   const path = clusterFilePath(dataDirectory);
@@ -122,9 +125,9 @@ export async function claimDirectory(setup: ClusterSetup, report: (line: string)
     );
 }
 
-/** Creates a directory for a cluster. Throws an error that says what to do. */
+/** Creates a directory for a cluster. On failure, throws an error that suggests a fix. */
 export async function createDirectory(directory: string): Promise<void> {
-  const way = "start the cluster in a directory where you may write";
+  const way = "start the cluster in a writable directory";
   await makeDirectory(directory).catch(({ message }) =>
     refuse(`cannot create the directory ${shortPath(directory)}: ${message}; ${way}`)
   );
@@ -158,7 +161,9 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
   ]);
 }
 
-/** Removes the data and logs of all replicas, and returns text for the user. Throws if they are in use. */
+/**
+ * Removes the data and logs of all replicas, and returns a report for the user. Throws if the data is in use.
+ */
 export async function clean({ dataDirectory, config, clusterCommand }: ClusterSetup): Promise<string> {
   const cluster = findCluster(dataDirectory);
   if (cluster.supervisor || cluster.replicas.length > 0) {
@@ -171,7 +176,7 @@ export async function clean({ dataDirectory, config, clusterCommand }: ClusterSe
     if (!await isInUse(directory)) continue;
     throw new Error(`nothing was removed: another process uses ${shortPath(directory)}`);
   }
-  // Includes `r1.log`, and `r1.2026-01-31…` with old data from `replica --rebuild`, but not `r12`.
+  // For replica r1, matches `r1.log` and `r1.2026-01-31…` (old data from `replica --rebuild`), but not `r12`.
   const isOurs = (name: string): boolean =>
     ["supervisor.log", "cluster.json"].includes(name) || ids.some((id) => `${name}.`.startsWith(`${id}.`));
   let names: string[] = [];

@@ -1,7 +1,7 @@
 /**
- * On Linux, watches the commands that started this process: `npx`, its shell, `deno task`, and the `quartet`
- * of the npm package. This process keeps running if one of these commands is killed, so a supervisor in the
- * foreground must stop itself.
+ * On Linux, watches the launchers of this process: `npx`, its shell, `deno task`, and the npm package's
+ * `quartet` command. Killing a launcher does not kill this process, so a foreground supervisor must stop
+ * itself.
  * @module
  */
 import { findProcess, isRunning, type ListedProcess } from "./os_process.ts";
@@ -23,7 +23,7 @@ export function isLauncher(command: string): boolean {
   return LAUNCHER.test(command);
 }
 
-/** Calls `onGone` once, when a launcher has ended. Does not keep this process alive. */
+/** Calls `onGone` once, when any launcher has exited. Does not keep this process alive. */
 export function watchLaunchers(onGone: () => void): void {
   if (Deno.build.os !== "linux") return;
   const above: ListedProcess[] = [];

@@ -18,17 +18,19 @@ import { type ClusterSetup, createDirectory, findCluster, isInUse } from "./data
 import { runningProgram, typedPath, typedProgram } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 
-/** The flags that go with `--local`. */
+/** The flags that may be used with `--local`. */
 const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow"];
 
 /**
- * Runs `--local N` or `--local VERB [ID…]`. Resolves when the verb has ended, or the cluster is stopped, or
- * with `--detach` when the cluster has started. Throws `UsageError`, or an error with a message for the user.
+ * Runs `--local N` or `--local VERB [ID…]`. Resolves when the verb has finished or the cluster has stopped.
+ * With `--detach`, resolves as soon as the cluster has started.
+ *
+ * Throws `UsageError`, or an error with a message for the user.
  */
 export async function localCommand({ words, flags }: Arguments): Promise<void> {
   const foreign = [...flags.keys()].find((flag) => !LOCAL_FLAGS.includes(flag));
   if (foreign !== undefined) {
-    throw new UsageError(`--local is for all replicas of a cluster and excludes --${foreign}`);
+    throw new UsageError(`--local controls a whole cluster and cannot be used with --${foreign}`);
   }
   const word = flags.get("local")!;
   const count = countOf(word, words);
@@ -115,9 +117,11 @@ function setupOf(path: string, given: string | undefined, config: ClusterConfig)
 }
 
 /**
- * If other programs use ports of the cluster file, replaces the ports with free ones and returns true. Does
- * nothing if replicas of this cluster are running, or if clients have changed the configuration, because the
- * edited file would undo their changes. A start with ports in use then fails and reports the reason.
+ * If other programs use any of the ports in the cluster file, replaces those ports with free ones and returns
+ * true.
+ *
+ * Does nothing if replicas of this cluster are running, or if clients have changed the configuration, because
+ * the edited file would undo their changes. Startup then fails and reports the ports that are in use.
  */
 async function movePorts({ config: { members }, configFile, dataDirectory }: ClusterSetup): Promise<boolean> {
   const { supervisor, replicas } = findCluster(dataDirectory);

@@ -1,5 +1,5 @@
 /**
- * Reads the log files of the replicas: their last lines, merged, and new lines as they are written.
+ * Reads the replicas' log files: merges their last lines, and follows new lines as they are written.
  * @module
  */
 import { attempt } from "./os_process.ts";
@@ -14,13 +14,18 @@ export interface LogFile {
   readonly path: string;
 }
 
-/** The last lines of a file after offset `begin`, at most `count`; empty if there is no file. */
+/**
+ * Up to `count` lines from the end of a file, ignoring text before offset `begin`. Empty if the file does not
+ * exist.
+ */
 export function lastLines(path: string, count: number, begin = 0): string[] {
   const { text } = readLines(path, Math.max(begin, sizeOf(path) - TAIL_BYTES));
   return text.split("\n").slice(0, -1).slice(-count);
 }
 
-/** The last lines of several logs, sorted by time. A line without a time stays with the line before it. */
+/**
+ * The last lines of several logs, sorted by time. A line without a timestamp stays with the previous line.
+ */
 export function mergedLines(logs: readonly LogFile[], count: number): { id: string; text: string }[] {
   const timed = logs.flatMap(({ id, path }) => {
     let time = "";
@@ -32,7 +37,9 @@ export function mergedLines(logs: readonly LogFile[], count: number): { id: stri
   return timed.sort((a, b) => a.time < b.time ? -1 : Number(a.time > b.time)).slice(-count);
 }
 
-/** Calls `onLine` for each new line. Returns a function that reads the last new lines and then stops. */
+/**
+ * Calls `onLine` for each new line. Returns a function that reads any remaining lines and stops following.
+ */
 export function followLogs(
   logs: readonly LogFile[],
   onLine: (line: { id: string; text: string }) => void,

@@ -1,5 +1,6 @@
 /**
- * Processes of this machine. The system reuses pids, so a process is identified by pid and start time.
+ * Lists, inspects and terminates processes on this machine. The operating system reuses pids, so a process is
+ * identified by its pid and start time.
  * @module
  */
 
@@ -27,7 +28,7 @@ export interface ProcessUsage {
 
 /** The length of one tick in `/proc/PID/stat`. USER_HZ is 100 on every Linux that Deno supports. */
 const TICK_US = 10_000;
-/** Prints processes on Windows in the form of `ps`. */
+/** A PowerShell pipeline stage that prints processes in the same format as `ps`. */
 const POWERSHELL_ROWS =
   "ForEach-Object { '{0} {1} S {2:ddd MMM d HH:mm:ss yyyy} {3}' -f $_.ProcessId, $_.ParentProcessId, $_.CreationDate, $_.CommandLine }";
 const PS_ROW = /^ *(\d+) +(\d+) +(\S+) +(\S+ +\S+ +\S+ +\S+ +\S+) +(.*)$/gm;
@@ -59,7 +60,7 @@ export function identify(pid: number): OsProcess {
   return { pid, startMark: findProcess(pid)?.startMark ?? "" };
 }
 
-/** Whether this process is still running. False if another process now has its pid. */
+/** Whether the given process is still running. False if another process has reused its pid. */
 export function isRunning({ pid, startMark }: OsProcess): boolean {
   return findProcess(pid)?.startMark === startMark;
 }
@@ -73,7 +74,7 @@ export async function endProcess(process: OsProcess, timeoutMs: number): Promise
   const signal = (name: Deno.Signal): void =>
     ignoreMissing(() => isRunning(process) && Deno.kill(process.pid, name));
   signal("SIGTERM");
-  // Why: a stopped process handles SIGTERM only when it continues. Windows has no SIGCONT.
+  // Why: a stopped process handles SIGTERM only after it is resumed. Windows has no SIGCONT.
   if (Deno.build.os !== "windows") signal("SIGCONT");
   while (isRunning(process) && performance.now() < deadline) await pause(20);
   const hasEnded = !isRunning(process);
@@ -125,8 +126,8 @@ function readProc(pid?: number): ListedProcess[] {
 
 /** The fields of `/proc/PID/stat` from field 3 on. */
 function statFields(stat: string): string[] {
-  // Search for the last bracket. Why: the process name is in brackets and may itself contain brackets and
-  // spaces.
+  // Search for the last parenthesis. Why: the process name is in parentheses and may itself contain
+  // parentheses and spaces.
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
@@ -145,7 +146,7 @@ function readPs(pid?: number): ListedProcess[] {
       parent: Number(parent),
       state,
       startMark,
-      // Windows shows the quotes of arguments with spaces.
+      // On Windows, the command line includes the quotes around arguments that contain spaces.
       command: Deno.build.os === "windows" ? command.replaceAll('"', "") : command,
     }),
   );

@@ -1,12 +1,15 @@
-/** Checks whether an address is free to listen on, and names the process that uses it, if known. @module */
+/**
+ * Checks whether an address is free to listen on. If not, tries to name the process that uses the address.
+ * @module
+ */
 import { printable } from "../text/output.ts";
 import { attempt, listProcesses, type OsProcess } from "./os_process.ts";
 
 const COMMAND_LENGTH_MAX = 80;
 
 /**
- * The reason why this process cannot listen on `host`:`port` now, as the end of a sentence; undefined if it
- * can.
+ * Explains why this process cannot listen on `host`:`port`, in a phrase such as `is taken by …`. Returns
+ * undefined if the address is free.
  */
 export function whyTaken(host: string, port: number): string | undefined {
   try {
@@ -20,7 +23,8 @@ export function whyTaken(host: string, port: number): string | undefined {
 }
 
 /**
- * The process that uses the address, as text; `another process` if unknown. Only Linux reports the process.
+ * Describes the process that uses the address, or returns `another process` if it is unknown. The process can
+ * be identified only on Linux.
  */
 function describeOwner(host: string, port: number): string {
   const sockets = listeningSockets(host, port);
@@ -38,8 +42,8 @@ function describeOwner(host: string, port: number): string {
 
 /** The sockets that listen on this address or on all addresses, such as `socket:[4711]`. */
 function listeningSockets(host: string, port: number): Set<string | undefined> {
-  // The tables contain hexadecimal addresses, with the bytes of IPv4 addresses reversed. For a host name
-  // or an IPv6 address, any address matches.
+  // The tables in /proc/net contain hexadecimal addresses, with the bytes of IPv4 addresses reversed. If
+  // `host` is a host name or an IPv6 address, any address matches.
   const hex = (number: string, length: number): string => Number(number).toString(16).padStart(length, "0");
   const bytes = /^\d+(\.\d+){3}$/.test(host) ? host.split(".").reverse() : [];
   const address = bytes.map((byte) => hex(byte, 2)).join("");

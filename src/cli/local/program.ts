@@ -1,11 +1,16 @@
-/** The command that runs `quartet`: as a child process, and as users type it. @module */
+/**
+ * Builds the command that runs `quartet`, both for spawning a child process and for showing to users.
+ * @module
+ */
 import { basename, fromFileUrl, isAbsolute, join, relative } from "@std/path";
 import { attempt } from "./os_process.ts";
 
 /**
- * The V8 flags of replicas, for `deno run` and `deno compile`. By default V8 lets garbage grow to several
- * times the live data: a replica that stores a million small values then takes 50 MB more, and saves no CPU
- * time. If the memory limit is low, `host/memory_gauge.ts` collects garbage earlier, which needs
+ * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to
+ * several times the live data, which costs a replica with a million small values an extra 50 MB and saves no
+ * CPU time.
+ *
+ * If the memory limit is low, `host/memory_gauge.ts` triggers garbage collection earlier, which requires
  * `--expose-gc`.
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8,--heap-growing-percent=150,--expose-gc";
@@ -15,8 +20,8 @@ export type Program = readonly [command: string, ...args: string[]];
 
 /** The arguments with which Deno runs a main module, such as `main.ts`. */
 export function runArguments(mainModule: string): string[] {
-  // Why: the bundle `main.js` of the npm package needs no configuration, and must ignore that of the user's
-  // project.
+  // Why: the npm package's `main.js` bundle needs no Deno configuration, and must ignore the configuration of
+  // the user's project.
   const alone = mainModule.endsWith(".js") ? ["--no-config", "--no-lock"] : [];
   return ["run", "-A", ...alone, V8_FLAGS, mainModule];
 }
@@ -26,7 +31,7 @@ export function programOf(mainModule: string): Program {
   return [Deno.execPath(), ...runArguments(mainModule)];
 }
 
-/** The program of this process: the compiled binary, or the main module that Deno runs. */
+/** The program that this process is running: the compiled binary, or Deno with the main module. */
 export function runningProgram(): Program {
   return Deno.build.standalone ? [Deno.execPath()] : programOf(mainModule());
 }
@@ -70,10 +75,12 @@ function fileInPath(name: string): string | undefined {
     .find((each) => each !== undefined);
 }
 
-/** `deno install` writes a shell script of a few lines. A larger file is another program. */
+/**
+ * Maximum size of the short shell script that `deno install` writes. A larger file is a different program.
+ */
 const SCRIPT_BYTES_MAX = 10_000;
 
-/** Whether this is the script with which `deno install` starts the running main module. */
+/** Whether `path` is the script that `deno install` wrote for the running main module. */
 function isScriptOfInstall(path: string): boolean {
   return attempt(() =>
     Deno.statSync(path).size <= SCRIPT_BYTES_MAX && Deno.readTextFileSync(path).includes(Deno.mainModule)

@@ -1,6 +1,6 @@
 /**
- * Runs one replica as a child process: starts, watches, signals and ends it. Also finds the replicas that an
- * earlier command started.
+ * Runs one replica as a child process: starts, monitors, signals and stops the process. Also finds the
+ * replicas that an earlier command started.
  * @module
  */
 import { dirname, join } from "@std/path";
@@ -9,7 +9,7 @@ import { lastLines, sizeOf } from "./log_file.ts";
 import { attempt, findProcess, identify, listProcesses, type OsProcess, pause } from "./os_process.ts";
 import type { Program } from "./program.ts";
 
-/** The files and the program with which replicas run. All paths are absolute. */
+/** The files and the program needed to start replicas. All paths are absolute. */
 export interface Launch {
   readonly configFile: string;
   /** The directory that contains a data directory and a log file for each replica. */
@@ -25,7 +25,7 @@ export interface Launch {
  */
 export type ReplicaState = "idle" | "starting" | "ready" | "lost" | "paused" | "stopping" | "ended";
 
-/** Thrown if a replica does not become ready. The message contains its last log lines, if any. */
+/** Thrown if a replica does not become ready. The message contains the replica's last log lines, if any. */
 export class StartError extends Error {
   override readonly name = "StartError";
 }
@@ -35,7 +35,7 @@ export class StartError extends Error {
  * minute.
  */
 const READY_WITHIN_MS = 90_000;
-/** Time for a replica to finish the requests in flight before it is killed. */
+/** Time that a replica has to finish its in-flight requests before the replica is killed. */
 export const STOP_WITHIN_MS = 5000;
 const EXCERPT_LINES = 12;
 
@@ -49,13 +49,14 @@ export class ReplicaProcess {
   exitCode: number | undefined;
   /** The running process; undefined if there is none. */
   process: OsProcess | undefined;
-  /** Resolves when no process runs. */
+  /** Resolves when the process has exited, or at once if no process is running. */
   ended: Promise<void> = Promise.resolve();
   #child: Deno.ChildProcess | undefined;
 
   /**
-   * `onEnd` is called each time the process ends. `wasExpected` is true if the end was requested, or makes
-   * `start` fail. `onLost` is called when the replica reports that its data directory no longer exists.
+   * `onEnd` is called each time the process exits. `wasExpected` is true if the exit was requested, or if
+   * `start` reports it as a failure. `onLost` is called when the replica reports that its data directory no
+   * longer exists.
    */
   constructor(
     readonly id: string,
@@ -68,8 +69,8 @@ export class ReplicaProcess {
   }
 
   /**
-   * Starts the process with further flags. Resolves when the replica is ready. Rejects with `StartError` if
-   * it does not become ready.
+   * Starts the process with the given extra flags. Resolves when the replica is ready. Rejects with
+   * `StartError` if the replica does not become ready.
    */
   async start(flags: readonly string[] = []): Promise<void> {
     if (this.#child) throw new Error(`${this.id} is already running`);
@@ -104,11 +105,11 @@ export class ReplicaProcess {
   }
 
   /**
-   * Lets the process finish the requests in flight and exit. Kills the process if this takes too long. On
-   * Windows the process ends at once.
+   * Lets the process finish its in-flight requests and exit. Kills the process after `STOP_WITHIN_MS`. On
+   * Windows, the process is terminated at once.
    */
   async stop(): Promise<void> {
-    // Send SIGCONT too. Why: a stopped process handles SIGTERM only when it continues.
+    // Send SIGCONT too. Why: a stopped process handles SIGTERM only after it is resumed.
     const ended = this.#end("SIGTERM", "SIGCONT");
     const timer = setTimeout(() => {
       this.#log(`was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`);
@@ -118,14 +119,12 @@ export class ReplicaProcess {
     clearTimeout(timer);
   }
 
-  /** Ends the process with SIGKILL, like a crash. */
+  /** Kills the process with SIGKILL to simulate a crash. */
   async kill(): Promise<void> {
     await this.#end("SIGKILL");
   }
 
-  /**
-   * Pauses the process with SIGSTOP, so that its peers see a dead replica. Requires: the replica is ready.
-   */
+  /** Pauses the process with SIGSTOP, so that its peers consider it down. Requires: the replica is ready. */
   async pause(): Promise<void> {
     if (Deno.build.os === "windows") {
       throw new Error(`Windows cannot pause a process; use quartet client fault pause ${this.id}`);
@@ -139,7 +138,7 @@ export class ReplicaProcess {
     while (Deno.build.os === "linux" && !hasStopped()) await pause(1);
   }
 
-  /** Continues a paused process with SIGCONT. */
+  /** Resumes a paused process with SIGCONT. */
   resume(): void {
     if (this.state !== "paused") throw new Error(`${this.id} is ${this.state}, not paused`);
     this.#signal("SIGCONT");
@@ -167,7 +166,7 @@ export class ReplicaProcess {
       }
     }
     const { code, signal } = await child.status;
-    // The log may lack errors of Deno itself, and errors of a replica that could not open the log.
+    // The log may be missing errors from Deno itself, and errors from a replica that could not open the log.
     const logged = lastLines(this.logFile, EXCERPT_LINES).join("\n");
     const lines = (await errors).split("\n").map((line) => line.replace(/^error: /, "").trim());
     const missing = lines.filter((line) => !logged.includes(line));
@@ -176,7 +175,7 @@ export class ReplicaProcess {
     const wasExpected = wasStopped || this.state === "starting";
     this.exitCode = code;
     this.ending = signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`;
-    // Windows ends a process at once, whatever the signal, and its exit code is then 1.
+    // On Windows, any signal terminates the process at once with exit code 1.
     const isEndedBySignal = Deno.build.os === "windows" && code === 1;
     this.state = wasStopped && (code === 0 || isEndedBySignal) ? "idle" : "ended";
     this.#child = this.process = undefined;
@@ -192,7 +191,7 @@ export class ReplicaProcess {
   }
 
   #signal(signal: Deno.Signal): void {
-    // If the process has just ended, `#watch` handles its end.
+    // If the process has just exited, `#watch` handles the exit.
     attempt(() => this.#child?.kill(signal));
   }
 }

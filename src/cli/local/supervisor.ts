@@ -26,12 +26,12 @@ import { ReplicaProcess } from "./replica_process.ts";
 
 /** The internal verb that runs the supervisor in the background. */
 export const SUPERVISE_VERB = "supervise";
-/** The output with which a supervisor in the background reports that its cluster has started. */
+/** The marker that a background supervisor prints when its cluster has started. */
 const STARTED = "\0";
-/** The time limit for the replicas to connect after a start. */
+/** Time limit for the replicas to connect to each other after they start. */
 const CONNECTED_WITHIN_MS = 5000;
 const STATUS_TIMEOUT_MS = 1000;
-/** The time limit for a command to read its answer before the supervisor exits. */
+/** Time limit for sending pending replies on the control port before the supervisor exits. */
 const CLOSE_WITHIN_MS = 500;
 /** The exit code of a replica whose data is damaged. */
 const EXIT_DAMAGED = 9;
@@ -52,7 +52,7 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   const supervisor = new Supervisor(setup, report);
   let isInterrupted = false;
   const stop = (why: string): void => {
-    // Report only the first request to stop. Why: with `deno task`, the signal of Ctrl-C arrives twice.
+    // Report only the first request to stop. Why: with `deno task`, Ctrl-C delivers SIGINT twice.
     if (!isInterrupted) report(`${why}: stopping`);
     isInterrupted = true;
     supervisor.run("stop");
@@ -86,14 +86,14 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
       const ways = `stop them: ${clusterCommand} stop; show their logs: ${clusterCommand} logs -f`;
       print(`The replicas run in the background; ${ways}\n${STARTED}`);
     } else {
-      print("Ctrl-C stops all replicas; the next start uses their data again. Their logs follow.");
+      print("Ctrl-C stops all replicas; their data is kept for the next start. Their logs follow.");
       const logs = ids.map((id) => ({ id, path: join(dataDirectory, `${id}.log`) }));
       unfollow = followLogs(logs, logPrinter(ids));
     }
   }
   const stopped = await supervisor.finished.promise;
   unfollow?.();
-  // Leaves time to send the last answers.
+  // Leave time to send the last replies on the control port.
   await Promise.race([supervisor.server.shutdown(), pause(CLOSE_WITHIN_MS)]);
   if (!started.ok && !isInterrupted) {
     throw new Error(`${started.text}\nthe cluster did not start, and all replicas were stopped`);
@@ -128,7 +128,7 @@ export function logPrinter(ids: readonly string[]): (line: { id: string; text: s
   return ({ id, text }) => print(`${colorOf(id)(`${id.padEnd(width)} |`)} ${text}`);
 }
 
-/** Runs the replicas of one data directory, and answers on the control port. */
+/** Runs the replicas of one local cluster, and serves requests on the control port. */
 class Supervisor {
   /** Resolves when `stop` without ids has stopped all replicas. */
   readonly finished = Promise.withResolvers<ControlReply>();
@@ -137,7 +137,10 @@ class Supervisor {
   readonly server = serveControl(this.#token, (verb, ids) => this.run(verb, ids));
   #stopped: Promise<ControlReply> | undefined;
 
-  /** `report` gets a line for the user when a replica has a problem. Requires: the directory was claimed. */
+  /**
+   * `report` is called with a message for the user when a replica has a problem. Requires: `claimDirectory`
+   * has succeeded.
+   */
   constructor(readonly setup: ClusterSetup, readonly report: (line: string) => void) {
     const { config, clusterCommand } = setup;
     const onEnd = ({ id, ending }: ReplicaProcess, wasExpected: boolean): void => {
@@ -165,7 +168,7 @@ class Supervisor {
     return reply;
   }
 
-  /** The table of replicas, with one row for each. */
+  /** Formats the status table, with one row per replica. */
   table(): string {
     const { members } = this.setup.config;
     const rows = this.#replicas.map(({ id, state, ending, process, dataDirectory }, index) => {
@@ -186,7 +189,7 @@ class Supervisor {
     return reply;
   }
 
-  /** Applies a verb to these replicas; without ids, to all replicas. */
+  /** Applies a verb to the given replicas, or to all replicas if `ids` is empty. */
   async #each(verb: string, ids: readonly string[] = []): Promise<ControlReply> {
     const chosen = this.#replicas.filter(({ id }) => ids.length === 0 || ids.includes(id));
     // `start` first reports the replicas that are already running.
@@ -201,8 +204,8 @@ class Supervisor {
   }
 
   /**
-   * Applies a verb to one replica. Resolves to a line for the user. Rejects if the verb fails, or does
-   * not fit the state of the replica.
+   * Applies a verb to one replica. Resolves to a message for the user. Rejects if the verb fails or is not
+   * allowed in the replica's current state.
    */
   async #act(verb: string, replica: ReplicaProcess): Promise<string> {
     const { id, state } = replica;
@@ -235,7 +238,8 @@ class Supervisor {
     this.#save();
     await started.catch((error) => {
       if (replica.exitCode !== EXIT_DAMAGED) throw error;
-      // `--rebuild` is a flag of a single replica. Moving the data directory has the same effect.
+      // `--rebuild` works only when a replica is started on its own. Moving the data directory has the same
+      // effect.
       const move = `mv ${typedPath(replica.dataDirectory)} ${typedPath(`${replica.dataDirectory}.damaged`)}`;
       throw new Error(
         `${error.message}\nTo rebuild ${replica.id} from the other replicas: ${move}, then start it again`,

@@ -1,9 +1,9 @@
 /**
- * Agrees on the configuration with the other replicas: votes on changes, proposes those that clients request,
- * and lets the replica run with the newest configuration.
+ * Agrees on the cluster configuration with the other replicas: votes on changes, proposes the changes that
+ * clients request, and applies the newest configuration to this replica.
  *
- * The members vote over the client protocol, so that they reach each other even while they run with different
- * configurations. Usually the live member with the lowest id ends each step of a move.
+ * Members vote over the client protocol, so that they can reach each other even while their configurations
+ * differ. The live member with the lowest id usually completes each step of a move of keys.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -39,9 +39,9 @@ import {
   writeConfiguration,
 } from "./configuration_file.ts";
 
-/** Minimum interval between comparisons with other members, and between checks of a move. */
+/** Minimum interval between polls for a newer configuration, and between progress checks of a move. */
 const LOOK_INTERVAL_MS = 500;
-/** While all members are connected and there is no move, only one in this many comparisons is made. */
+/** While all members are connected and no move is in progress, only one in this many polls runs. */
 const IDLE_LOOKS = 20;
 const ANSWER_MS = 2000;
 /** Time limit for the live member with the next lower id to apply a configuration. */
@@ -54,18 +54,18 @@ const PROPOSE_PAUSE_MS = 100;
 /** Time limit for the other voters to accept a change that a majority has accepted; see `#askTogether`. */
 const GATHER_MS = 500;
 
-/** Maximum number of attempts in a row to recover a vote. */
+/** Maximum number of consecutive attempts to recover this replica's voting state. */
 const RECOVERIES_MAX = 4;
 
-/** Asks a voter; undefined if there is no answer. */
+/** Sends a question to a voter. Resolves to undefined if the voter does not answer. */
 type Ask = (voter: string, question: Question<Agreed>) => Promise<Answer<Agreed> | undefined>;
 
-/** The agreed configuration, as one replica knows it. */
+/** One replica's view of the agreed cluster configuration. */
 export class AgreedConfiguration {
   readonly #id: ReplicaId;
   readonly #directory: string;
   readonly #path: string;
-  /** The data that is stored with the vote. */
+  /** The other fields of the stored configuration, which are written to disk along with the vote. */
   #kept: Omit<StoredConfiguration, "vote">;
   readonly #log: () => Log | undefined;
   #vote: VoterState<Agreed>;
@@ -76,7 +76,7 @@ export class AgreedConfiguration {
   #voted: Promise<unknown> = Promise.resolve();
   /** Resolves when the last call of `#take` has ended. */
   #taken: Promise<void> = Promise.resolve();
-  /** The reason why a step of a move had not ended at this replica's last check, if any. */
+  /** The reason why the current step of a move was unfinished at the last check, if any. */
   #waitsFor: string | undefined;
   #lookCount = 0;
   /**
@@ -105,17 +105,16 @@ export class AgreedConfiguration {
   }
 
   /**
-   * Reads the stored configuration. `file`, the cluster file at `path`, is used instead if none is stored, or
-   * if `isEdited` returns true. But if the directory is new, or if the file does not contain this replica, a
-   * changed configuration of the other members is used instead of the file. With `isRebuilt` the replica
-   * starts with a new directory.
+   * Reads the stored configuration. Uses `file`, the cluster file at `path`, instead if none is stored or
+   * `isEdited` returns true. If the directory is new or the file does not list this replica, a changed
+   * configuration from the other members overrides the file. `isRebuilt` means the directory will be new.
    */
   static async open(
     { id, dataDirectory, config: file }: Replacement,
     { path, isRebuilt, onWait, log }: {
       readonly path: string;
       readonly isRebuilt: boolean;
-      /** Called when the replica begins to wait until the cluster adds it. */
+      /** Called when the replica starts waiting to be added to the cluster. */
       readonly onWait: (forMs: number) => void;
       readonly log: () => Log | undefined;
     },
@@ -159,11 +158,11 @@ export class AgreedConfiguration {
     return { id: this.#id, dataDirectory: this.#directory, config: this.#running.config };
   }
 
-  /** Sets the process that runs the replica, and starts to look for newer configurations. */
+  /** Sets the process that runs the replica, and starts polling for newer configurations. */
   begin(process: Replaceable): void {
     this.#process = process;
-    // Store the abstention now. Why: the next start finds files in the directory, and would otherwise let
-    // this replica vote.
+    // Store the abstention now. Why: after a restart the directory is no longer empty, so this replica would
+    // otherwise be allowed to vote.
     if (this.#vote.abstains) {
       void this.#inTurn(async () => {
         await Deno.mkdir(this.#directory, { recursive: true, mode: 0o700 });
@@ -173,7 +172,7 @@ export class AgreedConfiguration {
     Deno.unrefTimer(setInterval(() => void this.#look(), LOOK_INTERVAL_MS));
   }
 
-  /** Answers a request of a client or of another member. */
+  /** Handles a configuration request from a client or another member. */
   readonly answer = async (request: ConfigRequest): Promise<Result<Reply, Failure>> => {
     if (request.op !== "configure" && request.from !== undefined && this.#process?.isCutFrom(request.from)) {
       return fail({ code: "unavailable", message: `a fault cuts ${request.from} off from ${this.#id}` });
@@ -188,7 +187,7 @@ export class AgreedConfiguration {
         if (question === undefined) {
           return fail({
             code: "malformed_request",
-            message: "the question about the configuration is malformed",
+            message: "the configuration vote request is malformed",
           });
         }
         return ok({ kind: "voted", answer: { ...await this.#answer(question) } });
@@ -208,7 +207,7 @@ export class AgreedConfiguration {
     };
   }
 
-  /** Proposes a change, if it is possible and the configuration is still the one that the client saw. */
+  /** Proposes a change if it is valid and the configuration has not changed since the client read it. */
   async #configure(
     { number, content, gone }: Extract<ConfigRequest, { op: "configure" }>,
   ): Promise<Result<Reply, Failure>> {
@@ -233,7 +232,7 @@ export class AgreedConfiguration {
     }
     for (const member of next.value.members) {
       const before = config.members.find(({ id }) => id === member.id) ?? member;
-      // The HTTP address cannot change either. Why: the process listens on that address until it ends, so
+      // The HTTP address cannot change either. Why: the process listens on that address until it exits, so
       // that clients stay connected.
       const changed = placeText(before) !== placeText(member)
         ? "address"
@@ -245,7 +244,7 @@ export class AgreedConfiguration {
     return this.#process?.problemOf(next.value);
   }
 
-  /** Proposes the configuration after `chosen`. Returns the failure, if any. */
+  /** Proposes `value` as the successor of `chosen`. Returns the failure, if any. */
   async #propose(chosen: Known, value: Agreed): Promise<Failure | undefined> {
     const voters = votersOf(chosen.value);
     let round = (this.#vote.promised?.round ?? 0) + 1;
@@ -303,8 +302,8 @@ export class AgreedConfiguration {
   };
 
   /**
-   * Returns a variant of `#ask` that tells replicas about a chosen change only after each voter has answered
-   * the proposal or failed, or a time limit has passed. Why: a replica that accepts a change holds its
+   * Returns a variant of `#ask` that announces a chosen change only after every voter has answered the
+   * proposal or failed, or `GATHER_MS` has passed. Why: a replica that accepts a change holds client
    * requests, which could otherwise fail while other replicas restart.
    */
   #askTogether(): Ask {
@@ -318,8 +317,7 @@ export class AgreedConfiguration {
   }
 
   /**
-   * The reply of a member; undefined if the request fails, or if an injected fault blocks the link to the
-   * member.
+   * Sends a request to a member. Returns undefined if the request fails or an injected fault blocks the link.
    */
   async #askMember(member: ReplicaId, request: Request): Promise<Reply | undefined> {
     if (this.#process?.isCutFrom(member)) return undefined;
@@ -335,21 +333,21 @@ export class AgreedConfiguration {
       if (state === before) return answer;
       if (!await this.#store(state)) return { chosen: before.chosen, isGranted: false };
       if (question.kind === "learn") this.#taken = this.#taken.then(() => this.#take());
-      // Hold client requests. Why: until all replicas have changed, requests that need several replicas could
-      // fail.
+      // Hold client requests. Why: until all replicas have applied the change, requests that need several
+      // replicas could fail.
       else if (question.kind === "accept" && this.#isDisturbing(question.value)) void this.#process?.hold();
       return answer;
     });
   }
 
-  /** Runs work that reads or changes the vote, as soon as all earlier work of this kind has ended. */
+  /** Runs `work` after all earlier calls have finished, which serializes access to the vote. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#voted.then(work);
     this.#voted = turn.catch(() => {});
     return turn;
   }
 
-  /** Stores a vote; false if this fails, for example because the disk is full. */
+  /** Stores a vote. Returns false if the write fails, for example because the disk is full. */
   async #store(vote: VoterState<Agreed>): Promise<boolean> {
     try {
       const stored = withVote(this.#kept, vote);
@@ -363,15 +361,13 @@ export class AgreedConfiguration {
     }
   }
 
-  /** Whether replicas with the current and the next configuration refuse each other. */
+  /** Whether replicas on the current and the next configuration would reject each other's connections. */
   #isDisturbing(agreed: Agreed): boolean {
     const next = configOf(agreed);
     return next.ok && JSON.stringify(digestOf(next.value)) !== JSON.stringify(digestOf(this.#running.config));
   }
 
-  /**
-   * Runs the replica with the newest configuration. Ends the process if the cluster has removed the replica.
-   */
+  /** Applies the newest configuration. Ends the process if the cluster has removed this replica. */
   async #take(): Promise<void> {
     const { number, value } = this.#vote.chosen;
     const { config: before } = this.#running;
@@ -389,7 +385,7 @@ export class AgreedConfiguration {
       // The replicas restart one at a time. Why: the other replicas serve requests meanwhile.
       if (!this.#isDisturbing(value)) await this.#turnOf(number);
       const { isRefused } = await this.#process.replace({ ...this.start, config });
-      // The replica still runs with the former configuration.
+      // The new configuration was refused, so the replica keeps the old one.
       if (isRefused) return;
     }
     this.#running = { number, config };
@@ -427,8 +423,8 @@ export class AgreedConfiguration {
   }
 
   /**
-   * Tries to restore a missing vote, and asks another member for a newer configuration, though less often
-   * when idle. If no live member has a lower id, also checks whether the current step of a move has ended.
+   * Tries to recover a lost vote, and polls another member for a newer configuration (less often when idle).
+   * If no live member has a lower id, also checks whether the current step of a move has finished.
    */
   async #look(): Promise<void> {
     if (this.#isLooking) return;
@@ -452,8 +448,8 @@ export class AgreedConfiguration {
   }
 
   /**
-   * Lets a replica with a new directory vote. If the directory is as old as the cluster, the replica has
-   * forgotten no vote. Otherwise all other voters must answer first.
+   * Allows a replica with a new data directory to vote. If the directory dates from the cluster's bootstrap,
+   * the replica cannot have lost a vote. Otherwise all other voters must answer first.
    */
   async #recoverVote(alive: readonly ReplicaId[]): Promise<void> {
     const { chosen } = this.#vote;
@@ -492,6 +488,6 @@ function changedMeanwhile(number: number): Failure {
     code: "conflict",
     message:
       `the replica's newest configuration is number ${number}, and the change is based on another one; ` +
-      "look at it with quartet client config, and try again",
+      "check it with quartet client config, and try again",
   };
 }

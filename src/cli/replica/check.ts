@@ -1,6 +1,6 @@
 /**
- * `quartet replica --check`: finds problems before a start, on this machine and on the peers.
- * The check does not disturb a running replica, writes only temporary files, and removes them.
+ * `quartet replica --check`: looks for problems on this machine and its peers before a replica starts. The
+ * check does not disturb a running replica, and writes only temporary files, which it removes.
  * @module
  */
 import { dirname } from "@std/path";
@@ -17,7 +17,7 @@ import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./
 import { checkListen } from "./listen_check.ts";
 import { checkPeer, type PeerCheck } from "./peer_check.ts";
 
-/** Options of the start to check. */
+/** The startup options to check. */
 export interface StartOptions {
   /** Path of the cluster file. */
   readonly path: string;
@@ -27,7 +27,7 @@ export interface StartOptions {
   readonly isInsecure: boolean;
 }
 
-/** Runs the checks. Without a valid file and id, the later ones are skipped. */
+/** Runs the checks. Skips the remaining checks if the cluster file or the replica id is invalid. */
 export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const { path, id } = options;
   const loaded = await loadConfigFile(path);
@@ -61,7 +61,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   }
   const directory = await checkDirectory(dataDirectory, config, id);
   findings.push(...directory.findings);
-  // A directory of another replica has its own finding.
+  // A data directory that belongs to another replica has already been reported as a failure.
   if (!agreed.ok && directory.findings.every(({ level }) => level !== "fail")) {
     findings.push(failing("config", ...splitWayOut(agreed.failure, ""), FAIL_EXIT.change));
   }
@@ -94,7 +94,7 @@ export function idProblem(id: string | undefined, { members }: ClusterConfig, pa
     `replicas in ${path}: ${members.map((member) => member.id).join(" ")}`;
 }
 
-/** The fix for a problem of the cluster file, if its message names none. */
+/** The fix to suggest for a problem in the cluster file, if the error message suggests none. */
 function mendOf(problem: string): string {
   if (isNoFile(problem)) return "name the cluster file with --config FILE";
   return /: missing\b/.test(problem) ? "add it" : "correct that line";
@@ -135,7 +135,7 @@ async function checkPort(self: Member, config: ClusterConfig, path: string): Pro
   return failing("port", `${self.id} is already running`, "stop it first", FAIL_EXIT.passes);
 }
 
-/** Reports a replica with this id that seems to run elsewhere: not here, but peers see it alive. */
+/** Reports a duplicate id: the replica is not running here, but its peers see it as alive. */
 function duplicateFindings(id: string, peers: readonly PeerCheck[]): Finding[] {
   const witnesses = peers.flatMap(({ answer }) =>
     answer?.status.peers.some((peer) => peer.id === id && peer.alive) ? [answer.id] : []

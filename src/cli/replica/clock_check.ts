@@ -1,6 +1,6 @@
 /**
- * Compares the clocks of this and other replicas with their median, as `status` does. If there is only one
- * other replica, compares the two clocks.
+ * Compares each replica's clock with the median of all clocks, as `status` does. If there is only one other
+ * replica, compares the two clocks directly.
  * @module
  */
 import { spanText } from "../../base/span_text.ts";

@@ -157,7 +157,8 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   if (!agreed.ok) {
     const isMember = config.value.members.some((member) => member.id === id);
     if (!isMember) throw new UsageError(idProblem(id, config.value, path));
-    // Why: the agreed configuration in the directory of another replica may not contain this replica.
+    // Check the directory's owner first. Why: another replica's directory may hold a configuration that does
+    // not list this replica.
     throw new UsageError(
       await foreignProblem(dataDirectory, { cluster: config.value.cluster, id }) ?? agreed.failure,
     );
@@ -173,7 +174,10 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   });
 }
 
-/** The error if a data directory belongs to another replica; undefined if not, or if its owner is unknown. */
+/**
+ * The error message if the data directory belongs to another replica. Undefined if the directory belongs to
+ * this replica or its owner is unknown.
+ */
 async function foreignProblem(
   directory: string,
   who: { readonly cluster: string; readonly id: string },
@@ -230,7 +234,7 @@ async function runReplica(
     readonly path: string;
     readonly warning?: string | undefined;
     readonly onLog?: (log: HostLog) => void;
-    /** The options with which the configuration can change while the replica runs. */
+    /** The hooks that let the configuration change while the replica runs. */
     readonly changes: Pick<ProcessOptions, "view" | "configure" | "onReplaceable">;
   },
 ): Promise<number> {
@@ -299,10 +303,10 @@ function tryAddresses(config: ClusterConfig, id: string): void {
   }
 }
 
-/** Renames the data directory, so that the replica starts empty and is refilled by the others. */
+/** Renames the data directory, so that the replica starts empty and is rebuilt from the other replicas. */
 async function setAside(directory: string, log: HostLog, checkStart: () => void): Promise<void> {
   if (!(await isDirectory(directory))) return;
-  // Why: the directory of a running replica must not be renamed.
+  // Lock the directory first. Why: the directory of a running replica must not be renamed.
   const disk = await openLockedDisk(directory);
   try {
     // Why: if the port is in use, the start fails, and the data must stay where it is.
@@ -320,7 +324,7 @@ async function isDirectory(path: string): Promise<boolean> {
   try {
     return (await Deno.stat(path)).isDirectory;
   } catch (cause) {
-    // An error of the operating system has a code: the path does not exist, or cannot be read.
+    // An operating system error has a code, and means that the path does not exist or cannot be read.
     if ((cause as { readonly code?: string }).code !== undefined) return false;
     throw cause;
   }
