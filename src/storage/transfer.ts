@@ -1,9 +1,9 @@
-/** Complete reads and writes on a disk whose calls may transfer fewer bytes than requested. @module */
+/** Reads and writes whole buffers, continuing after short reads and short writes. @module */
 import { assert } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
 
-/** Writes bytes, and returns how many were written: fewer than given only if the disk is full. */
+/** Writes as many bytes as fit, and returns their number. The write is short only if the disk is full. */
 export function writeWhatFits(file: DiskFile, bytes: Uint8Array, offset: number): number {
   let count = 0;
   try {
@@ -49,7 +49,7 @@ export async function readAll(
   return readPart(file, offset, Math.min(bytesMax, Math.max(0, await file.size() - offset)));
 }
 
-/** Removes a file; false if it does not exist. */
+/** Removes a file. Returns false if it does not exist. */
 export async function removeIfThere(disk: Disk, name: string): Promise<boolean> {
   if (!(await disk.list()).includes(name)) return false;
   await disk.remove(name);

@@ -1,9 +1,9 @@
 /**
  * Bloom filters, which rule out most keys that a table does not contain, without reading its data blocks.
  *
- * **Idea.** For each key some bits are set, at positions that are computed from hashes of the key. A key
- * whose bits are not all set is not in the table. With b bits per key and k = b · ln 2 hashes,
- * (1 − e^(−k/b))^k of the absent keys seem present: 0.8 % for 10 bits.
+ * **Idea.** Each key sets a few bits, at positions computed from hashes of the key. A key whose bits are not
+ * all set is not in the table. With b bits per key and k = b · ln 2 hashes, the false positive rate is (1 −
+ * e^(−k/b))^k, or 0.8 % for 10 bits.
  *
  * Disk format: never change `hashOf` or the positions of the bits.
  *
@@ -17,7 +17,7 @@ import { type Block, BLOCK_HEADER_BYTES, sealBlock } from "./block.ts";
 /** The natural logarithm of 2. */
 const LN_2 = 0.6931471805599453;
 
-/** Number of keys that are added to a filter between two pauses. */
+/** Number of keys that are added to a filter between calls to `pause`. */
 const PAUSE_KEYS = 16_384;
 
 /** Two hashes of a key, of 32 bits each. */
@@ -45,14 +45,14 @@ function mix(hash: number): number {
   return (hash ^ hash >>> 16) >>> 0;
 }
 
-/** The number of hashes with the fewest false positives. */
+/** The number of hash functions that minimises the false positive rate. */
 export function hashCount(bitsPerKey: number): number {
   return Math.max(1, Math.min(30, Math.round(bitsPerKey * LN_2)));
 }
 
 /**
- * Builds the filter block of a table. `hashes` has both hashes of each key. Calls `pause` regularly, so that
- * other work continues.
+ * Builds the filter block of a table. `hashes` holds both hashes of each key. Calls `pause` regularly, so
+ * that other work can run.
  */
 export async function filterBlock(
   table: number,
@@ -77,7 +77,7 @@ export async function filterBlock(
   return bytes;
 }
 
-/** Whether a table may contain this key. Requires: a block that `filterBlock` made. */
+/** Whether a table may contain the key with this hash. Requires: the block was built by `filterBlock`. */
 export function mayContain({ bytes, count }: Block, { first, second }: KeyHash): boolean {
   const bits = 8 * (bytes.length - BLOCK_HEADER_BYTES);
   let hash = first;
@@ -89,7 +89,7 @@ export function mayContain({ bytes, count }: Block, { first, second }: KeyHash):
   return true;
 }
 
-/** Maps a hash to one of `bits` positions by multiplication. Why: a remainder takes several times longer. */
+/** Maps a hash to one of `bits` positions by multiplication. Why: a modulo is several times slower. */
 function placeIn(bits: number, hash: number): number {
   return Math.floor(hash / 0x1_0000_0000 * bits);
 }

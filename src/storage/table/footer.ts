@@ -9,7 +9,7 @@ import { bytesOf, type ByteString, byteString } from "../../base/bytes.ts";
 import { getUint64, putUint64 } from "../log/frame.ts";
 import { BLOCK_HEADER_BYTES, type Place, sealBlock } from "./block.ts";
 
-/** Size of the last field of a table: the length of the footer, twice, so that damage is detected. */
+/** Size of the tail of a table file, which stores the footer length twice so that damage can be detected. */
 export const TAIL_BYTES = 8;
 
 /** The fields of a footer. */
@@ -17,7 +17,10 @@ export interface Footer {
   /** Number of entries, including those for removed keys. */
   readonly entryCount: number;
   readonly deletedCount: number;
-  /** The last frame of the log that the table includes; 0 if the table replaces a damaged one. */
+  /**
+   * The sequence number of the last WAL frame that the table includes, or 0 if the table replaces a damaged
+   * table.
+   */
   readonly sequence: number;
   /** The number of bytes that the largest entry would take in a frame. */
   readonly entryBytesMax: number;
@@ -31,7 +34,7 @@ export interface Footer {
 
 const FIXED_BYTES = 72;
 
-/** Encodes a footer with its tail. */
+/** Encodes a footer, followed by two copies of its length. */
 export function encodeFooter(table: number, footer: Footer): Uint8Array {
   const { first, last, index, filter } = footer;
   const length = BLOCK_HEADER_BYTES + FIXED_BYTES + first.length + last.length;

@@ -1,5 +1,6 @@
 /**
- * A table: a file of sorted entries that never changes. `table_writer.ts` writes it; see FORMAT.md.
+ * Reads a table: an immutable file of sorted entries. `table_writer.ts` writes tables, and FORMAT.md shows
+ * their layout.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -14,22 +15,25 @@ import type { Cache } from "../../base/cache.ts";
 import { decodeFooter, type Footer, footerLength, TAIL_BYTES } from "./footer.ts";
 import { decodePlace, tableName } from "./table_writer.ts";
 
-/** Blocks of all tables, by table and offset. */
+/** A cache of the blocks of all tables, keyed by table number and offset. */
 export type BlockCache = Pick<Cache<number, Block>, "get" | "set">;
 
 /** Greater than any offset in a cache key. */
 const OFFSET_END = 2 ** 36;
-/** Cache keys contain the table number modulo this number, so `#cached` checks the table of each block. */
+/**
+ * Cache keys hold the table number modulo `NUMBERS` and can collide, so `#cached` checks which table a block
+ * belongs to.
+ */
 const NUMBERS = 2 ** 17;
 
 /** A value that takes more than this share of its block is returned as a view. Smaller ones are copied. */
 const SHARED_PART = 0.5;
 
-/** Counters of gets. */
+/** Statistics about key lookups in tables. */
 export interface ReadCounters {
   /** Data blocks that a get needed, from the cache or the disk. */
   blocks: number;
-  /** Gets that read a block because the filter wrongly reported the key. */
+  /** Lookups that read a block because of a false positive in the bloom filter. */
   falsePositives: number;
 }
 
@@ -41,8 +45,8 @@ export class Table {
   /** Size of the file. */
   readonly bytes: number;
   /**
-   * Approximate bytes of values in older tables that this table replaces or removes. Not stored: 0 when an
-   * existing table is opened.
+   * Approximate bytes of values in older tables that this table replaces or removes. The number is not stored
+   * on disk, so it is 0 after a restart.
    */
   hiddenBytes = 0;
   readonly #file: DiskFile;
@@ -57,7 +61,7 @@ export class Table {
     this.#cache = cache;
   }
 
-  /** Opens a table. Throws `CorruptionError` if its beginning or its end is damaged. */
+  /** Opens a table. Throws `CorruptionError` if its header or footer is damaged. */
   static async open(disk: Disk, number: number, cache: BlockCache): Promise<Table> {
     const name = tableName(number);
     const file = await disk.open(name);
@@ -92,7 +96,7 @@ export class Table {
     return this.footer.last;
   }
 
-  /** Whether the table may contain the key with this hash. False only if it does not. */
+  /** Whether the table may contain the key with this hash. There are no false negatives. */
   mayContain(hash: KeyHash): boolean {
     return mayContain(this.#cached(this.footer.filter), hash);
   }
@@ -115,7 +119,7 @@ export class Table {
       : value.slice();
   }
 
-  /** A cursor at the first key that is not less than `begin`. `isOnce`: the blocks are not worth caching. */
+  /** A cursor at the first key that is not less than `begin`. With `isOnce`, data blocks bypass the cache. */
   from(begin: ByteString, { isOnce = false } = {}): TableCursor {
     const read = isOnce ? (place: Place) => this.#read(place) : (place: Place) => this.#cached(place);
     return new TableCursor(this.#cached(this.footer.index), read, begin);
@@ -130,7 +134,7 @@ export class Table {
     for (const { place } of this.places()) yield this.#read(place).bytes.length;
   }
 
-  /** The data blocks, with their last keys. */
+  /** Yields the position and the last key of each data block. */
   *places(): Iterable<{ readonly place: Place; readonly last: ByteString }> {
     const cursor = this.#read(this.footer.index).from("" as ByteString);
     for (; cursor.key !== undefined; cursor.next()) {

@@ -33,11 +33,11 @@ export function tableNumbers(names: readonly string[]): number[] {
 export interface TableOptions {
   readonly table: number;
   readonly bitsPerKey: number;
-  /** The last frame of the log that the table includes. */
+  /** The sequence number of the last WAL frame that the table includes. */
   readonly sequence: number;
 }
 
-/** One unfinished table. Its methods throw `DiskFullError`; the caller then removes the file. */
+/** Writes one table. If a method throws `DiskFullError`, the caller must remove the file. */
 export class TableWriter {
   readonly #file: DiskFile;
   readonly #options: TableOptions;
@@ -78,7 +78,7 @@ export class TableWriter {
     return this.#end + this.#block.bytes;
   }
 
-  /** Whether `sync` should be called before further entries. */
+  /** Whether `sync` should be called before more entries are added. */
   get isSyncDue(): boolean {
     return this.#end - this.#syncedEnd >= SYNC_BYTES;
   }
@@ -86,8 +86,8 @@ export class TableWriter {
   /** Adds an entry. Requires: the key is greater than the last one. */
   add(key: ByteString, value: Uint8Array): void {
     const isFull = this.#block.bytes + key.length + value.length > BLOCK_BYTES;
-    // All keys of a block have the same first byte. Why: that byte is the kind of the key, and only one kind
-    // should be lost with a damaged block.
+    // All keys of a block have the same first byte. Why: that byte identifies the kind of key, and a damaged
+    // block should lose keys of only one kind.
     if (this.#block.bytes > 0 && (isFull || key.charCodeAt(0) !== this.#last.charCodeAt(0))) this.#endBlock();
     this.#block.add(key, value);
     if (this.#entryCount === 0) this.#first = key;
@@ -111,7 +111,7 @@ export class TableWriter {
     const before = this.#syncing;
     this.#syncedEnd = this.#end;
     this.#syncing = this.#file.sync();
-    // `finish` or the next call reports an error, unless the table is abandoned.
+    // An error is reported by `finish` or by the next `sync`, unless the table is abandoned.
     this.#syncing.catch(() => {});
     await before;
   }

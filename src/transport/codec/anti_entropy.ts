@@ -72,7 +72,7 @@ function parseCompare(round: number, input: Fields): CompareMessage | undefined 
   const { keyspace, width, parts, ranges, hashes } = input;
   if (!isName(keyspace) || !isCount(width) || !isCount(parts)) return undefined;
   if (!isCountList(ranges, REPAIR_RANGES_MAX) || typeof hashes !== "string") return undefined;
-  // Checks the length first. Why: matching a text of any length would cost too much.
+  // Checks the length first. Why: running the regular expression on an unbounded string would be too slow.
   if (hashes.length > 11 * REPAIR_COMPARISONS_MAX || !HASHES.test(hashes)) return undefined;
   return { type: "compare", round, keyspace, width, parts, ranges, hashes };
 }

@@ -19,7 +19,7 @@ export function parseCollection(input: unknown): CollectionAccount | undefined {
   return present({ layout, promise, floors, foreign, wants: flag(wants), agreed });
 }
 
-/** Whether `value` is a stamp, or 0, which means no promise. */
+/** Whether `value` is a stamp, or 0 for a member that has promised no stamp. */
 function isPromise(value: unknown): value is number {
   return isCount(value) && (value === 0 || isStamp(value));
 }

@@ -1,5 +1,5 @@
 /**
- * Parses keys with their versions, a part of many messages between replicas. Wire format: only append.
+ * Parses keys and their versions, which many messages between replicas contain. Wire format: only append.
  * @module
  */
 import { SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";

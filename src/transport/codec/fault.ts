@@ -11,7 +11,7 @@ import { isCount, isFields, isNameList, isPlain, refuseField } from "./fields.ts
 
 const KINDS_ALLOWED = "cut, delay, drop, pause, skew";
 
-/** Parses the fault in a request. A failure names the wrong field. */
+/** Parses the fault in a request. A failure names the invalid field. */
 export function parseFault(input: unknown): Result<Fault, Failure> {
   if (!isFields(input)) return refuseField("fault", input, 'an object such as {"kind":"pause"}');
   const { kind, peers, way, delay_ms, percent, skew_ms } = input;

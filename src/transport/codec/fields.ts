@@ -1,4 +1,7 @@
-/** Checks untrusted JSON for all parsers, and describes wrong values in error messages. @module */
+/**
+ * Validation helpers that all parsers use for untrusted JSON. Also formats invalid values for error messages.
+ * @module
+ */
 import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { MEMBERS_MAX } from "../../protocol/limits.ts";
@@ -8,10 +11,10 @@ import type { VersionName } from "../../protocol/version_name.ts";
 /** An object from `JSON.parse`, with unchecked fields. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Maximum number of characters of a wrong value that an error message shows by default. */
+/** By default, an error message shows at most this many characters of an invalid value. */
 const SHOWN_CHARS_MAX = 40;
 
-/** Maximum number of fields of a wrong object that an error message shows. */
+/** An error message shows at most this many fields of an invalid object. */
 const SHOWN_FIELDS_MAX = 4;
 /** Maximum length of a name in characters. Names in a configuration are shorter. */
 const NAME_CHARS_MAX = 64;
@@ -43,8 +46,8 @@ export function isName(value: unknown): value is string {
 }
 
 /**
- * Whether `value` consists of 1 to 300 printable ASCII characters without spaces. Used for texts that prompts
- * and tables show, such as ids and addresses.
+ * Whether `value` consists of 1 to 300 printable ASCII characters without spaces. Used for strings that are
+ * printed in a terminal, such as ids and addresses.
  */
 export function isPlain(value: unknown): value is string {
   return typeof value === "string" && PLAIN.test(value);
@@ -100,7 +103,7 @@ export function isTrue(value: unknown): value is true {
   return value === true;
 }
 
-/** Converts a flag to its form in parsed objects: true or absent. */
+/** Normalises a flag: keeps `true`, and turns any other value into undefined. */
 export function flag(value: unknown): true | undefined {
   return value === true || undefined;
 }
@@ -112,7 +115,7 @@ export function present<const T extends object>(fields: T): T {
   return result as T;
 }
 
-/** A short text for a value in an error message. Nested values are not shown. */
+/** Formats a value briefly for an error message. The contents of arrays and objects are not shown. */
 export function show(value: unknown, charsMax: number = SHOWN_CHARS_MAX): string {
   if (Array.isArray(value)) return `an array of length ${value.length}`;
   if (typeof value === "object" && value !== null) return "an object";
@@ -121,14 +124,14 @@ export function show(value: unknown, charsMax: number = SHOWN_CHARS_MAX): string
   return `${JSON.stringify(value.slice(0, charsMax))}… (${value.length} characters)`;
 }
 
-/** The first fields of an object, each as `show` returns it. */
+/** Formats the first few fields of an object with `show`. */
 function showFields(fields: Fields): string {
   const entries = Object.entries(fields);
   const shown = entries.slice(0, SHOWN_FIELDS_MAX).map(([name, value]) => `${show(name)}: ${show(value)}`);
   return `{${[...shown, ...(entries.length > shown.length ? ["…"] : [])].join(", ")}}`;
 }
 
-/** The failure for one field: its name, the value received, and the values allowed. */
+/** Builds the failure for an invalid field. The message has the name, the value and the allowed values. */
 export function wrongField(name: string, value: unknown, allowed: string): Failure {
   const found = value === undefined
     ? "is missing"
@@ -136,7 +139,7 @@ export function wrongField(name: string, value: unknown, allowed: string): Failu
   return { code: "malformed_request", message: `"${name}" ${found}; allowed: ${allowed}` };
 }
 
-/** The failure of `wrongField` as a result. */
+/** Like `wrongField`, but wraps the failure in a `Result`. */
 export function refuseField(name: string, value: unknown, allowed: string): Result<never, Failure> {
   return fail(wrongField(name, value, allowed));
 }

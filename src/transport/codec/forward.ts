@@ -1,6 +1,6 @@
 /**
- * Requests that one replica forwards to another, and their replies. Both have the format that clients use,
- * but no id, and go through the same parsers.
+ * Encodes and parses the requests that one replica forwards to another, and their replies. Both use the
+ * client format without an id, and go through the same parsers as client traffic.
  *
  * Wire format: only append.
  * @module
@@ -19,7 +19,7 @@ export function encodeForwarded({ round, reply }: ForwardedMessage): string {
 
 /**
  * Parses a forwarded request; undefined if it is malformed or has no keyspace. A request for one key must
- * also have a level, unless it is a watch.
+ * also have a consistency level, unless it is a watch.
  */
 export function parseForward(round: number, { life, request: input }: Fields): ForwardMessage | undefined {
   if (!isCount(life) || !isFields(input)) return undefined;
@@ -30,8 +30,8 @@ export function parseForward(round: number, { life, request: input }: Fields): F
 }
 
 /**
- * Parses the reply to a forwarded request; undefined if it is malformed, or if a forwarded request cannot
- * have this reply.
+ * Parses the reply to a forwarded request. Returns undefined if the reply is malformed, or is of a kind that
+ * no forwarded request produces.
  */
 export function parseForwarded(round: number, { reply: input }: Fields): ForwardedMessage | undefined {
   const result = decodeReply(input)?.result;
@@ -56,16 +56,16 @@ export function parseForwarded(round: number, { reply: input }: Fields): Forward
 const NUMBER_CHARS_MAX = 20;
 
 /**
- * Whether a reply certainly answers a get. A short value may be the result of an increment that was applied,
- * so such a reply must not be replaced by a definite failure.
+ * Whether a reply can only be the answer to a get. A short value may instead be the result of an increment
+ * that was applied, so such a reply must not be replaced by a definite failure.
  */
 export function isRead(reply: Reply): boolean {
   return reply.kind === "value" && (reply.value.length > NUMBER_CHARS_MAX || reply.siblings !== undefined);
 }
 
 /**
- * The failure to send instead of a reply that certainly answers a get or a watch; undefined for other
- * replies. The failure is definite, because a get or watch changes nothing.
+ * Returns an `overloaded` failure to send in place of the reply to a get or a watch, or undefined if the
+ * reply may belong to another operation. The failure is definite, because a get or a watch changes nothing.
  */
 export function shortForwarded(
   { round, reply }: ForwardedMessage,

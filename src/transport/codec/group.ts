@@ -1,6 +1,6 @@
 /**
  * Parses messages between the members of a Raft group from untrusted JSON. Entries are checked but not
- * copied, because the parser runs for every copy of every write.
+ * copied, because the parser runs on every follower for every write.
  *
  * Wire format: only append.
  * @module
@@ -15,7 +15,7 @@ import { isExpiryTime, isOrigin } from "../../versions/version.ts";
 import { type Fields, isCount, isFields, isName, isOptional, isTrue, isWireKey, present } from "./fields.ts";
 import { isTransaction } from "./transaction.ts";
 
-/** Limit on the client records in one part of a snapshot. */
+/** Maximum number of client records in one snapshot chunk. */
 const CLIENTS_MAX = 1024;
 
 /** Parses a message of a Raft group; undefined if it is malformed. */

@@ -1,6 +1,6 @@
 /**
- * Messages between replicas on the wire: each line is an array of messages. The codec is hand-written,
- * because it runs for every copy of every write.
+ * Encodes and parses messages between replicas, with one JSON array of messages per line. The codec is
+ * hand-written, because it runs for every write on every replica of the key.
  *
  * Wire format: only append. Most unknown fields are ignored, and messages that cannot be parsed are skipped.
  * @module
@@ -37,9 +37,9 @@ import { type Line, LineSplitter } from "./ndjson.ts";
 import { parseScanMessage, parseScannedMessage } from "./page.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
-/** Limit on the known epochs in one heartbeat. */
+/** Maximum length of `known_epochs` in a heartbeat. */
 const EPOCH_COUNT_MAX = 1024;
-/** Target length of a line with several messages. With short lines, the receiver can start early. */
+/** Target length of a line with several messages. Short lines let the receiver start parsing sooner. */
 const LINE_CHARS_AIM = 64 * 1024;
 /** The most UTF-8 bytes that one UTF-16 unit can take. */
 const BYTES_PER_CHAR_MAX = 3;
@@ -50,7 +50,7 @@ export interface ParsedMessages {
   readonly skippedCount: number;
 }
 
-/** Encodes one message as JSON, once for all its receivers. */
+/** Encodes one message as JSON. The result can be reused for all recipients. */
 export function encodeMessage(message: Message): string {
   if (message.type === "write") return encodeWrite(message);
   if (message.type === "forwarded") return encodeForwarded(message);
@@ -82,7 +82,8 @@ export function joinMessages(encoded: readonly string[], lineBytesMax: number): 
 }
 
 /**
- * Whether a line with only this message is within the limit. Every value that the configuration allows fits.
+ * Whether a line with only this message is at most `lineBytesMax` bytes long. Any value of an allowed size
+ * fits.
  */
 export function fitsLine(encoded: string, lineBytesMax: number): boolean {
   return (encoded.length + 2) * BYTES_PER_CHAR_MAX <= lineBytesMax ||
@@ -113,9 +114,12 @@ export function roundTripMessages(messages: readonly Message[], lineBytesMax: nu
 /** One ASCII line with its newline. */
 const ASCII_LINE = /^[\x20-\x7e]*\n$/;
 
-/** Parses lines with `count` messages as their receiver would. For the simulator and tests. */
+/**
+ * Parses lines as their receiver would, and asserts that they contain `count` messages. Used by the simulator
+ * and tests.
+ */
 export function carryLine(line: string, lineBytesMax: number, count: number): readonly Message[] {
-  // An ASCII line is not converted to bytes and back. Why: the conversion is a third of the cost.
+  // An ASCII line is not converted to bytes and back. Why: the conversion takes a third of the time.
   const isItsBytes = line.length <= lineBytesMax && ASCII_LINE.test(line);
   const carried = isItsBytes
     ? parseMessageLine(line.slice(0, -1))?.messages ?? []

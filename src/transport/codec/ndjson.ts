@@ -1,5 +1,5 @@
 /**
- * Splits a stream of bytes, which arrives in pieces of any size, into lines. Does not parse the lines.
+ * Splits a byte stream, which arrives in chunks of any size, into lines. Does not parse the lines.
  * @module
  */
 import { decodeText } from "../../base/bytes.ts";
@@ -7,21 +7,21 @@ import { decodeText } from "../../base/bytes.ts";
 /** A line without its newline, or null if it is not valid UTF-8. */
 export type Line = string | null;
 
-/** The lines that one piece of input completed. */
+/** The lines that one chunk of input completed. */
 export interface SplitLines {
   /** The completed lines in order, without empty lines. */
   readonly lines: readonly Line[];
-  /** Whether the next line exceeds the limit. Then no more input is accepted. */
+  /** Whether the next line exceeds the length limit. If so, no more input is accepted. */
   readonly isTooLong: boolean;
 }
 
 const NEWLINE = 10;
 const PARTIAL_BYTES_MIN = 1024;
-/** Limit on the size of a kept buffer. A larger buffer is released when its line is complete. */
+/** Maximum size of a buffer that is reused. A larger buffer is released when its line is complete. */
 const PARTIAL_BYTES_KEPT = 64 * 1024;
 const NOTHING = new Uint8Array(0);
 
-/** Splits a stream of bytes into lines. Does not scan a long line again for each new piece. */
+/** Splits a byte stream into lines, without rescanning a long line for each new chunk. */
 export class LineSplitter {
   #lineBytesMax: number;
   /**
@@ -37,7 +37,7 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Changes the limit. The new limit also applies to the incomplete line. */
+  /** Changes the maximum line length. The new limit also applies to the incomplete line. */
   limit(lineBytesMax: number): void {
     this.#lineBytesMax = lineBytesMax;
   }
@@ -113,7 +113,7 @@ export class LineSplitter {
     const size = this.#partialBytes + bytes.length;
     if (size > this.#lineBytesMax) return false;
     if (size > this.#partial.length) {
-      // At least doubles the size. Why: a long line in small pieces would otherwise be copied for each piece.
+      // At least doubles the size. Why: a long line in small chunks would otherwise be copied for each chunk.
       const grown = new Uint8Array(Math.max(PARTIAL_BYTES_MIN, size, 2 * this.#partial.length));
       grown.set(this.#partial.subarray(0, this.#partialBytes));
       this.#partial = grown;
@@ -129,7 +129,7 @@ export class LineSplitter {
     if (this.#partial.length > PARTIAL_BYTES_KEPT) this.#partial = NOTHING;
   }
 
-  /** Decodes all lines at once. Decodes them one by one only if a byte is not valid UTF-8. */
+  /** Decodes all lines at once, or one by one if the bytes are not valid UTF-8. */
   #decode(bytes: Uint8Array, lines: Line[]): void {
     const text = decodeUtf8(bytes);
     if (text !== null) {

@@ -27,7 +27,7 @@ import {
   refuseField,
 } from "./fields.ts";
 
-/** Parses the request for a page. A failure names the wrong field. */
+/** Parses a client's scan request. A failure names the invalid field. */
 export function parseScanRequest(input: Fields): Result<Request, Failure> {
   const { keyspace, prefix, after, limit, level: levelText, keys_only, watch } = input;
   if (!isOptional(keyspace, isName)) {
@@ -45,7 +45,7 @@ export function parseScanRequest(input: Fields): Result<Request, Failure> {
     return refuseField("level", levelText, LEVELS.join(", "));
   }
   if (!isOptional(keys_only, isBoolean)) return refuseField("keys_only", keys_only, "true, false");
-  if (!isOptional(watch, isText)) return refuseField("watch", watch, "a cursor from an answer to a watch");
+  if (!isOptional(watch, isText)) return refuseField("watch", watch, "a cursor that a watch returned");
   return ok(
     present({ op: "scan", keyspace, prefix, after, limit, level, keys_only: flag(keys_only), watch }),
   );
@@ -71,7 +71,7 @@ export function decodePage(input: Fields): Page | undefined {
   return present({ coordinator, keyspace, level, required, copies, entries, more, last });
 }
 
-/** Parses a replica's request for a page; undefined if it is malformed. */
+/** Parses a peer's request for one page of a scan; undefined if it is malformed. */
 export function parseScanMessage(round: number, input: Fields): ScanMessage | undefined {
   const { keyspace, prefix, after, limit, keys_only } = input;
   if (!isName(keyspace) || !isOptional(prefix, isText) || !isPageCount(limit)) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Replies on the wire: each line is one object, with the id of its request if it is known. Wire format: only
- * append.
+ * Encodes and decodes replies: one JSON object per line, with the id of the request if the id is known. Wire
+ * format: only append.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -94,7 +94,8 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
 }
 
 /**
- * Encodes the answers of `put_many`. An answer that repeats the previous answer is encoded as its stamp only.
+ * Encodes the answers of `put_many`. If an answer differs from the previous answer only in its stamp, only
+ * the stamp is encoded.
  */
 function encodeAnswers(answers: readonly Result<Reply, Failure>[]): string {
   return answers.map((answer, at) => {
@@ -116,14 +117,14 @@ function decodeAnswers(input: unknown): Result<Reply, Failure>[] | undefined {
   return answers;
 }
 
-/** The answer to one put of `put_many`; undefined if it is malformed. */
+/** Decodes the answer to one put of `put_many`; undefined if it is malformed. */
 function decodeAnswer(input: Fields): Result<Reply, Failure> | undefined {
   if (input.ok !== true) return decodeFailure(input);
   const receipt = decodeReceipt(input);
   return receipt && ok({ kind: "written", receipt });
 }
 
-/** The answer to a write, with another stamp and copies of its lists. Why: callers may change the lists. */
+/** Clones the answer to a write with a new stamp. The lists are copied too. Why: callers may modify them. */
 function repeated(
   answer: Result<Reply, Failure> | undefined,
   stamp: number,
@@ -155,8 +156,8 @@ function isRepetition(a: Receipt, b: Receipt): boolean {
 let lastHead = { receipt: {} as Partial<Receipt>, text: "" };
 
 /**
- * Encodes a receipt without its first brace, and reuses the text of a recent receipt. Why: `JSON.stringify`
- * alone would encode the same lists of replicas again for each request, and takes three times as long.
+ * Encodes a receipt without its opening brace, reusing the text of a recent receipt. Why: plain
+ * `JSON.stringify` would encode the same lists of replicas for each request, and is three times slower.
  */
 function encodeReceipt(receipt: Receipt): string {
   const { version } = receipt;
@@ -180,7 +181,8 @@ function encodeReceipt(receipt: Receipt): string {
 type RareField = Exclude<keyof Receipt, HeadField | "version">;
 
 /**
- * The fields after the version, taken from a record. Why: the record's type ensures that no field is missing.
+ * The receipt fields that follow `version`. They are listed as the keys of a record. Why: the type checker
+ * then reports a missing field.
  */
 const RARE_FIELDS = Object.keys(
   {
@@ -233,8 +235,8 @@ function encodeFailure(id: WireId | null | undefined, failure: Failure): string 
 }
 
 /**
- * A reply from parsed JSON; undefined if it is malformed. If only the id can be read, the result is an
- * `internal` failure of that request.
+ * Decodes a reply from parsed JSON; undefined if it is malformed. If only the id is readable, returns an
+ * `internal` failure for the request with that id.
  */
 export function decodeReply(input: unknown): ParsedReply | undefined {
   if (!isFields(input)) return undefined;

@@ -1,9 +1,9 @@
 /**
- * Reads lines with replies.
+ * Parses the reply lines that a client receives.
  *
  * Most answers to puts, deletes and gets differ from the previous answer only in the id, the value and the
- * version. Then only these parts are parsed. Why: `JSON.parse` of every line would take a third of the CPU
- * time of a client.
+ * version, so only these parts are parsed. Why: calling `JSON.parse` on every line would take a third of a
+ * client's CPU time.
  * @module
  */
 import { ok } from "../../base/failure.ts";
@@ -13,8 +13,8 @@ import type { Line } from "./ndjson.ts";
 import { decodeReply, type ParsedReply } from "./reply.ts";
 
 /**
- * The text of a receipt before its version, and the decoded receipt. Callers get copies of its lists, because
- * they may change them.
+ * The text of a receipt up to its version, and the decoded receipt. Callers get copies of the receipt's
+ * lists, because they may modify them.
  */
 interface Head {
   readonly text: string;
@@ -22,15 +22,15 @@ interface Head {
 }
 
 const BEGIN = /\{"id":(\d{1,15}),"ok":true,/y;
-/** The end of an answer without rare fields except `created`. */
+/** Matches the end of an answer that has no field after `version`, except perhaps `created`. */
 const END =
   /,"version":\{"stamp":(\d{1,16}),"origin":"([^"\\]+)","wall_ms":(\d{1,16})\}(,"created":true)?\}$/y;
 const VALUE = '"value":"';
-// Inside a text these quotes would be escaped.
+// These delimiters cannot occur inside a JSON string, where their quotes would be escaped.
 const AFTER_VALUE = '","coordinator":';
 const AFTER_HEAD = ',"version":{';
 
-/** Maximum number of origins that a reader keeps. */
+/** Maximum number of origins that a reader caches. */
 const ORIGINS_MAX = 64;
 
 /** Reads the replies of one connection. */
@@ -39,13 +39,13 @@ export class ReplyReader {
   /** Copies of the origins in recent answers. */
   readonly #origins = new Map<string, string>();
 
-  /** The reply in a line; undefined if the line is malformed. */
+  /** Parses the reply in a line; undefined if the line is malformed. */
   read(line: Line): ParsedReply | undefined {
     if (line === null) return undefined;
     return this.#readUsual(line) ?? this.#parse(line);
   }
 
-  /** Reads an answer whose head equals that of the last answer. Undefined if the line has another form. */
+  /** The fast path for an answer whose receipt starts like the previous one. Returns undefined otherwise. */
   #readUsual(line: string): ParsedReply | undefined {
     const head = this.#head;
     BEGIN.lastIndex = 0;
@@ -86,7 +86,7 @@ export class ReplyReader {
     };
   }
 
-  /** A kept copy of an origin. */
+  /** Returns the cached copy of an origin, and caches the origin if it is new. */
   #originOf(text: string): string {
     let origin = this.#origins.get(text);
     if (origin === undefined) {
@@ -114,8 +114,8 @@ export class ReplyReader {
 }
 
 /**
- * A copy of a part of a line. Why: in V8 a part of a text can keep the whole text in memory, here all lines
- * that arrived together. `JSON.parse` makes copies too.
+ * Copies a substring. Why: in V8 a substring can keep its parent string in memory, and here the parent holds
+ * all lines that arrived together. Strings that `JSON.parse` returns are already copies.
  */
 function copyOf(text: string): string {
   return JSON.parse(JSON.stringify(text)) as string;

@@ -1,6 +1,6 @@
 /**
- * Parses requests with a hand-written parser, because it runs for every request. A failure usually names the
- * wrong field and the allowed values.
+ * Parses client requests; the parser is hand-written because it runs for every request. A failure usually
+ * names the invalid field and the allowed values.
  *
  * Wire format: only append.
  * @module
@@ -132,7 +132,7 @@ function parseRequest(input: Fields): ParsedRequest {
   return { isRequest: true, id, request: result.value };
 }
 
-/** The id of the replica that asks; undefined for clients. */
+/** The id of the replica that sent the request; undefined for a client. */
 function askerIn({ from }: Fields): string | undefined {
   return isString(from) ? from : undefined;
 }
@@ -231,8 +231,8 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   }
   const isPlain = trace === undefined && context === undefined && session === undefined && !isLogged &&
     ttl_ms === undefined && keyspace !== undefined;
-  // A fast path for plain requests. Why: busy clients send plain requests, and this path is several times as
-  // fast.
+  // A fast path for requests without extra options. Why: busy clients send such requests, and this path is
+  // several times faster.
   if (isPlain && op !== "put") return ok(level ? { op, key, keyspace, level } : { op, key, keyspace });
   const optional = isPlain
     ? level ? { keyspace, level } : { keyspace }
@@ -260,7 +260,7 @@ function parsePutMany(input: Fields): Result<PutManyRequest, Failure> {
   if (refused !== undefined) {
     return fail({
       code: "malformed_request",
-      message: `put_many has no "${refused}"; send each put on its own`,
+      message: `put_many does not support "${refused}"; send each put on its own`,
     });
   }
   // Keyspace and level are parsed like those of a get.
@@ -349,8 +349,9 @@ function isKeyList(value: unknown): value is readonly WireKey[] {
 const ALWAYS_CHARS_MAX = 8 * 1024;
 
 /**
- * Whether all requests of a line have this operation; false for long lines. Fault requests are served even
- * while the replica is paused, and status requests even when the replica has too many connections.
+ * Whether all requests in a line have the operation `op`. Always false for long lines. Fault requests are
+ * served even while the replica is paused, and status requests even when the replica has too many
+ * connections.
  */
 export function asksOnlyFor(op: "fault" | "status", line: Line): boolean {
   if (line === null || line.length > ALWAYS_CHARS_MAX) return false;

@@ -1,6 +1,6 @@
 /**
- * Parses the conditions and operations of transactions, and checks them in log entries. Wire format: only
- * append.
+ * Parses the conditions and operations of a client's transaction, and validates transactions in Raft log
+ * entries. Wire format: only append.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -57,7 +57,7 @@ export function parseTransaction(input: Fields): Result<Transaction, Failure> {
     });
   }
   for (const [at, item] of (conditions as unknown[]).entries()) {
-    // Unknown fields are refused. Why: a condition that is not checked would be worse than an error.
+    // Unknown fields are rejected. Why: silently ignoring a condition would be worse than an error.
     const isKnown = isCondition(item) && Object.keys(item).length === 2;
     if (!isKnown) return refuseField(`if[${at}]`, item, CONDITION_ALLOWED);
   }

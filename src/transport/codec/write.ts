@@ -1,5 +1,5 @@
 /**
- * Writes between replicas on the wire, and their acknowledgements. Wire format: only append.
+ * Encodes and parses replicated writes and their acknowledgements. Wire format: only append.
  *
  * ```
  * entry  [keyspace, key, stamp, value]  one version, from the `origin` of the message, without further fields

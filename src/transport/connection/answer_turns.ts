@@ -1,9 +1,9 @@
 /**
- * Shares the replica's one thread between its clients: limits the answer bytes in one turn of the event loop,
- * and serves clients with small answers first. This module knows neither connections nor requests.
+ * Shares the replica's single thread among its clients: limits the bytes of answers per turn of the event
+ * loop, and serves clients with small answers first. This module knows neither connections nor requests.
  *
- * Why: Deno seldom polls for new input while it has other work, so a client with a small request would wait
- * for all large answers to other clients.
+ * Why: Deno seldom polls for new input while it has other work, so a client with a small request would
+ * otherwise wait for all large answers to other clients.
  * @module
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
@@ -11,7 +11,8 @@ import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import { OutputTurns } from "./output_turns.ts";
 
 /**
- * Limit on the answer bytes of one turn: a few milliseconds of work. Further requests wait for the next turn.
+ * Maximum bytes of answers per turn of the event loop, which is a few milliseconds of work. Further requests
+ * wait for the next turn.
  */
 const TURN_BYTES_MAX = 512 * 1024;
 /** Cost of a request in addition to its answer, expressed in bytes. */
@@ -19,17 +20,18 @@ const REQUEST_BYTES = 512;
 /** While only one client sends requests, answers up to this size usually do not count towards the limit. */
 const SHORT_BYTES = 1024;
 /**
- * Limit on the expected bytes of large answers in flight. Some of them wait for other replicas, and cost
- * nothing meanwhile.
+ * Limit on the expected bytes of large answers in flight. Some of these requests are waiting for other
+ * replicas, and use no CPU time while they wait.
  */
 const LARGE_BYTES_MAX = 1024 * 1024;
-/** Initial limit on the clients' first requests in flight, because the size of their answers is unknown. */
+/** Initial limit on the requests in flight from new clients, whose answer sizes are not known yet. */
 const FRESH_MAX = 2;
-/** Assumed size of the answer to a first request. */
+/** Assumed size of the answer to a client's first request. */
 const FRESH_BYTES = 64 * 1024;
 
 /**
- * Expected bytes of the next answer to a client. Undefined for a new client, at most until its first answer.
+ * The expected size in bytes of the next answer to a client. Undefined only for a new client that has not had
+ * an answer yet.
  */
 export type Expected = number | undefined;
 
@@ -44,26 +46,30 @@ interface Waiting {
  * turns.
  */
 export class AnswerTurns {
-  /** Decides when each further piece of a large answer is sent. */
+  /** Schedules the remaining chunks of large answers. */
   readonly output: OutputTurns;
   readonly #nextTurn: (wake: () => void) => void;
   readonly #small: Waiting[] = [];
-  /** Clients without an answer so far. */
+  /** Waiting clients that have not had an answer yet. */
   readonly #fresh: Waiting[] = [];
   readonly #large: Waiting[] = [];
   #turnBytes = 0;
   /** The first client of this turn, and whether other clients have requests too. */
   #client: Waiting["begin"] | undefined;
   #isShared = false;
-  /** Expected bytes of the large answers in flight. `sweep` resets them if there was no progress. */
+  /**
+   * Expected bytes of the large answers in flight. `sweep` resets the total if none of them has completed.
+   */
   #largeBytes = 0;
   /**
-   * First requests in flight, and their limit. The limit grows with each small answer to a first request, and
-   * is reset after a large answer.
+   * The number of requests in flight from new clients, and the limit on that number. The limit grows when
+   * such a request gets a small answer, and is reset when it gets a large answer.
    */
   #freshCount = 0;
   #freshMax = FRESH_MAX;
-  /** Whether a large request, and whether a first request, was answered since the last `sweep`. */
+  /**
+   * Whether a large request was answered since the last `sweep`. The next field is the same for new clients.
+   */
   #hasLargeProgress = false;
   #hasFreshProgress = false;
   #isArmed = false;
@@ -93,14 +99,14 @@ export class AnswerTurns {
     return false;
   }
 
-  /** Adds the cost of further requests that started together with the last one. */
+  /** Adds the cost of the other requests that started together with the most recent request. */
   charge(requestCount: number): void {
     if (this.#isShared) this.#spend(requestCount * REQUEST_BYTES);
   }
 
   /**
-   * Records the answer to a request. `expected` is the value passed to `enter`, or 0 in a second call for a
-   * request.
+   * Records the answer to a request. `expected` is the value that was passed to `enter`, or 0 if `end` was
+   * already called for this request.
    */
   end(expected: Expected, answerBytes: number): void {
     this.#spend(Math.max(0, answerBytes - foreseenBytes(expected)));
@@ -116,13 +122,14 @@ export class AnswerTurns {
   }
 
   /**
-   * Lets more requests start if no large or first request was answered since the last call. Why: requests
-   * that wait for a silent peer cost nothing here. Called at intervals.
+   * Called periodically. Lets more large requests, or more requests of new clients, start if none of that
+   * kind was answered since the last call. Why: requests that wait for an unresponsive peer cost this replica
+   * nothing.
    */
   sweep(): void {
     if (!this.#hasLargeProgress) this.#largeBytes = 0;
-    // The limit is raised by the first requests in flight. Why: by now these requests wait for other
-    // replicas, and cost little here.
+    // The limit is raised by the number of requests in flight from new clients. Why: by now these requests
+    // are waiting for other replicas, and cost this replica little.
     if (this.#fresh.length === 0) this.#freshMax = FRESH_MAX + this.#freshCount;
     else if (!this.#hasFreshProgress) this.#freshMax = 2 * Math.max(this.#freshMax, this.#freshCount);
     this.#hasLargeProgress = this.#hasFreshProgress = false;
@@ -143,7 +150,8 @@ export class AnswerTurns {
   }
 
   #onBegin(expected: Expected): void {
-    // Counts the answer before it exists. Why: many answers may become ready in the same turn.
+    // Charges the expected size of the answer in advance. Why: many answers may become ready in the same
+    // turn.
     this.#spend(REQUEST_BYTES + foreseenBytes(expected));
     if (expected === undefined) this.#freshCount++;
     else if (isLargeAnswer(expected)) this.#largeBytes += expected;
@@ -154,8 +162,8 @@ export class AnswerTurns {
     // ten small requests.
     if (!this.#isShared && bytes <= SHORT_BYTES) return;
     this.#turnBytes += bytes;
-    // Schedules the next turn at half of the limit. Why: that turn then usually begins before a request must
-    // wait.
+    // Schedules the next turn when half of the limit is used. Why: the next turn then usually begins before
+    // any request has to wait.
     this.#arm(this.#turnBytes > TURN_BYTES_MAX / 2);
   }
 
@@ -170,8 +178,8 @@ export class AnswerTurns {
     this.#client = undefined;
     this.#isShared = this.#small.length > 0;
     while (this.#small.length > 0 && this.#turnBytes < TURN_BYTES_MAX) this.#begin(this.#small.shift()!);
-    // Starts at least one large or first request, if there is room. Why: many small requests must not starve
-    // a large request.
+    // Starts at least one large request or one request of a new client, if the limits allow. Why: many small
+    // requests must not starve a large request.
     do {
       // The newest client goes first. Why: a burst of clients with large requests must not block later
       // clients.
@@ -191,8 +199,8 @@ export class AnswerTurns {
 }
 
 /**
- * The expected size of the next answer, after an answer or a failure. Large answers are remembered for a
- * while. A client that was refused as `overloaded` is expected to need large answers.
+ * Updates the expected answer size after an answer or a failure. After a large answer, the estimate falls
+ * gradually. A client that was refused as `overloaded` is expected to need large answers.
  */
 export function expectedAfter(expected: Expected, answerBytes: number, failure?: ErrorCode): Expected {
   if (failure === "overloaded") return Math.max(SMALL_VALUE_BYTES + 1, expected ?? 0);

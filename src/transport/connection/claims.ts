@@ -17,7 +17,7 @@ import type { InboundContext } from "./inbound_connection.ts";
 /** The identity and the options of this process. */
 export interface ClaimsOptions {
   readonly options: TransportOptions;
-  /** 32 hex digits, drawn at random by the process. */
+  /** 32 random hex digits that identify this process. */
   readonly runId: string;
   hmacOf(secret: string): Hmac;
   nowMs(): number;
@@ -32,9 +32,9 @@ export interface Connected {
   readonly heardMs: ReadonlyMap<ReplicaId, number>;
 }
 
-/** The claims of this process and of its peers. */
+/** Tracks which process holds each replica id, and rejects a second process that claims the same id. */
 export class Claims {
-  /** The functions that links and accepted connections call. */
+  /** Callbacks for peer links and inbound connections. */
   readonly ports: Pick<LinkContext & InboundContext, "admit" | "callerOf" | "onRejected" | "onWarning"> = {
     admit: (caller) => this.#admit(caller),
     callerOf: ({ id }) => this.#callerOf(id),
@@ -47,7 +47,7 @@ export class Claims {
   };
   /** The identity of this replica in handshakes. */
   readonly self: Self;
-  /** See `ClaimsOptions`. `TcpTransport.serve` keeps it for the next replica. */
+  /** See `ClaimsOptions`. `TcpTransport.serve` reuses this id when it switches to a new replica instance. */
   readonly runId: string;
   readonly #options: TransportOptions;
   readonly #connected: Connected;
@@ -100,8 +100,8 @@ export class Claims {
   }
 
   /**
-   * Called when the link to `id` comes up or breaks. Closes the connection from `id` if the link leads to
-   * another process. If the process that opened the connection is alive, it connects again.
+   * Called when the outbound link to `id` comes up or breaks. Closes the inbound connection from `id` if the
+   * two lead to different processes. If the process that opened the connection is alive, it reconnects.
    */
   onLink(id: ReplicaId): void {
     const answering = this.#connected.links.get(id)?.runId;

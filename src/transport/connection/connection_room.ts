@@ -5,7 +5,7 @@ import type { TransportCounters, TransportOptions } from "../transport_options.t
 import type { WarningLog } from "../warning_log.ts";
 import type { InboundConnection } from "./inbound_connection.ts";
 
-/** Pause before more connections are closed to free file descriptors. */
+/** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
 
 /** Closes connections when there are too many, or when they hold too much memory. */
@@ -19,7 +19,7 @@ export class ConnectionRoom {
   max: number;
   #shortageMs = -Infinity;
   readonly #heldBytesMax: number;
-  /** Memory held for all clients together. */
+  /** The total memory that is held for all clients. */
   #heldBytes = 0;
   #isEvicting = false;
 
@@ -74,8 +74,8 @@ export class ConnectionRoom {
   }
 
   /**
-   * Handles a failed accept: usually lowers the limit on connections and closes some, to keep file
-   * descriptors for peers, status requests and refusals.
+   * Handles a failed accept. Usually lowers the connection limit and closes some connections, so that file
+   * descriptors remain for peers, status requests and error replies to new clients.
    */
   onShortage(error: unknown, nowMs: number): void {
     this.#warningLog.warn("accept failed", { reason: String(error) });
@@ -112,7 +112,10 @@ export class ConnectionRoom {
     return { code: "overloaded", message, elsewhere: true };
   }
 
-  /** Closes the oldest silent connection within the limit. Returns false if there is none. */
+  /**
+   * Closes the oldest connection that has sent no request, ignoring connections beyond the limit. Returns
+   * false if there is none.
+   */
   makeRoom(): boolean {
     for (const connection of this.#connections) {
       if (!connection.isSilent || this.#beyond.has(connection)) continue;

@@ -1,9 +1,9 @@
-/** Attempts to connect to other replicas. @module */
+/** Opens TCP connections to other replicas, with a timeout. @module */
 import type { Member } from "../../config/cluster.ts";
 import type { Socket } from "./line_channel.ts";
 import { isSilent, type Obstacle } from "./obstruction.ts";
 
-/** The attempts that have not ended. */
+/** Tracks the connection attempts in progress, so that they can be aborted. */
 export class Dials {
   readonly #attempts = new Set<AbortController>();
 
@@ -26,7 +26,7 @@ export class Dials {
     }
   }
 
-  /** Ends all attempts. */
+  /** Aborts all connection attempts. */
   abort(): void {
     for (const attempt of this.#attempts) attempt.abort();
   }
