@@ -33,7 +33,7 @@ export class LoadProcesses implements AsyncDisposable {
     const next = (): Promise<string[]> =>
       Promise.all(used.map(async (lines) => {
         const { value, done } = await lines.next();
-        if (done) throw new Error("a load generator has exited; see its error above");
+        if (done) throw new Error("a process that generates load has ended; see its error above");
         return value;
       }));
     for (const index of used.keys()) {
