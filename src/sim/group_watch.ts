@@ -8,12 +8,12 @@ import type { RaftLog } from "../consensus/raft_log.ts";
 import type { RaftWitness } from "../consensus/raft_options.ts";
 
 /**
- * Limit on the committed entries kept for comparison. The checkers of histories cover the effects of older
+ * Limit on the committed entries kept for comparison. The history checkers cover the effects of older
  * entries.
  */
 const REMEMBERED = 5000;
 
-/** Observes one group. */
+/** Checks the safety properties of one Raft group. */
 export class GroupWatch<C> implements RaftWitness<C> {
   readonly #onWrong: (sentence: string) => void;
   readonly #onEntry: (entry: Entry<C>) => void;
@@ -50,7 +50,7 @@ export class GroupWatch<C> implements RaftWitness<C> {
     for (const [index, { entry, term: committedTerm }] of this.#committed) {
       if (committedTerm >= term || index <= log.begin.index || log.termAt(index) === entry.term) continue;
       this.#onWrong(
-        `${name} leads term ${term} without entry ${index} of term ${entry.term}, which is committed`,
+        `${name}, the leader of term ${term}, lacks the committed entry ${index} of term ${entry.term}`,
       );
       return;
     }
@@ -60,7 +60,7 @@ export class GroupWatch<C> implements RaftWitness<C> {
    * Reports a contradiction between members. Simulated members follow the rules, so a contradiction is a bug.
    */
   onContradiction(name: MemberName, from: MemberName, sentence: string): void {
-    this.#onWrong(`${name} found a contradiction at ${from}: ${sentence}`);
+    this.#onWrong(`${name} found a contradiction involving ${from}: ${sentence}`);
   }
 
   /** Checks state machine safety. */

@@ -23,7 +23,7 @@ export interface Finding {
   readonly sentence: string;
   readonly operations: readonly Operation[];
   readonly keyspace?: string;
-  /** The history with the violation, if it may differ from the final history of the keyspace. */
+  /** The history that contains the violation. Set when it may differ from the keyspace's final history. */
   readonly history?: History;
 }
 
@@ -31,12 +31,12 @@ export interface Finding {
 export interface RunResult {
   readonly scenario: Scenario;
   readonly findings: readonly Finding[];
-  /** The hash of the trace. Equal scenarios with equal code have equal hashes. */
+  /** The hash of the trace. The same scenario run on the same code always has the same hash. */
   readonly trace: string;
   readonly operationCount: number;
   readonly okCount: number;
   readonly simulatedMs: number;
-  /** The operations of clients and the copies of replicas, by keyspace. */
+  /** The client operations and the replicas' stored data, by keyspace. */
   readonly histories: ReadonlyMap<string, History>;
   /** The number of faults, by kind; see `Nemesis.counts`. */
   readonly faultCounts: ReadonlyMap<FaultKind, number>;
@@ -53,16 +53,16 @@ export interface JudgedRun {
   histories(): ReadonlyMap<string, History>;
 }
 
-/** If a scenario has at least this many steps, at least this many requests must end (HAZARD H24). */
+/** If a scenario has at least this many steps, at least this many requests must complete (HAZARD H24). */
 const OPERATIONS_MIN = 100;
 
 /** The kind of a finding that reports too few successful requests. */
 export const PROVES_NOTHING = "proves_nothing";
 
 /**
- * Checks the copies before the last reads. With anti-entropy, all copies must be equal and have the
- * acknowledged writes. Without anti-entropy, hints must have delivered these writes, unless hints were lost.
- * Without either, checks nothing.
+ * Checks the replicas' data before the final reads. With anti-entropy, all copies must be equal and contain
+ * the acknowledged writes. Without anti-entropy, hints must have delivered these writes, unless hints were
+ * lost. If both anti-entropy and hinted handoff are off, nothing is checked.
  */
 export function judgeBeforeReads(run: JudgedRun): Finding[] {
   const hasLostHints = run.nemesis.diskLosses.length > 0 ||
@@ -84,15 +84,15 @@ export function judgeBeforeReads(run: JudgedRun): Finding[] {
 }
 
 /**
- * Selects the checkers for a keyspace. Copies may differ without read repair and anti-entropy. Without
- * sessions, reads are monotonic only with blocking read repair, and if no disk was lost. Causality holds for
- * clients with sessions.
+ * Selects the checkers for a keyspace. Copies may differ if read repair and anti-entropy are both off.
+ * Without sessions, reads are monotonic only if read repair is blocking and no disk was lost. Causality holds
+ * for clients with sessions.
  */
 export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[] {
   const { scenario, config } = run;
   const { mode, readRepair, antiEntropy } = config.keyspaces.get(keyspace) ?? {};
   if (mode === "strong") return ["linearizability", "convergence", "read_values"];
-  // The checker of availability knows only the last placement.
+  // The availability checker knows only the final placement.
   const isMoved = scenario.faults.some(({ kind }) => kind === "move");
   const isMended = antiEntropy === true || scenario.phases.readsMs > 0 && readRepair !== "off";
   const { sessions } = scenario.clients;
@@ -150,14 +150,13 @@ function isMonotonic({ config, nemesis }: JudgedRun, keyspace: string): boolean 
 }
 
 /**
- * Checks monotonic reads across all clients. Reads are monotonic if each read waits until enough copies have
- * its value, and the copies of any two reads overlap. Writes are not monotonic: a later write may lose if the
- * clock of its coordinator is slow.
+ * Checks monotonic reads across all clients. Reads are monotonic if each read waits until enough replicas
+ * have its value, and the replica sets of any two reads overlap. Writes are not monotonic: a later write may
+ * lose if the clock of its coordinator is slow.
  */
 function judgeMonotonicReads(history: History): readonly Violation[] {
   const deletions = history.operations.filter(({ op, outcome }) => op === "delete" && outcome !== "fail");
-  // If a get found no version, a tombstone may have been collected before. The version of this tombstone is
-  // unknown.
+  // A get that found no version may have followed the collection of a tombstone, whose version is unknown.
   const isUntold = ({ key, value, version, endedMs }: Operation): boolean =>
     history.collectsTombstones === true && value === undefined && version === undefined &&
     deletions.some((deletion) => deletion.key === key && deletion.invokedMs <= endedMs);
@@ -212,8 +211,8 @@ function findingOf(
 }
 
 /**
- * The history to show for a run: the history with the violation, or else the first one. Undefined if the run
- * has none.
+ * The history to show for a run: the history with the violation, or else the first history. Undefined if the
+ * run has no history.
  */
 export function historyToShow(
   { histories }: Pick<RunResult, "histories">,
@@ -223,8 +222,8 @@ export function historyToShow(
 }
 
 /**
- * The verdict for the page of a run: `ok` without a finding. Otherwise it is `unknown` if the simulator
- * itself found the violation, or if no checker found a violation in this history.
+ * The verdict for a run's report page: `ok` if there is no finding. The verdict is `unknown` if the simulator
+ * itself reported the finding, or if no checker found a violation in `history`.
  */
 export function runVerdict(
   { findings, okCount, operationCount }: Pick<RunResult, "findings" | "okCount" | "operationCount">,

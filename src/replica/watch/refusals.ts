@@ -1,4 +1,4 @@
-/** The failures of watches, with messages that name the remedy. @module */
+/** Builds the errors that a watch can return. Each message tells the client what to do next. @module */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -11,10 +11,7 @@ export function wrongCursor(text: string): Failure {
   };
 }
 
-/**
- * This replica does not have all changes after the cursor. `next` may name the oldest cursor that still
- * works.
- */
+/** This replica does not have all changes after the cursor. `next`, if set, is the oldest valid cursor. */
 export function compacted(selfId: ReplicaId, next: string | undefined): Failure {
   const message =
     `${selfId} does not have all changes after this cursor; read the current state, and watch ` +
@@ -22,7 +19,7 @@ export function compacted(selfId: ReplicaId, next: string | undefined): Failure 
   return { code: "compacted", message, ...(next === undefined ? {} : { next }) };
 }
 
-/** The replica stops, or starts again with another configuration. */
+/** The replica is stopping, or restarting with a new configuration. */
 export function stopping(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
@@ -37,16 +34,16 @@ export function recovering(selfId: ReplicaId): Failure {
   return { code: "unavailable", message, elsewhere: true };
 }
 
-/** This replica has no state of a strong keyspace, and no other member can answer the watch. */
+/** This replica has no usable copy of a strong keyspace, and no other member can answer the watch. */
 export function noState(selfId: ReplicaId, { name }: Keyspace): Failure {
   const message =
     `${selfId} has no usable copy of "${name}", and no other replica can report its changes now; try again later`;
   return { code: "unavailable", message };
 }
 
-/** The other replicas did not answer in time. */
+/** The replicas that store the remaining keys did not answer in time. */
 export function notFollowing(selfId: ReplicaId, { name }: Keyspace): Failure {
   const message =
-    `the replicas with the keys of "${name}" that ${selfId} lacks did not answer in time; try again`;
+    `${selfId} does not store all keys of "${name}", and the other replicas did not answer in time; try again`;
   return { code: "unavailable", message };
 }

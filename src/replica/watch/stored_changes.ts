@@ -1,9 +1,9 @@
 /**
  * The changes of an eventual keyspace on one replica: the keys whose stored versions have changed. If a key
- * changes several times, a watcher may get only its latest state.
+ * changes several times, a watcher may get only the key's latest state.
  *
- * A client may watch any key. If this replica has no copy of some keys, it follows other replicas that have
- * one. A followed replica reports only the changes of its own copies, so changes never travel in circles.
+ * A client may watch any key. If this replica does not store some keys, it follows other replicas that do. A
+ * followed replica reports only changes to its own data, so changes are never forwarded in a loop.
  * @module
  */
 import { equalBytes, utf8ByteString } from "../../base/bytes.ts";
@@ -25,14 +25,16 @@ import type { ChangeSource } from "./source.ts";
 /** Reports the changes of one eventual keyspace. */
 export class StoredChanges implements ChangeSource {
   readonly history: History;
-  /** The time of the last watch by a client, and of the last one by a client or replica. */
+  /** The time of the last watch from a client. `askedMs` also counts watches from other replicas. */
   clientMs = -Infinity;
   askedMs = -Infinity;
   readonly #core: Core;
   readonly #keyspace: Keyspace;
   readonly #begin: string;
   #following: Following | undefined;
-  /** The name for clients. Invariant: the name changes when changes may have been missed. */
+  /**
+   * The history name in client cursors. Invariant: the name changes whenever changes may have been missed.
+   */
   #clientName = "";
 
   constructor(core: Core, keyspace: Keyspace, { bytesMax }: { readonly bytesMax: number }) {
@@ -67,7 +69,7 @@ export class StoredChanges implements ChangeSource {
     return this.#following?.replicas ?? [];
   }
 
-  /** Prepares for the watches of clients. */
+  /** Starts following other replicas, so that clients can watch all keys. */
   follow(): void {
     if (this.#following !== undefined) return;
     this.#clientName = this.#newName();
@@ -88,21 +90,21 @@ export class StoredChanges implements ChangeSource {
     this.#following = undefined;
   }
 
-  /** Records the stored writes of this keyspace. */
+  /** Adds the stored writes that changed this keyspace to the history. */
   onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
     for (let i = 0; i < writes.length; i++) {
       const { key } = writes[i]!;
       if (!key.startsWith(this.#begin) || !isChange(changes[i]!)) continue;
-      // Only keys that belong to this replica are reported. Why: when keys move, a replica also stores copies
-      // that do not count yet, and deletes copies that no longer count.
+      // Only keys that belong to this replica are reported. Why: during a move, a replica also stores keys
+      // that it does not own yet, and deletes keys that it no longer owns.
       const replicas = this.#keyspace.replicasOf(keyOfDataKey(key));
       if (replicas.includes(this.#core.selfId)) this.#add(key, undefined);
     }
   }
 
   /**
-   * See `ChangeSource`. Another replica gets only the changes of local copies, and only for keys of which it
-   * has no copy.
+   * See `ChangeSource`. A watching replica gets only changes to local data, and only for keys that the
+   * watching replica does not store.
    */
   isFor(from: ReplicaId | undefined, { storeKey, state }: KeptChange): boolean {
     if (from === undefined) return true;
@@ -135,7 +137,7 @@ export class StoredChanges implements ChangeSource {
   }
 }
 
-/** Whether clients may see a difference. The removal of a tombstone is not visible. */
+/** Whether a store change may be visible to clients. The removal of a tombstone is not visible. */
 function isChange({ old, new: held }: StoreChange): boolean {
   if (held === undefined) return old !== undefined && hasValue(old);
   return old === undefined || old !== held && !equalBytes(old, held);

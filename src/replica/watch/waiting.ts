@@ -1,18 +1,18 @@
 /**
- * The watches that wait for changes of one keyspace. Finds the watches for a changed key without checking all
- * watches.
+ * Indexes the watches that wait for changes in one keyspace, so that the watches for a changed key are found
+ * without scanning all watches.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
 
-/** The keys that a watch wants. */
+/** The key or prefix that a watch covers. */
 export interface Wanted {
   /** The key, or the prefix of the keys, in the form of `dataKey`. */
   readonly storeKey: ByteString;
   readonly isPrefix: boolean;
 }
 
-/** Whether a watch wants this key. */
+/** Whether a watch covers the key `changed`. */
 export function wants({ storeKey, isPrefix }: Wanted, changed: ByteString): boolean {
   return isPrefix ? changed.startsWith(storeKey) : changed === storeKey;
 }
@@ -24,7 +24,7 @@ export class Waiting<Watch extends Wanted> {
   /** For each length, the number of prefixes of that length in `#byPrefix`. */
   readonly #lengths = new Map<number, number>();
 
-  /** Whether no watch waits. */
+  /** Whether no watch is waiting. */
   get isEmpty(): boolean {
     return this.#byKey.size === 0 && this.#byPrefix.size === 0;
   }
@@ -56,7 +56,7 @@ export class Waiting<Watch extends Wanted> {
     else this.#lengths.delete(storeKey.length);
   }
 
-  /** The watches that want this key. */
+  /** The watches that cover `storeKey`. */
   *wanting(storeKey: ByteString): Iterable<Watch> {
     yield* this.#byKey.get(storeKey) ?? [];
     for (const length of this.#lengths.keys()) {

@@ -1,12 +1,12 @@
 /**
- * The watches of one replica.
+ * Serves the watches of one replica.
  *
- * A watch is one request with one reply, which has the changes after a cursor. The reply is sent at once if
- * there are changes, otherwise at the first change or when the waiting time is over. The client then sends
- * the next request with the cursor of the reply. So a slow client costs no memory beyond the history, which
- * all watches of a keyspace share.
+ * A watch is a long poll: one request with one reply, which contains the changes after a cursor. The reply is
+ * sent at once if there are changes, otherwise at the first change or when the wait times out. The client
+ * then sends the next request with the cursor from the reply. A slow client therefore uses no memory beyond
+ * the history, which all watches of a keyspace share.
  *
- * If this replica has no copy of a strong keyspace, or no longer has its changes after the cursor, it tries
+ * If this replica has no copy of a strong keyspace, or no longer has the changes after the cursor, it tries
  * to forward a client's watch: another member may still have these changes.
  * @module
  */
@@ -39,8 +39,8 @@ import { StoredChanges } from "./stored_changes.ts";
 import { Waiting, type Wanted, wants } from "./waiting.ts";
 
 /**
- * The changes of an eventual keyspace are forgotten this long after its last watch began. The time is twice
- * the longest wait. Why: the last watch may still wait, and its client then needs time to send the next
+ * The history of an eventual keyspace is discarded this long after the last watch began. The time is twice
+ * the longest wait. Why: the last watch may still be waiting, and its client then needs time to send the next
  * watch.
  */
 const IDLE_MS = 2 * WATCH_MS_MAX;
@@ -49,16 +49,16 @@ interface Watch extends Wanted {
   readonly id: RequestId;
   readonly keyspace: Keyspace;
   readonly request: WatchRequest;
-  /** The replica that forwarded the request; undefined if a client sent it here. */
+  /** The replica that forwarded the request; undefined if the request came directly from a client. */
   readonly from: ReplicaId | undefined;
   readonly after: Cursor | undefined;
   readonly beginMs: number;
   endMs: number;
-  /** Invariant: after the cursor there is no wanted change up to this revision. */
+  /** Invariant: no watched key has changed between the cursor and this revision. */
   checked: number;
-  /** Whether to look for changes at the end of the turn. */
+  /** Whether to look for changes at the end of the current batch of events (`endTurn`). */
   isDue: boolean;
-  /** The other members that were asked. */
+  /** The members to which the watch has already been forwarded. */
   readonly asked: ReplicaId[];
 }
 
@@ -105,13 +105,13 @@ export class Watches {
       return queue.refuse(id, wrongCursor(request.after));
     }
     if (this.#isLeaving) return queue.refuse(id, stopping(selfId));
-    // In eventual keyspaces, the limit does not apply to other replicas. Why: their watchers would miss
-    // changes.
+    // In eventual keyspaces, the limit does not apply to watches from other replicas. Why: the clients of
+    // these replicas would miss changes.
     const isLimited = from === undefined || keyspace.config.mode === "strong";
     if (isLimited && this.#open.size >= WATCHES_MAX && !this.#endOldest()) {
       return queue.refuse(id, failures.overloaded(selfId, `${WATCHES_MAX} watches`, WATCHES_MAX));
     }
-    // A watch without a cursor only waits until other replicas report their changes to this replica.
+    // A watch without a cursor waits only until the followed replicas have sent their first answers.
     const waitMs = after === undefined
       ? Math.min(config.settings.requestTimeoutMs, WATCH_MS_MAX)
       : Math.min(request.wait_ms ?? WATCH_MS_DEFAULT, WATCH_MS_MAX);
@@ -139,8 +139,8 @@ export class Watches {
   }
 
   /**
-   * The replicas whose copies a scan must include, so that it shows all changes before this cursor; undefined
-   * if the cursor is not valid here. For eventual keyspaces.
+   * The replicas that a scan of an eventual keyspace must read to reflect all changes before `cursor`;
+   * undefined if the cursor is not valid on this replica.
    */
   neededFor(keyspace: Keyspace, cursor: string): readonly ReplicaId[] | undefined {
     const source = this.#stored.get(keyspace);
@@ -148,7 +148,7 @@ export class Watches {
     return name !== undefined && parseCursor(cursor)?.history === name ? source!.followed : undefined;
   }
 
-  /** Ends a turn: checks the watches that are due, and answers them or lets them wait again. */
+  /** Called after each batch of events. Answers the watches that are due, or lets them keep waiting. */
   endTurn(): void {
     if (this.#due.length === 0) return;
     const due = this.#due;
@@ -162,8 +162,8 @@ export class Watches {
   }
 
   /**
-   * Answers the watches that have waited long enough, and all watches of a strong keyspace if this replica
-   * begins or ceases to lack the latest changes.
+   * Answers the watches whose wait has timed out. Also answers all watches of a strong keyspace when this
+   * replica becomes stale or catches up again.
    */
   tick(): void {
     if (this.#watched.size === 0) return;
@@ -183,15 +183,16 @@ export class Watches {
     }
   }
 
-  /** Ends all watches, because this replica stops. */
+  /** Ends all watches, because this replica is stopping. */
   leave(): void {
     this.#isLeaving = true;
     for (const watch of this.#open) this.#refuse(watch, stopping(this.#core.selfId));
   }
 
   /**
-   * Answers the oldest watch that can end, at the end of the turn. Returns false if none can end yet. Why:
-   * the client of the oldest watch may have disconnected. If not, the client sends the next watch.
+   * Makes room by scheduling an early reply to the oldest eligible watch. Returns false if no watch is
+   * eligible yet. Why: the client of the oldest watch may have disconnected, and a connected client simply
+   * watches again.
    */
   #endOldest(): boolean {
     const { monotonicMs: nowMs } = this.#core.queue.now;
@@ -244,7 +245,7 @@ export class Watches {
     return watched;
   }
 
-  /** Looks for changes of a waiting watch at the end of the turn. There are no changes up to `checked`. */
+  /** Schedules a waiting watch to be checked in `endTurn`. The watch has no changes up to `checked`. */
   #makeDue(watch: Watch, checked: number): void {
     if (watch.isDue) return;
     watch.isDue = true;
@@ -327,7 +328,10 @@ export class Watches {
     return { changes, revision: Math.max(checked, source.history.revision) };
   }
 
-  /** Forwards a watch to another member of a strong keyspace if possible. Otherwise refuses it. */
+  /**
+   * Forwards a watch to another member of a strong keyspace, or refuses the watch if no member is left to
+   * ask.
+   */
   #askOthers(watch: Watch, failure: Failure): void {
     const { keyspace, asked, from, request, endMs } = watch;
     const { selfId, peers, questions, queue, config } = this.#core;
@@ -381,7 +385,7 @@ export class Watches {
   }
 }
 
-/** The keys that a request names. */
+/** Parses the key or prefix of a watch request. */
 function parseWanted(keyspace: Keyspace, { key, prefix }: WatchRequest): Result<Wanted, Failure> {
   if (key !== undefined && prefix !== undefined) {
     return fail(failures.malformed('a watch takes "key" or "prefix", not both'));

@@ -1,5 +1,5 @@
 /**
- * Checks the sessions of clients: the guarantees of each session, and causality across all sessions.
+ * Checks client sessions: the guarantees of each session, and causality across all sessions.
  *
  * Answers that were marked as possibly stale may lack writes. A session may span several keyspaces, so the
  * histories of the keyspaces are joined.
@@ -43,7 +43,9 @@ function joined(histories: ReadonlyMap<string, History>): History {
   };
 }
 
-/** The history up to the first lost disk. Later, writes that only the lost disk had may be missing. */
+/**
+ * The history up to the first disk loss. Why: afterwards, writes that only the lost disk held may be missing.
+ */
 function untilLoss(history: History): History {
   const lossMs = Math.min(...history.diskLosses.map(({ atMs }: DiskLoss) => atMs));
   if (lossMs === Infinity) return history;

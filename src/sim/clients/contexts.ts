@@ -1,4 +1,7 @@
-/** The causal contexts of clients: a write may name the versions that its client has seen. @module */
+/**
+ * Tracks the causal contexts of clients. A context tells a write which versions its client has seen.
+ * @module
+ */
 import type { Result } from "../../base/failure.ts";
 import { type HistoryVersion, type Operation, touchedVersions } from "../../checker/history/history.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -46,8 +49,8 @@ export class ClientContexts {
 }
 
 /**
- * The versions that the token of a write covers: those in the context of the write, and the written version.
- * The token leaves out the written version if it would then also cover versions that the client has not seen.
+ * The versions that a write's token covers: the versions in the write's context, and the written version. The
+ * written version is omitted if including it would also cover versions that the client has not seen.
  */
 function afterWrite(
   named: readonly HistoryVersion[],

@@ -6,15 +6,12 @@ import type { Step } from "../scenario/scenario.ts";
 export interface Load {
   /** Number of requests; 0 disables the load. */
   readonly requests: number;
-  /** Time of the first request. The requests are spread evenly from then until the faults end. */
+  /** Time of the first request. The requests are spread evenly from then until the fault phase ends. */
   readonly fromMs: number;
   readonly getPerMille: number;
-  /**
-   * Number of clients. Each client sends one request at a time, so with more clients, fewer requests wait for
-   * others.
-   */
+  /** Number of clients. Each client sends one request at a time, so more clients mean less queueing. */
   readonly clients: number;
-  /** Number of keys. The keys are integers from 0. */
+  /** Number of keys. The keys are consecutive integers, starting at 0. */
   readonly keys: number;
   readonly keyspace: string;
 }

@@ -18,17 +18,17 @@ export type KeyRequest = PlainRequest & { readonly keyspace: string };
 /** A request with its client, its times and its coordinator. */
 export interface Asked {
   readonly client: number;
-  /** The replica that answered, or else the last one that the client tried. */
+  /** The replica that answered or, if none did, the last replica that the client tried. */
   readonly coordinator: string;
-  /** The request. Requires: the request has a level. */
+  /** Requires: `level` is set. */
   readonly request: KeyRequest;
   readonly invokedMs: number;
   readonly endedMs: number;
   /** The replication factor of the keyspace. */
   readonly copies: number;
   /**
-   * The versions in the causal context of a put or delete. Undefined without siblings, or if the versions are
-   * unknown.
+   * The versions in the causal context of a put or delete. Undefined if the keyspace keeps no siblings, or if
+   * the versions are unknown.
    */
   readonly context?: readonly HistoryVersion[];
   /** The session of the request, if it has one. */
@@ -63,7 +63,7 @@ export function beginOperation(
   };
 }
 
-/** The complete operation, with the outcome from the answer. */
+/** Builds the completed operation from a request and its answer. */
 export function recordOperation(asked: Asked, result: Result<Reply, Failure>): Operation {
   const { request: { op }, endedMs } = asked;
   const common = { ...beginOperation(asked), endedMs };
@@ -74,7 +74,7 @@ export function recordOperation(asked: Asked, result: Result<Reply, Failure>): O
   }
   const reply = result.ok ? result.value : undefined;
   if (reply && reply.kind !== "value" && reply.kind !== "written") {
-    throw new TypeError(`the answer to a ${op} is of kind ${reply.kind}`);
+    throw new TypeError(`unexpected reply of kind ${reply.kind} to a ${op} request`);
   }
   const found = reply?.kind === "value" ? reply : undefined;
   const { acked = [], version, maybe_stale: maybeStale } = result.ok ? reply!.receipt : result.failure;
@@ -89,7 +89,7 @@ export function recordOperation(asked: Asked, result: Result<Reply, Failure>): O
   };
 }
 
-/** The siblings that a get returned, greatest first; undefined if there are fewer than two. */
+/** The siblings that a get returned, in descending version order; undefined if there are fewer than two. */
 function siblingsOf(siblings: readonly Sibling[] = []): readonly HeldVersion[] | undefined {
   if (siblings.length < 2) return undefined;
   return siblings.map(({ value = null, ...sibling }) => ({ ...nameOf(sibling), value }))

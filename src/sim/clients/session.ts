@@ -14,12 +14,12 @@ export class ClientSession {
     this.name = `s${client}`;
   }
 
-  /** Adds the session to a request. */
+  /** Adds the session token to a request. */
   carried(request: KeyRequest): KeyRequest {
     return { ...request, session: this.#token };
   }
 
-  /** Keeps the token of an answer. If the answer has none, the session does not change. */
+  /** Stores the session token from an answer. An answer without a token leaves the session unchanged. */
   onAnswer(result: Result<Reply, Failure>): void {
     this.#token = receiptOf(result).session ?? this.#token;
   }

@@ -1,4 +1,4 @@
-/** Draws the requests of one client, for simulated and real clusters. @module */
+/** Generates the random requests of one client, for simulated and real clusters. @module */
 import type { Random } from "../../base/random.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -16,17 +16,17 @@ export interface StepKeyspace {
 }
 
 /**
- * Limit on the value length in keyspaces with siblings. The limit is low. Why: all siblings of a key share
- * one size limit.
+ * Limit on the value length in keyspaces with siblings. Why: all siblings of a key share one size limit, so
+ * each must be small.
  */
 const SIBLING_CHARS_MAX = 200;
 
-/** Chance of a put or delete without a context, even if its client has read the key. */
+/** Chance that a put or delete is sent without a causal context although its client has read the key. */
 const BLIND_PER_MILLE = 200;
 
 /**
- * Chance of a plain put in a strong keyspace. Other puts may become compare-and-sets if the client knows the
- * value of the key.
+ * Chance of a plain put in a strong keyspace. Other puts may become compare-and-set operations if the client
+ * knows the value of the key.
  */
 const BLIND_STRONG_PER_MILLE = 700;
 
@@ -41,11 +41,11 @@ export interface StepProfile {
   readonly deletePerMille: number;
   /** Limit on the length to which values are padded. */
   readonly valueChars: number;
-  /** Chance that the client draws a new coordinator. */
+  /** Chance that the client picks a new coordinator. */
   readonly wanderPerMille: number;
   readonly tracePerMille: number;
   readonly levelsOf: (op: Step["op"]) => readonly Level[];
-  /** Returns the keyspaces that exist at a time. Never empty. */
+  /** Returns the keyspaces that exist at `atMs`. The list is never empty. */
   readonly keyspacesAt: (atMs: number) => readonly StepKeyspace[];
   /** Returns a new value for each put. */
   readonly nextValue: () => string;
@@ -55,7 +55,7 @@ export interface StepProfile {
   readonly meanMs: number;
 }
 
-/** Draws an infinite sequence of requests of one client. */
+/** Generates an infinite sequence of random requests for one client. */
 export function* drawClientSteps(random: Random, profile: StepProfile): Generator<Step> {
   const { client, replicas, firstMs, meanMs, levelsOf, keyspacesAt } = profile;
   let atMs = firstMs + random.below(1000);
@@ -73,8 +73,8 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
       level: keyspace.isStrong ? "LINEARIZABLE" : random.pick(levelsOf(op)),
       value: op === "put" ? profile.nextValue() : "",
       valueChars: op === "put" ? random.below(charsMax + 1) : 0,
-      // One value in ten is padded with characters that JSON escapes with six bytes. More such values would
-      // dominate the cost of a run.
+      // One value in ten is padded with characters that take six bytes in JSON. A higher share would dominate
+      // the cost of a run.
       escaped: op === "put" && random.chance(100),
       isBlind: keyspace.siblings && op !== "get" && random.chance(BLIND_PER_MILLE) ||
         keyspace.isStrong && op === "put" && random.chance(BLIND_STRONG_PER_MILLE),

@@ -1,8 +1,8 @@
-/** The values that a client knows, for its compare-and-sets in strong keyspaces. @module */
+/** Tracks the values that a client has seen, for compare-and-set operations in strong keyspaces. @module */
 import type { Operation } from "../../checker/history/history.ts";
 import type { KeyRequest } from "./record.ts";
 
-/** Limit on the estimated size of both values in a compare-and-set together. */
+/** Limit on the estimated combined size of the expected value and the new value in a compare-and-set. */
 const CHARS_MAX = 3000;
 
 /** The values that one client knows, by key. */
@@ -22,7 +22,7 @@ export class ClientValues {
     return { ...request, expect: value === undefined ? { absent: true } : { value } };
   }
 
-  /** Remembers the value of a successful answer. After any other answer the value is unknown. */
+  /** Remembers the value after a successful answer. After any other answer, the value is unknown. */
   onAnswer(request: KeyRequest, { op, outcome, value }: Operation): void {
     if (outcome === "ok") this.#known.set(placeOf(request), op === "delete" ? undefined : value);
     else this.#known.delete(placeOf(request));

@@ -32,7 +32,7 @@ interface SimClient {
   readonly session: ClientSession;
   readonly contexts: ClientContexts;
   readonly values: ClientValues;
-  /** Whether the client waits for an answer, or pauses after a failure. */
+  /** Whether the client is waiting for an answer, or backing off after a failure. */
   isBusy: boolean;
 }
 
@@ -40,7 +40,7 @@ interface SimClient {
 export class Workload {
   /** Completed operations by keyspace, in the order in which they ended. */
   readonly operations = new Map<string, Operation[]>();
-  /** Traced operations. The answer to a traced request may wait for further steps after the level is met. */
+  /** Traced operations. The answer to a traced request may be delayed after its consistency level is met. */
   readonly traced = new Set<Operation>();
   readonly #options: WorkloadOptions;
   readonly #clients = new Map<number, SimClient>();
@@ -70,7 +70,7 @@ export class Workload {
     }
   }
 
-  /** Starts no further steps. */
+  /** Stops sending scheduled steps. */
   stop(): void {
     this.#isOver = true;
   }
@@ -121,7 +121,10 @@ export class Workload {
     queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
   }
 
-  /** Sends one request of any kind without recording it. Requires: as for `ask`. */
+  /**
+   * Sends one request of any kind without recording it. Requires: the client has no other request in
+   * progress.
+   */
   send(number: number, request: Request, done: (result: Result<Reply, Failure>) => void): void {
     const { world: { queue }, profile } = this.#options;
     const { client } = this.#clientOf(number);
@@ -130,7 +133,7 @@ export class Workload {
     queue.after(profile.timeoutMs + waitMs, () => client.onTick(queue.nowMs));
   }
 
-  /** Sends later requests to another replica, unless the client must stay with its replica. */
+  /** Sends later requests to another replica, unless the client is pinned to its replica. */
   turnAway(number: number): void {
     this.#clientOf(number).client.turnAway();
   }

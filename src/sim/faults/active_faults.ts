@@ -1,6 +1,6 @@
 /**
- * The faults of a test that have not ended. If the copies do not converge, the error message names the faults
- * that may be the cause.
+ * Tracks the faults that are still active in a test. If the replicas do not converge, the error message names
+ * the faults that may be the cause.
  * @module
  */
 
@@ -8,7 +8,9 @@
 export interface AskedFault {
   readonly kind: string;
   readonly replicas: readonly string[];
-  /** The replicas at the other end; all other replicas if empty or undefined. */
+  /**
+   * The replicas at the other end of a network fault. An empty or undefined list means all other replicas.
+   */
   readonly peers?: readonly string[];
   /** The duration of the fault. If 0 or undefined, the fault has no time limit. */
   readonly forMs?: number;
@@ -19,7 +21,9 @@ interface ActiveFault {
   readonly endMs: number;
 }
 
-/** The descriptions of faults that can prevent convergence, with the preposition for their peers. */
+/**
+ * Describes each fault that can prevent convergence. `way` is the preposition before the names of the peers.
+ */
 const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?: "from" | "to" }>> = {
   kill: { as: "down" },
   power: { as: "down" },
@@ -36,7 +40,7 @@ const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?
   drop: { as: "with lost messages" },
 };
 
-/** Kinds of faults that end with the process. */
+/** Kinds of faults that end when the replica's process exits. */
 const OF_PROCESSES = ["pause", "delay", "drop"];
 
 /** The active faults of one cluster. */
@@ -44,7 +48,7 @@ export class ActiveFaults {
   readonly #ids: readonly string[];
   #activeFaults: ActiveFault[] = [];
 
-  /** `ids` are all replicas of the cluster. */
+  /** `ids` lists all replicas of the cluster. */
   constructor(ids: readonly string[]) {
     this.#ids = ids;
   }

@@ -12,12 +12,11 @@ import type { SimWorld } from "../world/sim_world.ts";
 const LOOK_MS = 100;
 
 /**
- * Time after the end of a disturbance in which it may still have effects: redials, missing heartbeats, full
- * queues.
+ * How long a disturbance may still have effects after it ends: reconnects, missing heartbeats, full queues.
  */
 const GRACE_MS = 2500;
 
-/** The maximum number of messages that a request needs in sequence, unless it is forwarded. */
+/** The maximum number of sequential messages that a request needs if it is not forwarded. */
 const WAYS_MAX = 6;
 
 /** The time that disks and queues may add to a request. */
@@ -30,7 +29,7 @@ export class Disturbances {
   readonly #replicas: readonly SimReplica[];
   /** The times of disturbances in ascending order, by replica and by connection `from>to`. */
   readonly #times = new Map<string, number[]>();
-  /** The last life of each replica in which the replica was ready and not recovering. */
+  /** For each replica, the last value of `life` at which the replica was seen ready and not recovering. */
   readonly #goodLives = new Map<string, number>();
 
   constructor(options: {
@@ -43,7 +42,7 @@ export class Disturbances {
     this.#replicas = options.replicas;
   }
 
-  /** Starts the regular checks for disturbances. */
+  /** Starts the periodic checks for disturbances. */
   start(): void {
     const look = (): void => {
       for (const replica of this.#replicas) {
@@ -66,8 +65,8 @@ export class Disturbances {
   }
 
   /**
-   * The number of `holders` that could certainly serve this operation during its whole duration. Undefined if
-   * the number is unknown, for example because the network loses messages.
+   * The number of `holders` that were certainly available throughout the operation. Undefined if the number
+   * is unknown, for example because the network loses messages.
    */
   liveFor(
     { coordinator, invokedMs, endedMs, gaveUpMs }: Operation,
@@ -84,7 +83,7 @@ export class Disturbances {
     if (!this.#network.isReliable || waysMax * this.#network.delayMsMax + WORK_MS > timeoutMs) {
       return undefined;
     }
-    // The latest disturbances are found only at the next check.
+    // The window is extended by one interval. Why: a disturbance is recorded only at the next check.
     const lastMs = (endedMs === Infinity ? gaveUpMs ?? Infinity : endedMs) + LOOK_MS;
     const isQuiet = (name: string): boolean => !this.#isBetween(name, invokedMs - GRACE_MS, lastMs);
     if (!isQuiet(coordinator)) return 0;

@@ -1,10 +1,10 @@
-/** Draws the faults of a run: their kinds, times, replicas and durations. @module */
+/** Generates the random faults of a run: their kinds, times, replicas and durations. @module */
 import { Random } from "../../base/random.ts";
 import { type Fault, NO_FAULT } from "../scenario/scenario.ts";
 
 /**
- * The kinds of drawn faults. A `blackout` cuts the power of all replicas. A `tear` cuts the power soon after
- * a sync starts.
+ * The kinds of random faults. A `blackout` cuts power to all replicas, and a `tear` cuts power soon after a
+ * sync starts.
  */
 export const DRAWN_FAULTS = [
   "kill",
@@ -26,10 +26,10 @@ export const DRAWN_FAULTS = [
   "tear",
 ] as const;
 
-/** A drawn kind of fault. */
+/** A kind of random fault. */
 export type Drawn = typeof DRAWN_FAULTS[number];
 
-/** The parameters of a draw. */
+/** The parameters for generating faults. */
 export interface FaultPlan {
   readonly kinds: readonly Drawn[];
   readonly replicas: readonly string[];
@@ -47,17 +47,17 @@ export interface FaultPlan {
 const FIRST_MS = 2000;
 
 /**
- * Chance that a fault soon follows the previous one. If the previous fault names a replica, the new one often
- * affects the same replica, which may still be starting or recovering.
+ * Chance that a fault closely follows the previous fault. If the previous fault names a replica, the new
+ * fault often affects the same replica, which may still be starting or recovering.
  */
 const CLOSE_PER_MILLE = 200;
 const CLOSE_MS_MAX = 1500;
 
-/** Chance of a further fault soon after a move begins. */
+/** Chance of an additional fault soon after a move begins. */
 const DURING_MOVE_PER_MILLE = 700;
 const DURING_MOVE_MS_MAX = 2500;
 
-/** Draws the faults of a seed. */
+/** Generates the faults for a seed. */
 export function drawFaults(seed: number, plan: FaultPlan): Fault[] {
   if (plan.kinds.length === 0) return [];
   const random = Random.of(seed, "faults");
@@ -125,8 +125,8 @@ function drawFault(
         kind: "power",
         onSync: true,
         replicas: [victim, ...others],
-        // Power fails soon after this many further syncs have started. The first sync usually writes the log.
-        // If the replica is down, the power may fail during its recovery.
+        // Power fails soon after this many more syncs have started. The first sync is usually a WAL sync. If
+        // the replica is down, the power may fail during its recovery.
         count: random.pick([1, 1, 2, 5]),
         delayMs: random.below(1000) / 1000,
         forMs: 100 + random.below(1500),
@@ -186,7 +186,8 @@ function drawFault(
         replicas: [victim],
         bytes: random.pick([random.below(64), random.below(3000), FULL_BY_SIZE_BYTES, FULL_BY_SIZE_BYTES]),
         growthBytes: random.pick([0, random.below(3000), random.below(60_000)]),
-        // Some faults last long. Why: a log must fill its segments before it needs a new segment.
+        // Some faults last several seconds. Why: a WAL needs more space only after it has filled its
+        // segments.
         forMs: random.chance(700) ? 500 + random.below(3000) : 4000 + random.below(4000),
       };
     case "failed_sync":

@@ -11,7 +11,7 @@ import type { SimWorld } from "../world/sim_world.ts";
 /** Interval between two checks for the end of a step. */
 const LOOK_MS = 200;
 
-/** Longest delay until a running replica is started again with the next configuration. */
+/** Longest delay before a running replica is restarted with the next configuration. */
 const CHANGE_MS_MAX = 400;
 
 /** Additional delay for a replica that was down. */
@@ -43,23 +43,27 @@ export class Moves {
   }
 
   /**
-   * The reason why the current step of a move had not ended at the last check; undefined if there was none.
+   * The reason why the current step of a move was unfinished at the last check; undefined if nothing blocked
+   * the step.
    */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** The time of the last change of the configuration. */
+  /** The time of the last configuration change. */
   get changedMs(): number {
     return this.#changedMs;
   }
 
-  /** Whether a new member still copies keys, so that its answers do not count. Requires: `id` is a member. */
+  /**
+   * Whether a new member is still copying keys, so that its answers do not count towards any consistency
+   * level. Requires: `id` is a member.
+   */
   isJoining(id: ReplicaId): boolean {
     return this.#agreed.step === "copy" && !votersOf(this.#agreed).includes(id);
   }
 
-  /** Changes the configuration, if it is valid and the current move allows the change. */
+  /** Changes the configuration, if the new configuration is valid and the current move allows the change. */
   change(content: ClusterTable): void {
     const next = afterChange(this.#agreed, { content });
     if (next.ok) this.#take(next.value);
@@ -67,7 +71,7 @@ export class Moves {
   }
 
   /**
-   * Restarts the cluster with a configuration. No replica runs with the old configuration meanwhile. Why:
+   * Restarts the cluster with a new configuration. All replicas stop before any of them starts again. Why:
    * replicas with different placements reject each other in the handshake, which the simulator does not run.
    */
   #take(agreed: Agreed): void {
@@ -85,7 +89,7 @@ export class Moves {
       replica.crash(replica.isMember ? "kill" : "wipe");
       replica.config = config.value;
       const { life } = replica;
-      // The crash above has cancelled any scheduled restart, so this start replaces it.
+      // The crash above has cancelled any pending restart, so a new restart is scheduled.
       const delayMs = 1 + this.#random.below(CHANGE_MS_MAX) + (wasDown ? DOWN_MS : 0);
       this.#world.queue.after(delayMs, () => {
         if (replica.life === life) replica.start();

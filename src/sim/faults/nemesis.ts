@@ -13,10 +13,10 @@ import { isRole, resolveRoles } from "./roles.ts";
 /** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
 const RESTART_SPREAD_MS = 1100;
 
-/** Interval between two checks for a leader, if a fault needs one. */
+/** Interval between two checks while a fault waits for a leader to be elected. */
 const LOOK_FOR_LEADER_MS = 25;
 
-/** Time until a replica starts again after its damaged directory was replaced with an empty one. */
+/** Delay before a replica restarts after its damaged data directory was wiped. */
 const REBUILD_MS = 500;
 
 /** The parts of a run that a nemesis needs. */
@@ -27,9 +27,9 @@ export interface NemesisOptions {
   readonly disturbances: Disturbances;
   /** Returns the configuration after a change. Changes are numbered from 1. */
   readonly configAfter: (change: number) => ClusterConfig;
-  /** Requests a move of the running cluster to the configuration after a change. */
+  /** Asks the running cluster to move to the configuration after the given change. */
   readonly move: (change: number) => void;
-  /** Whether a member is new and still copies keys. */
+  /** Whether a member is new and still copying keys. */
   readonly isJoining: (id: string) => boolean;
   /** Whether a fault other than a configuration change may start now. */
   readonly mayStrike: () => boolean;
@@ -40,16 +40,16 @@ export interface NemesisOptions {
 /** The faults of one run. */
 export class Nemesis {
   readonly diskLosses: DiskLoss[] = [];
-  /** The faults so far, for the timeline. */
+  /** The faults injected so far, for the timeline. */
   readonly struck: HistoryFault[] = [];
-  /** The number of faults by kind. Crashes and faults of disks count once for each replica. */
+  /** The number of faults by kind. Crashes and disk faults count once for each replica. */
   readonly counts = new Map<FaultKind, number>();
   readonly #options: NemesisOptions;
-  /** Faults that wait for an acknowledged write. Each such write triggers one of them. */
+  /** Faults that wait for an acknowledged write. Each acknowledged write triggers one fault. */
   readonly #armed: Fault[] = [];
-  /** Faults that wait for syncs of their first replica, with the number of syncs left. */
+  /** Faults that wait for syncs on the first replica that they name, with the number of syncs left. */
   #awaitingSync: { readonly fault: Fault; count: number }[] = [];
-  /** Incremented by `heal`, so that starts and ends of faults that were scheduled before have no effect. */
+  /** Incremented by `heal`, which thereby cancels the scheduled starts and ends of faults. */
   #era = 0;
 
   constructor(options: NemesisOptions) {
@@ -57,8 +57,8 @@ export class Nemesis {
   }
 
   /**
-   * Limit on the difference between two replicas' clocks: the skew of their wall clocks, and
-   * `RESTART_SPREAD_MS` for each restart and once more as a margin.
+   * An upper bound for the difference between two replicas' clocks: the skew of their wall clocks, plus
+   * `RESTART_SPREAD_MS` for each restart, plus another `RESTART_SPREAD_MS` as a margin.
    */
   get clockSpreadMs(): number {
     const { world, replicas } = this.#options;
@@ -105,8 +105,8 @@ export class Nemesis {
   }
 
   /**
-   * Called when a replica refuses to start with a damaged directory. Replaces the directory with an empty
-   * one, as an operator would.
+   * Called when a replica refuses to start with a damaged data directory. Wipes the directory, as an operator
+   * would.
    */
   onCorrupt(replica: SimReplica): void {
     this.#lose(replica);
@@ -114,14 +114,14 @@ export class Nemesis {
     this.#startAfter(replica, REBUILD_MS);
   }
 
-  /** Called when a replica has lost a part of its data with a damaged table, and continues. */
+  /** Called when a replica has lost the data in a damaged table, but keeps running. */
   onLost(replica: SimReplica): void {
     this.#lose(replica);
   }
 
   /**
-   * Ends all faults, cancels scheduled ones, and starts the members that are down. Clocks keep their skew,
-   * and moves of keys continue.
+   * Ends all active faults, cancels scheduled faults, and starts the members that are down. Clocks keep their
+   * skew, and moves of keys continue.
    */
   heal(): void {
     this.#era++;
@@ -137,16 +137,16 @@ export class Nemesis {
   }
 
   /**
-   * Whether a fault may start now. A configuration change may always start, because later requests may need
-   * it.
+   * Whether a fault may start now. A configuration change may always start, because later requests may depend
+   * on the new configuration.
    */
   #mayBegin({ kind }: Fault): boolean {
     return kind === "reconfigure" || kind === "move" || this.#options.mayStrike();
   }
 
   /**
-   * Starts a fault now, or as soon as there is a leader if the fault needs one. `wipe` and `rot` have further
-   * conditions (`FAULT_KINDS`).
+   * Starts a fault now or, if the fault needs a leader, as soon as one is elected. `wipe` and `rot` have
+   * further conditions (see `FAULT_KINDS`).
    */
   strike(fault: Fault): void {
     if (!fault.replicas.some(isRole)) return this.#strike(fault);
@@ -232,7 +232,7 @@ export class Nemesis {
 
   /**
    * Wipes or damages a directory, but only while all members are up and the other members are undamaged. Why:
-   * the other members must have copies of the lost data. New members that still copy keys make no difference.
+   * the other members must have copies of the lost data. New members that are still copying keys are ignored.
    */
   #damageDirectory(replica: SimReplica, fault: Fault): void {
     const replicas = this.#options.replicas.filter(({ id, isMember }) =>

@@ -1,15 +1,17 @@
 /** Roles that a fault can name instead of replica ids, such as the current leader. @module */
 import type { Random } from "../../base/random.ts";
 
-/** The roles that `replicas` of a fault may name. The leader is that of the first strong keyspace. */
+/** The roles that a fault may list in `replicas`. The leader is the leader of the first strong keyspace. */
 export const ROLES = [
   /** The leader. The fault waits until there is a leader. */
   "leader",
-  /** A running replica that is neither the leader nor already chosen, if there is one. */
+  /** A running replica that is neither the leader nor already chosen, if such a replica exists. */
   "follower",
-  /** Running replicas, but not the leader. With three or more running replicas, fewer than half of them. */
+  /**
+   * Some running replicas other than the leader. If three or more are running, fewer than half are chosen.
+   */
   "minority",
-  /** Running replicas, but not all, unless only one runs. */
+  /** Some but not all of the running replicas. If only one is running, that replica is chosen. */
   "some",
 ] as const;
 
@@ -21,7 +23,8 @@ export function isRole(name: string): name is Role {
 }
 
 /**
- * Replaces roles with the replicas that have them now. Undefined if a role needs a leader and there is none.
+ * Replaces each role with the replicas that currently have the role. Returns undefined if a role needs a
+ * leader and no leader exists.
  */
 export function resolveRoles(
   names: readonly string[],

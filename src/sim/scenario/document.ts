@@ -80,7 +80,7 @@ const FLAG: FieldKind<boolean> = {
   blank: false,
 };
 
-/** A kind of text whose case and surrounding blanks are ignored. */
+/** Wraps a text field so that case and surrounding whitespace are ignored. */
 function plain(kind: FieldKind<string>): FieldKind<string> {
   return {
     ...kind,
@@ -221,7 +221,7 @@ const GOALS: Shape<Goals> = {
   defaults: DEFAULT_GOALS,
 };
 
-/** Parses a document. A failure describes at least one problem. */
+/** Parses a document into a scenario. On failure, returns a description of the first problem. */
 export function parseScenario(document: unknown): Result<Scenario, string> {
   const problems: string[] = [];
   const top = new LineFields(document);
@@ -299,8 +299,8 @@ function tableOf<T extends object>(value: T, { kinds, defaults }: Shape<T>): Rec
 }
 
 /**
- * Describes what is wrong with the initial configuration, the configuration after all changes, or a reference
- * to a replica, keyspace or change. Undefined if there is no problem.
+ * Validates the initial configuration, the configuration after all changes, and all references to replicas,
+ * keyspaces and changes. Returns the first problem, or undefined if the scenario is valid.
  */
 function problemIn(scenario: Scenario): string | undefined {
   const { cluster, changes, clocks, faults, steps } = scenario;

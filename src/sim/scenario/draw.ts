@@ -1,6 +1,6 @@
 /**
- * Draws a scenario from a seed: the size of the cluster, the quality of its network, disks and clocks, the
- * requests and the faults. Most parts have their own random streams.
+ * Generates a random scenario from a seed: the size of the cluster, the quality of its network, disks and
+ * clocks, the requests and the faults. Most parts have their own random streams.
  * @module
  */
 import { Random } from "../../base/random.ts";
@@ -20,10 +20,10 @@ import {
   type Step,
 } from "./scenario.ts";
 
-/** The levels of writes, and the levels of reads. */
+/** The consistency levels for writes and for reads, in that order. */
 export type LevelPair = readonly [readonly Level[], readonly Level[]];
 
-/** Options of a draw. Most replace drawn values. */
+/** Options for generating a scenario. Most options override a random choice. */
 export interface DrawOptions {
   /** The kinds of faults. */
   readonly faults?: readonly Drawn[];
@@ -36,7 +36,7 @@ export interface DrawOptions {
   readonly coordination?: Coordination;
   readonly siblings?: boolean;
   readonly mode?: KeyspaceConfig["mode"];
-  /** Whether replicas join and leave, and keys move, while clients work. */
+  /** Whether replicas join and leave, and keys move, while clients send requests. */
   readonly moves?: boolean;
   /** Whether clients use sessions. */
   readonly sessions?: boolean;
@@ -51,14 +51,14 @@ const PHASES = { faultsMs: 35_000, calmMs: 15_000, readsMs: 10_000, okPerMilleMi
 /** Time after which clients start. Most replicas are connected by then. */
 const FIRST_STEP_MS = 500;
 
-/** A strict value of `clock_skew_max_ms`, which some drawn clock differences exceed. */
+/** A low value of `clock_skew_max_ms`, which the clock skew exceeds in some scenarios. */
 const CLOCK_SKEW_STRICT_MS = 5000;
 
 const VALUE_BYTES_MAX = 4096;
 
 /**
- * Share of seeds with sessions. The other seeds have none. Why: sessions need more answers, and hide other
- * behaviour.
+ * Share of seeds that use sessions. The other seeds run without sessions. Why: a request in a session may
+ * wait for more replicas, which hides other behaviour.
  */
 const SESSIONS_PER_MILLE = 400;
 
@@ -69,8 +69,8 @@ const STRONG_PER_MILLE = 400;
 const SIBLINGS_PER_MILLE = 250;
 
 /**
- * Pairs of levels. With many of these pairs, reads and writes share a replica, so reads must see earlier
- * writes.
+ * Pairs of write and read levels. With many of these pairs, read and write quorums overlap, so reads must see
+ * earlier writes.
  */
 const LEVEL_PAIRS: readonly LevelPair[] = [
   [["TWO"], ["THREE"]],
@@ -82,7 +82,7 @@ const LEVEL_PAIRS: readonly LevelPair[] = [
   [["ONE", "TWO", "QUORUM", "ALL"], ["ONE", "TWO", "QUORUM", "ALL"]],
 ];
 
-/** Text keys. Some have characters that UTF-8 and UTF-16 sort differently, or that JSON escapes. */
+/** Text keys. Some have characters that sort differently in UTF-8 and UTF-16, or that JSON escapes. */
 const TEXT_KEYS = ["a", "z".repeat(200), "é", "😀", "\uffee", 'say "hi"', "tab\there", "0", "ключ", " "];
 
 const TEXT_PARTITIONERS: readonly Partitioner[] = ["all", "consistent-hash"];
@@ -91,13 +91,13 @@ const TEXT_PARTITIONERS: readonly Partitioner[] = ["all", "consistent-hash"];
 interface DrawnKeyspace extends StepKeyspace {
   readonly copies: number;
   /**
-   * The time from which clients use the keyspace. In the result of `drawCluster`: the number of the change
-   * that adds the keyspace, or 0.
+   * The time from which clients use the keyspace. In the result of `drawCluster`, the field instead holds the
+   * number of the change that adds the keyspace, or 0.
    */
   readonly fromMs: number;
 }
 
-/** Draws the scenario of a seed. */
+/** Generates the scenario for a seed. */
 export function drawScenario(seed: number, options: DrawOptions = {}): Scenario {
   const random = Random.of(seed, "scenario");
   const sessions = options.sessions ?? Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
@@ -188,8 +188,8 @@ function drawCluster(
     const isText = random.chance(300);
     const drawnCopies = random.pick([replicas, replicas, replicas - 1]);
     const partitioner = options.partitioner ?? placement.pick(isText ? TEXT_PARTITIONERS : PARTITIONERS);
-    // A partitioned keyspace has fewer copies than there are replicas. Why: if every replica holds every key,
-    // the placement of keys makes no difference.
+    // A partitioned keyspace has a replication factor below the cluster size. Why: if every replica holds
+    // every key, the placement of keys makes no difference.
     const copies = partitioner === "all" ? drawnCopies : replicas - 1;
     const drawnCoordination = spreading.chance(400) ? "spread" : "asked";
     const coordination = options.coordination ?? drawnCoordination;
@@ -266,8 +266,8 @@ function drawCluster(
 }
 
 /**
- * Draws the settings of anti-entropy. Some seeds have no anti-entropy. Others vary its interval, speed and
- * number of buckets.
+ * Picks random anti-entropy settings. Some seeds turn anti-entropy off; the others vary its interval, rate
+ * and number of buckets.
  */
 function drawAntiEntropy(random: Random): Record<string, unknown> & { isOn: boolean; hasHints: boolean } {
   return {
@@ -276,8 +276,8 @@ function drawAntiEntropy(random: Random): Record<string, unknown> & { isOn: bool
     anti_entropy_interval_ms: random.pick([200, 500, 2000]),
     anti_entropy_keys_per_second: random.pick([20_000, 20_000, 100]),
     merkle_buckets: random.pick([16, 64, 4096, 65_536]),
-    // The bound is longer than the default. Why: the slow settings above cannot meet the default. The run
-    // checks convergence itself.
+    // The bound is longer than the default. Why: the slow settings above cannot meet the default bound. The
+    // simulator has its own convergence check.
     staleness_bound_ms: 3_600_000,
     tombstone_grace_ms: random.pick([200, 1000, 5000]),
   };
@@ -289,8 +289,8 @@ function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
     sites: random.chance(600) ? [] : names.map(() => random.pick(["here", "there"])),
     nearMs,
     farMs: random.pick([20, 60, 120]),
-    // The loss is at most 2%. Why: with a greater loss and the faults, more than half of the requests of some
-    // runs would fail.
+    // Message loss is at most 2%. Why: together with the faults, a higher rate would make more than half of
+    // the requests fail in some runs.
     lossPerMille: random.pick([0, 0, 5, 20]),
     duplicatePerMille: random.pick([0, 10, 50]),
     stragglerPerMille: random.pick([0, 0, 5, 20]),

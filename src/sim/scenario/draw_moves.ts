@@ -1,6 +1,6 @@
 /**
- * Draws changes of the members of a cluster and of the replication factors of its keyspaces: replicas join,
- * leave or are replaced, and some changes are cancelled or replaced by others soon after they begin.
+ * Generates random changes to a cluster's members and replication factors. Replicas join, leave or are
+ * replaced, and some changes are cancelled or superseded soon after they begin.
  * @module
  */
 import type { Random } from "../../base/random.ts";
@@ -14,7 +14,7 @@ export interface DrawnMoves {
   readonly faults: readonly Fault[];
 }
 
-/** Shortest time between two changes, not counting the changes that interrupt others. */
+/** Shortest time between two changes, not counting a change that interrupts another change. */
 const PAUSE_MS = 8000;
 
 /** Chance that a change is interrupted by the next one. */
@@ -32,7 +32,7 @@ interface Content extends Readonly<Record<string, unknown>> {
   readonly keyspace: Readonly<Record<string, { readonly replication: number }>>;
 }
 
-/** Draws the changes of a cluster that begins with `count` replicas and these replication factors. */
+/** Generates the changes for a cluster that starts with `count` replicas and the given keyspaces. */
 export function drawMoves(
   random: Random,
   { count, keyspaces }: {
@@ -45,8 +45,8 @@ export function drawMoves(
   const membersMin = Math.max(...keyspaces.map(({ copies }) => copies));
   const contentWith = (members: readonly string[], morePerMille: number): Content => ({
     members,
-    // A replication factor never falls below its initial value. Why: clients use levels that need this many
-    // copies.
+    // A replication factor never falls below its initial value. Why: clients use consistency levels that need
+    // that many replicas.
     keyspace: Object.fromEntries(keyspaces.map(({ name, copies }) => {
       const isMore = copies < members.length && random.chance(morePerMille);
       return [name, { replication: isMore ? copies + 1 : copies }];
@@ -77,7 +77,8 @@ export function drawMoves(
 }
 
 /**
- * Draws the next members: at most one replica joins and at most one leaves, or all members are drawn again.
+ * Picks the next set of members: either at most one replica joins and at most one leaves, or the whole set is
+ * picked at random.
  */
 function nextMembers(
   random: Random,

@@ -1,4 +1,7 @@
-/** Checks the options of cluster methods, because `deno task test` does not check types. @module */
+/**
+ * Validates the options passed to the methods of a test cluster. Why: `deno task test` does not check types.
+ * @module
+ */
 import { type Level, LEVELS } from "../../protocol/level.ts";
 
 /** The `typeof` of the value of each option. */
@@ -12,7 +15,7 @@ export const CONVERGENCE_FIELDS: Fields = { withinMs: "number" };
 
 const ASK_FIELDS: Fields = { level: "string", keyspace: "string", through: "string" };
 
-/** The fields of an object that has all options. */
+/** Derives `Fields` from an object in which every option is set. */
 export function fieldsOf(whole: object): Fields {
   return Object.fromEntries(Object.entries(whole).map(([name, value]) => [name, typeof value])) as Fields;
 }

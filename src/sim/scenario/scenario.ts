@@ -20,8 +20,8 @@ export interface Scenario {
   readonly phases: Phases;
   readonly cluster: ClusterPlan;
   /**
-   * Changes of the configuration, in order: tables as in `cluster.toml`, with the names of the replicas in
-   * `members`. Faults of the kinds `reconfigure` and `move` apply the changes up to `change`.
+   * The configuration changes, in order. Each consists of tables as in `cluster.toml`, and may list replica
+   * names in `members`. A `reconfigure` or `move` fault applies the changes up to its `change` field.
    */
   readonly changes: readonly Readonly<Record<string, unknown>>[];
   readonly network: NetworkProfile;
@@ -38,17 +38,17 @@ export interface Scenario {
 /** The performance goals of a scenario. Checkers do not use them. Times are in milliseconds. */
 export interface Goals {
   /**
-   * Limit on the number of messages between replicas in the phase of faults, not counting forwarded requests
-   * and their answers.
+   * Limit on the number of messages between replicas in the fault phase, not counting forwarded requests and
+   * their answers.
    */
   readonly messagesMax: number;
   /** Limit on the requests that neither succeeded nor certainly failed, per 1000 requests. */
   readonly unansweredPerMilleMax: number;
   /** Limit on the requests that certainly failed, not counting conflicts, per 1000 requests. */
   readonly failedPerMilleMax: number;
-  /** Limit on the median duration of puts through the leader. */
+  /** Limit on the median latency of puts sent to the leader. */
   readonly putMsMax: number;
-  /** Limit on the median duration of puts through another replica. */
+  /** Limit on the median latency of puts sent to a replica other than the leader. */
   readonly forwardedPutMsMax: number;
 }
 
@@ -62,16 +62,16 @@ export const DEFAULT_GOALS: Goals = {
 };
 
 /**
- * The phases of a run: faults, then calm, then last reads (`SimRun.readAll`). With `readsMs` 0, there are no
- * last reads.
+ * The phases of a run: faults, then a fault-free period, then final reads (`SimRun.readAll`). If `readsMs` is
+ * 0, the final reads are skipped.
  */
 export interface Phases {
   readonly faultsMs: number;
   readonly calmMs: number;
   readonly readsMs: number;
   /**
-   * No fault except a configuration change starts while the share of successful requests, in thousandths, is
-   * less than this (HAZARD H24). A conflict counts as a success.
+   * The minimum share of successful requests, in thousandths. Below this share, no fault starts except a
+   * configuration change (HAZARD H24). A conflict counts as a success.
    */
   readonly okPerMilleMin: number;
 }
@@ -79,19 +79,21 @@ export interface Phases {
 /** The initial cluster: replicas r1, r2, …, and tables as in `cluster.toml`. */
 export interface ClusterPlan {
   readonly replicas: number;
-  /** Further replicas, which a change of the configuration may add. */
+  /** The number of spare replicas that a configuration change may add. */
   readonly spares: number;
   readonly keyspace: Readonly<Record<string, unknown>>;
   readonly settings: Readonly<Record<string, unknown>>;
 }
 
-/** The network without faults. Times are in milliseconds, chances in thousandths. */
+/**
+ * The behaviour of the network when no fault is active. Times are in milliseconds, chances in thousandths.
+ */
 export interface NetworkProfile {
-  /** The site of each replica, in order. Further replicas are at the last site. */
+  /** The site of each replica, in order. Replicas beyond the end of the list are at the last site. */
   readonly sites: readonly string[];
-  /** The longest usual delay within a site. */
+  /** The maximum normal delay within a site. */
   readonly nearMs: number;
-  /** The longest usual delay between two sites. */
+  /** The maximum normal delay between two sites. */
   readonly farMs: number;
   readonly lossPerMille: number;
   readonly duplicatePerMille: number;
@@ -99,7 +101,7 @@ export interface NetworkProfile {
   readonly stragglerPerMille: number;
 }
 
-/** The disks without faults. */
+/** The behaviour of the disks when no fault is active. */
 export interface DiskProfile {
   readonly syncFirstMs: number;
   readonly syncLastMs: number;
@@ -131,8 +133,8 @@ export const FAULT_KINDS = [
   /** The machine loses power. Some or all of the unsynced data may be lost. */
   "power",
   /**
-   * The process dies, and its directory is lost. Happens only while all members are up and not recovering,
-   * and no other member has damage that it has not found. New members may still copy keys.
+   * The process dies, and its data directory is lost. Happens only while all members are up and not
+   * recovering, and no other member has undetected damage. New members may still be copying keys.
    */
   "wipe",
   /**
@@ -151,7 +153,7 @@ export const FAULT_KINDS = [
   "reset",
   /** The wall clocks of `replicas` jump to `skewMs` ahead of true time. */
   "clock",
-  /** Syncs take `firstMs` to `lastMs`. A wide range lets them overtake each other. */
+  /** Syncs take between `firstMs` and `lastMs`. With a wide range, syncs may finish out of order. */
   "slow_disk",
   "short_writes",
   "full_disk",
@@ -161,7 +163,7 @@ export const FAULT_KINDS = [
    * different keyspaces reject each other in the handshake, which the simulator does not run.
    */
   "reconfigure",
-  /** Like `reconfigure`, but in the steps of `config/agreed.ts`, in which keys move between replicas. */
+  /** Like `reconfigure`, but follows the steps in `config/agreed.ts`, which move keys between replicas. */
   "move",
 ] as const;
 
@@ -175,15 +177,16 @@ export interface Fault {
   /** The duration of the fault, or of the downtime. With 0, most kinds last until `Nemesis.heal`. */
   readonly forMs: number;
   /**
-   * The replicas, by id or role (`roles.ts`). If empty with `onAck`, the replica that acknowledged the write.
+   * The affected replicas, by id or role (`roles.ts`). With `onAck`, an empty list means the replica that
+   * acknowledged the write.
    */
   readonly replicas: readonly string[];
   readonly peers: readonly string[];
   /** Whether the fault waits for an acknowledged write, and then for another `delayMs`. */
   readonly onAck: boolean;
   /**
-   * Whether the fault waits until the disk of the first of `replicas` has started `count` more syncs, and
-   * then for another `delayMs`. If the power fails during a sync, only a part of the data may be stored.
+   * Whether the fault waits until the first replica in `replicas` has started `count` more syncs, and then
+   * for another `delayMs`. If the power fails during a sync, the data may be only partly stored.
    */
   readonly onSync: boolean;
   readonly delayMs: number;
@@ -223,8 +226,9 @@ export const NO_FAULT: Omit<Fault, "kind"> = {
 };
 
 /**
- * One request of a client, sent at its time, or later if the client is busy, but not after the phase of
- * faults. Each step has its own time. Why: removing a step then usually does not move other steps.
+ * One client request. The request is sent at `atMs`, or later if the client is busy, but never after the
+ * fault phase. Each step has its own time. Why: removing a step then usually does not delay or advance other
+ * steps.
  */
 export interface Step {
   readonly atMs: number;
@@ -233,7 +237,7 @@ export interface Step {
   readonly keyspace: string;
   readonly key: WireKey;
   readonly level: Level;
-  /** The value of a put. Drawn puts have different values, so that the checkers can tell them apart. */
+  /** The value of a put. Generated puts have unique values, so that the checkers can tell them apart. */
   readonly value: string;
   /**
    * The length to which the value is padded. With `escaped`, the padding has characters that take six bytes
@@ -241,10 +245,16 @@ export interface Step {
    */
   readonly valueChars: number;
   readonly escaped: boolean;
-  /** With siblings, the write has no context. In a strong keyspace, the put is not a compare-and-set. */
+  /**
+   * Whether the write ignores earlier reads: it sends no causal context in a keyspace with siblings, and is
+   * not a compare-and-set in a strong keyspace.
+   */
   readonly isBlind: boolean;
   readonly trace: boolean;
-  /** The replica that the client now asks first. If empty, the client keeps its replica. */
+  /**
+   * The replica that the client tries first from this step on. If empty, the client keeps its current
+   * replica.
+   */
   readonly coordinator: string;
 }
 

@@ -5,7 +5,7 @@ import { SimRun } from "../sim_run.ts";
 import type { Scenario } from "./scenario.ts";
 import { type Cause, ScoreMeter } from "./score_meter.ts";
 
-/** The score of one scenario. Times are in milliseconds. The median of no requests is 0. */
+/** The score of one scenario. Times are in milliseconds. A median is 0 if there were no requests. */
 export interface Score {
   /** The missed goals and violations, if any. */
   readonly problems: readonly string[];
@@ -14,15 +14,15 @@ export interface Score {
   readonly failed: number;
   /** Number of requests that neither succeeded nor certainly failed, such as those that timed out. */
   readonly unanswered: number;
-  /** How many times puts were applied again. */
+  /** Number of times that a put was applied again. */
   readonly duplicates: number;
-  /** Number of messages between replicas in the phase of faults, by cause. */
+  /** Number of messages between replicas in the fault phase, by cause. */
   readonly messages: Readonly<Record<Cause, number>>;
   readonly medianMs: number;
   readonly p99Ms: number;
-  /** Median duration of puts through the leader. */
+  /** Median latency of puts sent to the leader. */
   readonly putMs: number;
-  /** Median duration of puts through another replica. */
+  /** Median latency of puts sent to a replica other than the leader. */
   readonly forwardedPutMs: number;
   readonly leaderlessMs: number;
 }
@@ -33,7 +33,7 @@ export async function scoreScenario(scenario: Scenario): Promise<Score> {
   const run = new SimRun(scenario, { meter });
   meter.watch(run);
   const { findings, histories } = await run.run();
-  // Later operations belong to the last reads, which do not count towards the score.
+  // Later operations are the final reads, which do not count towards the score.
   const operations = [...histories.values()].flatMap((history) => history.operations)
     .filter(({ invokedMs }) => invokedMs < scenario.phases.faultsMs);
   const done = operations.filter((operation) => operation.outcome === "ok" || hasLost(operation));
@@ -44,8 +44,8 @@ export async function scoreScenario(scenario: Scenario): Promise<Score> {
   const score = {
     requests,
     failed: refused.length,
-    // This number includes requests that were never sent, because their client waited for another request
-    // until the end.
+    // This number includes requests that were never sent, because their client was still waiting for an
+    // earlier request when the fault phase ended.
     unanswered: requests - done.length - refused.length,
     duplicates: meter.duplicates,
     messages: Object.fromEntries(meter.messages) as Record<Cause, number>,
@@ -84,7 +84,7 @@ function missedGoals(score: Omit<Score, "problems">, { goals }: Scenario): strin
     .map(([what, is, max]) => `${is} ${what}; the goal is at most ${max}`);
 }
 
-/** A percentile of the durations. */
+/** A percentile of the operations' latencies. */
 function percentileMs(operations: readonly Operation[], perMille: number): number {
   const times = operations.map(({ invokedMs, endedMs }) => endedMs - invokedMs).sort((a, b) => a - b);
   const ms = times[Math.max(0, Math.ceil(times.length * perMille / 1000) - 1)] ?? 0;
