@@ -1,10 +1,10 @@
 /**
- * Decides whether a file is synced on the replica's own thread. Passing a sync to another thread and back
- * costs more CPU time than the sync, but a slow disk would block the replica for too long.
+ * Decides whether a file is synced on the replica's own thread. Handing a sync to another thread costs more
+ * CPU time than the sync itself, but a blocking sync on a slow disk would stall the replica for too long.
  * @module
  */
 
-/** More bytes than this are always synced on another thread. */
+/** A sync of more bytes than this always runs on another thread. */
 const BYTES_MAX = 256 * 1024;
 
 /** A sync that takes longer than this is slow. */
@@ -16,14 +16,14 @@ const SLOW_COUNT_MAX = 8;
 /** After one sync that takes longer than this, the disk counts as slow. */
 const STALL_MS = 20;
 
-/** After this number of small syncs on another thread, the disk is tested again. */
+/** A slow disk is tested again with a blocking sync after this many small syncs on another thread. */
 const TEST_INTERVAL = 200;
 
 /** Tracks whether the syncs of one disk are fast or slow. */
 export class SyncPace {
-  /** The number of slow syncs that count against the disk. A fast sync resets the count. */
+  /** The number of consecutive slow syncs. A fast sync resets the count. */
   #slowCount = 0;
-  /** The number of small syncs on another thread until the next test. */
+  /** The number of small syncs that must still run on another thread before the disk is tested again. */
   #restCount = 0;
 
   /** Whether the next sync, of this number of bytes, may block the replica. */
@@ -34,11 +34,11 @@ export class SyncPace {
     return false;
   }
 
-  /** Notes the duration of a sync that blocked the replica. */
+  /** Records the duration of a sync that blocked the replica. */
   onBlocked(durationMs: number): void {
     this.#slowCount = durationMs > SLOW_MS ? this.#slowCount + 1 : 0;
     if (this.#slowCount < SLOW_COUNT_MAX && durationMs <= STALL_MS) return;
-    // In the next test, one slow sync is enough.
+    // In the next test, a single slow sync marks the disk as slow again.
     this.#slowCount = SLOW_COUNT_MAX - 1;
     this.#restCount = TEST_INTERVAL;
   }

@@ -1,5 +1,5 @@
 /**
- * Checks whether a request is allowed, by its headers `Host` and `Origin` and by the secret of the cluster.
+ * Checks whether a request is allowed, based on its `Host` and `Origin` headers and the cluster secret.
  * @module
  */
 import { createHash, timingSafeEqual } from "node:crypto";
@@ -7,7 +7,7 @@ import { bytesOf, type ByteString, encodeText } from "../base/bytes.ts";
 import { type ClusterConfig, isLoopback, type Place } from "../config/cluster.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, malformed } from "./server/exchange.ts";
 
-/** The checks of one replica. */
+/** The HTTP access checks of one replica. */
 export class Access {
   readonly #secretHash: Uint8Array | undefined;
   /** Host names that are allowed besides loopback and wildcard addresses; undefined if all are allowed. */
@@ -21,10 +21,10 @@ export class Access {
   }
 
   /**
-   * The error for a request with a foreign `Host`, if this replica listens on a loopback address.
+   * Returns an error if this replica listens on a loopback address and the request's `Host` is not allowed.
    *
-   * Why: with DNS rebinding, a web page points its own name at this address, and the browser would let the
-   * page read the answers.
+   * Why: in a DNS rebinding attack, a web page points its own host name at the loopback address, and the
+   * browser then lets the page read the responses.
    */
   hostProblem({ headers }: Pick<HttpRequest, "headers">): HttpResponse | undefined {
     const host = headers.get("host");
@@ -36,8 +36,8 @@ export class Access {
   }
 
   /**
-   * The error for a POST from a page of another site. Only POST is checked. Why: before a PUT or DELETE to
-   * another site, a browser sends a preflight request (OPTIONS), which this API rejects.
+   * Returns an error for a cross-origin POST. Only POST is checked. Why: before a cross-origin PUT or DELETE,
+   * a browser sends a preflight request (OPTIONS), which this API rejects.
    */
   originProblem({ method, headers }: Pick<HttpRequest, "method" | "headers">): HttpResponse | undefined {
     const origin = headers.get("origin");
@@ -50,16 +50,16 @@ export class Access {
   }
 
   /**
-   * The error for a request without the secret. With `isOpen` the request needs no secret, but must not have
-   * a body. Always undefined if the cluster has no secret.
+   * Returns an error if the request lacks the correct secret. If `isOpen` is true, the request needs no
+   * secret, but must not have a body. Always returns undefined if the cluster has no secret.
    */
   secretProblem({ headers }: Pick<HttpRequest, "headers">, isOpen: boolean): HttpResponse | undefined {
     if (this.#secretHash === undefined) return undefined;
     if (isOpen) {
-      // Why: a client without the secret must not be able to fill the memory.
+      // A body is refused. Why: an unauthenticated client must not be able to exhaust the replica's memory.
       const isEmpty = headers.get("transfer-encoding") === undefined &&
         Number(headers.get("content-length") ?? 0) === 0;
-      return isEmpty ? undefined : malformed("this path takes no body", 413);
+      return isEmpty ? undefined : malformed("this path does not accept a body", 413);
     }
     const [, token] = /^Bearer +(.+)$/i.exec(headers.get("authorization") ?? "") ?? [];
     if (token !== undefined && isSecret(token as ByteString, this.#secretHash)) return undefined;
@@ -84,9 +84,9 @@ function isOwnName(header: string, hosts: ReadonlySet<string>): boolean {
 }
 
 /**
- * Whether a credential is the secret. HTTP does not define the encoding of a header: curl sends the bytes of
- * the terminal, usually UTF-8; Python and `fetch` send Latin-1. The credential is always compared in both
- * encodings, so that the time does not depend on the secret.
+ * Whether a token equals the secret. HTTP does not define the encoding of a header: curl sends the bytes from
+ * the terminal, usually UTF-8, while Python and `fetch` send Latin-1. The token is always compared in both
+ * encodings, so that the duration of the check does not depend on the secret.
  */
 function isSecret(token: ByteString, secretHash: Uint8Array): boolean {
   const isUtf8 = timingSafeEqual(hashOf(bytesOf(token)), secretHash);

@@ -1,6 +1,6 @@
 /**
- * The HTTP API of one replica: checks whether a request is allowed, and calls the route of its path. The API
- * does not know about sockets.
+ * The HTTP API of one replica: checks whether a request is allowed, and dispatches the request to the
+ * matching route. The API does not know about sockets.
  * @module
  */
 import type { Place } from "../config/cluster.ts";
@@ -61,7 +61,7 @@ export class HttpApi {
     this.#access = new Access(backend.config, backend.selfId, place);
   }
 
-  /** Answers one request. The promise rejects only for a bug. */
+  /** Answers one request. The promise rejects only if there is a bug. */
   async answer(given: HttpRequest): Promise<HttpResponse> {
     const request = this.#withKeyInPath(given);
     const matches = this.#find(request);
@@ -81,7 +81,7 @@ export class HttpApi {
     return this.#refusal(head, this.#find(head));
   }
 
-  /** The routes for the path and the `Accept` header of a request, for all methods. */
+  /** The routes that match the path and `Accept` header of a request, regardless of its method. */
   #find({ path, headers }: Pick<HttpRequest, "path" | "headers">): Match[] {
     const accepted = headers.get("accept") ?? "";
     return this.#router.find(path).filter(({ route: { onlyFor } }) =>
@@ -135,7 +135,7 @@ function noMethod({ method }: HttpRequest, known: ReadonlySet<string>): HttpResp
   return { ...response, headers: { Allow: allowed } };
 }
 
-/** The error in the format of the path: `/kv-store` has its own format. */
+/** Converts an error to the format that the request's path uses. `/kv-store` has its own error format. */
 export function errorInFormatOf({ path }: Pick<HttpRequest, "path">, error: HttpResponse): HttpResponse {
   return path === "/kv-store" || path.startsWith("/kv-store/") ? kvError(error) : error;
 }

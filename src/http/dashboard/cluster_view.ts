@@ -1,6 +1,6 @@
 /**
- * The status of every member, for the dashboard. Members are asked only when a request arrives, and requests
- * that follow shortly get the same answer.
+ * Collects the status of every member for the dashboard. Members are queried only on demand, and the result
+ * is cached briefly.
  * @module
  */
 import { placeText } from "../../config/cluster.ts";
@@ -11,7 +11,7 @@ import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 
-/** Requests within this time after the first one get the same answer. */
+/** A result is reused for this long, counted from the start of its collection. */
 const FRESH_MS = 900;
 
 /** Timeout for the status of another member. A slower member is listed without its status. */
@@ -20,7 +20,7 @@ const STATUS_MS = 700;
 /** Timeout for asking a silent member whether it is paused. */
 const FAULTS_MS = 300;
 
-/** One member: its status, or the error. */
+/** One member with its status, or with the error of the status request. */
 interface MemberView {
   readonly id: string;
   readonly address: string;

@@ -25,7 +25,7 @@ function joinModules(modules: readonly string[]): string {
   return `"use strict";\n${texts.join("\n")}`;
 }
 
-/** The response with the dashboard. */
+/** The HTTP response that contains the dashboard page. */
 export const DASHBOARD_PAGE: HttpResponse = htmlResponse({
   title: "quartet",
   style,

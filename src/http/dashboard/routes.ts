@@ -1,6 +1,6 @@
 /**
- * The dashboard at `/`, and the paths for its data: the state of all members, the copies of a key, and
- * faults.
+ * Serves the dashboard at `/`, and the endpoints that it uses: the status of all members, the copies of a
+ * key, and fault injection.
  * @module
  */
 import { keyspacesOf } from "../../placement/keyspace.ts";
@@ -24,7 +24,7 @@ import { DASHBOARD_PAGE } from "./page.ts";
 /** Timeout for the answer of another member. */
 const MEMBER_MS = 1000;
 
-/** Error codes for an invalid request. If a member answers with such a code, that answer is the response. */
+/** Error codes that mean the request is invalid. Such an error from any member is returned to the client. */
 const REQUEST_ERRORS: ReadonlySet<string> = new Set([
   "malformed_request",
   "key_out_of_range",
@@ -32,7 +32,7 @@ const REQUEST_ERRORS: ReadonlySet<string> = new Set([
   "too_large",
 ]);
 
-/** The fields of a fault. */
+/** The fields of a request that injects a fault. */
 const FAULT_RULES = { fields: [{ name: "fault" }, { name: "for_ms" }], body: ["json"] } as const;
 
 /** The routes of the dashboard. */
@@ -42,7 +42,7 @@ export function dashboardRoutes(backend: Backend): Route[] {
     400: "the request is invalid, or the configuration does not allow faults",
     404: "the cluster has no such replica",
     503: "the replica cannot be reached, or has too many active faults",
-    504: "the replica did not answer in time; the fault may have changed",
+    504: "the replica did not answer in time; its faults may have changed",
   });
   return [
     {
@@ -51,10 +51,10 @@ export function dashboardRoutes(backend: Backend): Route[] {
       isOpen: true,
       onlyFor: "text/html",
       described: {
-        summary: "Show the dashboard of the cluster, if `Accept` has `text/html`",
+        summary: "Show the dashboard of the cluster, if `Accept` includes `text/html`",
         responses: {
           ...textResponse("the page", "text/html"),
-          ...responsesOf({ 404: "Error" }, { 404: "`Accept` has no `text/html`" }),
+          ...responsesOf({ 404: "Error" }, { 404: "`Accept` does not include `text/html`" }),
         },
       },
       answer: () => DASHBOARD_PAGE,

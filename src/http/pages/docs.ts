@@ -131,13 +131,13 @@ fetch("/openapi.json").then((answer) => answer.json()).then((api) => {
 });
 `;
 
-/** The response with the page. */
+/** The HTTP response that contains the `/docs` page. */
 export const DOCS_PAGE: HttpResponse = htmlResponse({
   title: "quartet: the HTTP API",
   style: STYLE,
   script: SCRIPT,
   body: `<h1>quartet <small id="version"></small></h1>
 <p id="about"></p>
-<p><a href="/manual">The manual</a> · <a href="/openapi.json">openapi.json</a>, this description for programs</p>
+<p><a href="/manual">The manual</a> · <a href="/openapi.json">openapi.json</a>, the machine-readable description</p>
 <main id="operations"></main>`,
 });

@@ -25,7 +25,7 @@ export function markdownToHtml(markdown: string, hrefOf: (target: string) => str
   const block = (text: string): string => {
     const [, marks, heading] = /^(#{1,6}) (.*)$/.exec(text) ?? [];
     if (marks !== undefined) {
-      // Use the same ids as GitHub, so that links to a section work in both places.
+      // Use the same heading ids as GitHub, so that section links work both here and on GitHub.
       const id = heading!.toLowerCase().replaceAll(/[^\w -]/g, "").replaceAll(" ", "-");
       return `<h${marks.length} id="${id}">${inline(heading!)}</h${marks.length}>`;
     }

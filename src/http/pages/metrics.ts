@@ -7,13 +7,13 @@ import { type Labels, MetricsText } from "./metrics_text.ts";
 /** A metric with one label, made from several counters of the status. */
 interface CounterGroup {
   readonly family: string;
-  /** Set if the values can fall; default: counter. */
+  /** Set if the values can decrease. The default type is counter. */
   readonly type?: "gauge";
   readonly help: string;
   readonly label: string;
-  /** The beginning of each counter name. The rest of the name is the value of the label. */
+  /** The common prefix of the counter names. The rest of each name is the label value. */
   readonly prefix: string;
-  /** Label values with a sample even if their counter is 0, so that a rate over them is defined. */
+  /** Label values that get a sample even if their counter is 0, so that `rate()` works for them. */
   readonly values: readonly string[];
 }
 
@@ -78,7 +78,7 @@ const GROUPS: readonly CounterGroup[] = [
   {
     family: "quartet_held_keys",
     type: "gauge",
-    help: "Estimated number of keys for which this replica counts, by keyspace.",
+    help: "Estimated number of keys that this replica owns, by keyspace.",
     label: "keyspace",
     prefix: "held_keys_",
     values: [],
@@ -86,7 +86,7 @@ const GROUPS: readonly CounterGroup[] = [
   {
     family: "quartet_held_bytes",
     type: "gauge",
-    help: "Estimated size of the keys for which this replica counts, by keyspace.",
+    help: "Estimated size of the keys that this replica owns, by keyspace.",
     label: "keyspace",
     prefix: "held_bytes_",
     values: [],
@@ -99,8 +99,8 @@ const GROUPS: readonly CounterGroup[] = [
  */
 const SINGLES: Readonly<Record<string, readonly [family: string, help: string, alias?: string]>> = {
   syncs: ["quartet_syncs_total", "Syncs to disk."],
-  frames: ["quartet_log_frames_total", "Group commits written to the log."],
-  logged_bytes: ["quartet_log_bytes_total", "Bytes written to the log."],
+  frames: ["quartet_log_frames_total", "Group commits written to the WAL."],
+  logged_bytes: ["quartet_log_bytes_total", "Bytes written to the WAL."],
   checkpoints: [
     "quartet_store_flushes_total",
     "Flushes of the memtable to a table.",
@@ -132,7 +132,7 @@ const SINGLES: Readonly<Record<string, readonly [family: string, help: string, a
   ],
   anti_entropy_too_large: [
     "quartet_anti_entropy_too_large_total",
-    "Copies from a peer that are too large for this replica and stay different.",
+    "Copies from a peer that are too large for this replica to store.",
   ],
   dot_conflicts: [
     "quartet_dot_conflicts_total",
@@ -205,7 +205,7 @@ function counters(text: MetricsText, all: Readonly<Record<string, number>>): voi
     text.family(family, type, help);
     for (const [value, count] of counts) text.sample(family, { [label]: value }, count);
   }
-  text.family("quartet_events_total", "counter", "Other counts of this replica, by name.");
+  text.family("quartet_events_total", "counter", "Other event counters of this replica, by name.");
   for (const [name, count] of Object.entries(all)) {
     const isShown = SHOWN_ELSEWHERE.has(name) || Object.hasOwn(SINGLES, name) ||
       groupOf(name) !== undefined;
@@ -224,7 +224,11 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
     "1 while the answers of this replica do not count towards any level.",
     Number(status.recovering),
   );
-  gauge("quartet_disk_full", "1 while a full disk rejects writes.", Number(status.disk_full));
+  gauge(
+    "quartet_disk_full",
+    "1 while writes are rejected because the disk is full.",
+    Number(status.disk_full),
+  );
   text.family("quartet_warning", "gauge", "1 for each active warning.");
   for (const { name } of status.warnings ?? []) text.sample("quartet_warning", { name }, 1);
   gauge("quartet_uptime_seconds", "Time since the start of the replica.", status.uptime_ms / 1000);
@@ -267,7 +271,7 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
     copied_ms === undefined ? undefined : copied_ms / 1000,
   );
   gauge("quartet_data_bytes", "Size of the data directory.", machine?.data_bytes);
-  gauge("quartet_log_segments", "Log segments in the data directory.", machine?.segments);
+  gauge("quartet_log_segments", "WAL segments in the data directory.", machine?.segments);
   gauge("quartet_disk_bytes", "Size of the file system with the data directory.", machine?.disk_bytes);
   gauge(
     "quartet_disk_free_bytes",
@@ -289,7 +293,7 @@ function store(text: MetricsText, storage: StorageStatus): void {
   }
   const single = text.single.bind(text);
   single("quartet_store_memory_bytes", "gauge", "Memory of memtables, snapshots and caches.", memory_bytes);
-  single("quartet_store_debt_bytes", "gauge", "Bytes that compactions have to write.", debt_bytes);
+  single("quartet_store_debt_bytes", "gauge", "Bytes that pending compactions have to write.", debt_bytes);
   single(
     "quartet_store_stalled",
     "gauge",
@@ -306,7 +310,7 @@ function store(text: MetricsText, storage: StorageStatus): void {
   single(
     "quartet_store_written_bytes_total",
     "counter",
-    "Bytes written to the log and to tables. The write amplification is this divided by quartet_log_bytes_total.",
+    "Bytes written to the WAL and to tables. Divide by quartet_log_bytes_total to get the write amplification.",
     written_bytes,
   );
 }
@@ -350,7 +354,7 @@ function peers(
   );
   family(
     "quartet_anti_entropy_agreement_age_seconds",
-    "Time since the start of the last anti-entropy pass that found or made the common copies equal, in keyspaces with anti_entropy.",
+    "Time since the start of the last anti-entropy pass that left the keys shared with the peer in sync, in keyspaces with anti_entropy.",
     ({ agreed_ms_ago }) => agreed_ms_ago === undefined ? undefined : agreed_ms_ago / 1000,
   );
   family(
@@ -365,13 +369,13 @@ function peers(
   );
   family(
     "quartet_anti_entropy_left",
-    "Ranges and keys that the running anti-entropy pass still has to compare; 0 without a pass.",
+    "Ranges and keys that the running anti-entropy pass still has to compare; 0 if no pass is running.",
     ({ repair }) => repair?.left ?? 0,
   );
-  family("quartet_hints_waiting", "Hints that wait for the peer.", ({ hints }) => hints);
+  family("quartet_hints_waiting", "Pending hints for the peer.", ({ hints }) => hints);
   family(
     "quartet_hint_waiting_bytes",
-    "Bytes of the hints that wait for the peer.",
+    "Size of the pending hints for the peer.",
     ({ hint_bytes }) => hint_bytes,
   );
   family(
@@ -418,7 +422,7 @@ function groups(text: MetricsText, all: readonly GroupStatus[]): void {
   text.family(
     "quartet_group_follower_lag_entries",
     "gauge",
-    "Log entries that a follower does not have yet. Only the leader reports them.",
+    "Log entries that a follower does not have yet. Only the leader reports this metric.",
   );
   for (const { keyspace, last, members } of all) {
     for (const { id, match } of members) {

@@ -11,14 +11,14 @@ export class MetricsText {
   #text = "";
   readonly #names = new Set<string>();
 
-  /** Begins a metric. Its samples follow. Throws if the page already has this metric. */
+  /** Starts a metric, whose samples are added next. Throws if the page already has a metric of this name. */
   family(name: string, type: MetricType, help: string): void {
     if (this.#names.has(name)) throw new TypeError(`the metric ${name} is already on the page`);
     this.#names.add(name);
     this.#text += `# HELP ${name} ${escape(help)}\n# TYPE ${name} ${type}\n`;
   }
 
-  /** Adds a sample to the last metric. */
+  /** Adds a sample to the most recently started metric. */
   sample(name: string, labels: Labels, value: number): void {
     const pairs = Object.entries(labels).map(([label, text]) =>
       `${label}="${escape(text).replaceAll('"', '\\"')}"`

@@ -10,7 +10,7 @@ const PATH_PARAMETERS: Readonly<Record<string, string>> = {
   keyspace: "the name of a keyspace",
   key:
     "text, or an integer from 0 to 255 if the keyspace has byte keys. Browsers remove `.` and `..` from paths: " +
-    "send such a key in the query of the shorter path, `?key=..`",
+    "omit such a key from the path and send it as `?key=..`",
   topic: "a topic of `/manual`",
   replica: "the id of a member",
 };

@@ -55,25 +55,25 @@ export const TTL: DescribedField = {
   schema: { type: "string", pattern: "^[0-9]+([.][0-9]+)?(ms|s|m|h|d)$" },
 };
 
-/** The form of the value in a request and its response. */
+/** The format of the value in a request and its response. */
 export const AS: DescribedField = {
   name: "as",
   description:
-    "the form of the value: `text`; `json`: `value` is any JSON; `binary`: the whole body is the value, as bytes",
+    "the format of the value: `text`, `json` (`value` is any JSON) or `binary` (the body is the raw value)",
   schema: { type: "string", enum: ["text", "json", "binary"], default: "text" },
 };
 
-/** The form of the values of a batch. */
+/** The format of the values in a batch. */
 export const BATCH_AS: DescribedField = {
   name: "as",
-  description: "the form of each `value`: `text`, or `json` for any JSON",
+  description: "the format of each `value`: `text`, or `json` for any JSON",
   schema: { type: "string", enum: ["text", "json"], default: "text" },
 };
 
-/** The keyspace of those requests in a batch that name none. */
+/** The default keyspace for the requests in a batch. */
 export const KEYSPACE: DescribedField = {
   name: "keyspace",
-  description: "the keyspace of requests without one; default: `default_keyspace`",
+  description: "the keyspace for requests that do not name one; default: `default_keyspace`",
   schema: { type: "string" },
 };
 
@@ -84,7 +84,7 @@ export const VAL: DescribedField = { name: "val", schema: { type: "string" } };
 export const CAUSAL_PAYLOAD: DescribedField = {
   name: "causal_payload",
   header: "X-Causal-Payload",
-  description: "the `causal_payload` of the last response; empty at first",
+  description: "the `causal_payload` of the last response; empty in the first request",
   schema: TOKEN,
 };
 
@@ -136,14 +136,14 @@ function headerParameter(name: string, description: string, schema: JsonObject):
   return { name, in: "header", required: false, description, schema };
 }
 
-/** The condition of a read. */
+/** The header of a conditional read. */
 export const READ_CONDITION = headerParameter(
   "If-None-Match",
   "the `ETag` of an earlier response: the response is 304 if the key still has that version",
   { type: "string" },
 );
 
-/** The conditions of a write. */
+/** The headers of a conditional write. */
 export const WRITE_CONDITIONS = [
   headerParameter(
     "If-Match",
@@ -180,7 +180,7 @@ export function object(fields: Readonly<Record<string, JsonObject>>, more: JsonO
   };
 }
 
-/** The schema of a JSON request body that has no other fields than these. */
+/** The schema of a JSON request body that allows only the given fields. */
 export function bodySchema(
   required: Readonly<Record<string, JsonObject>>,
   ...optional: readonly DescribedField[]

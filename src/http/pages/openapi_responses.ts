@@ -2,7 +2,7 @@
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { JsonObject } from "./openapi_fields.ts";
 
-/** The reasons for each status, by error code if there are several. */
+/** The description of each HTTP status. A status with several error codes describes each code. */
 const DESCRIPTIONS: Readonly<Record<number, string>> = {
   200: "success",
   201: "success: the coordinator had no value of the key before",
@@ -21,16 +21,16 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
   414: "the URL is too long",
   415: "the body has an unsupported media type, or is compressed",
   431: "the request has too many headers, or they are too large",
-  500: "a bug; the log of the replica has the details",
+  500: "an internal error; check the log of the replica",
   501: "the method or the `Transfer-Encoding` is unknown",
   503:
-    "rejected; nothing happened, unless `definite` is false. `unavailable`: too few replicas are live for the level, or this replica is not ready or is stopping. `no_leader`: the strong keyspace has no leader; with `Retry-After` it will soon have one. `overloaded`: the replica has reached a limit. `clock_skew`: its clock is too far ahead",
+    "rejected; nothing happened, unless `definite` is false. `unavailable`: too few replicas are live for the level, or this replica is not ready or is stopping. `no_leader`: the strong keyspace has no leader; if `Retry-After` is set, a leader is expected soon. `overloaded`: the replica has reached a limit. `clock_skew`: its clock is too far ahead",
   504: "`timeout`: too few replicas answered in time. A write may have happened, or may still happen",
   507:
     "rejected; nothing was written, unless `definite` is false. `disk_full`, `memory_full`: the replica has no room for the value",
 };
 
-/** The reason for status 404 if the key need not exist. */
+/** The description of status 404 for operations that do not require the key to exist. */
 export const NO_KEYSPACE = { 404: "`unknown_keyspace`: the cluster has no such keyspace" };
 
 /** Statuses of errors that the server sends before it passes the request to a route. */
@@ -38,7 +38,7 @@ const HEAD_ERRORS: readonly number[] = [408, 414, 431, 501];
 
 /** Statuses of the errors of a write without `If-Match` and `If-None-Match`. */
 const WRITE_ERRORS = [...new Set([...Object.values(ERRORS).map(({ status }) => status), 415, ...HEAD_ERRORS])]
-  // Over HTTP only a watch can be `compacted`, and the event stream handles this itself.
+  // Over HTTP only a watch can fail with `compacted`, and the event stream handles that error itself.
   .filter((status) => status !== ERRORS.compacted.status).sort((a, b) => a - b);
 
 /** Statuses of all errors of a read. A read has no conflicts. */
@@ -54,7 +54,7 @@ export function jsonBody(name: string): { readonly content: JsonObject } {
   return { content: { "application/json": { schema: schemaOf(name) } } };
 }
 
-/** Reasons by status, for a path where they differ from the usual ones. */
+/** Descriptions by HTTP status that override the default descriptions for one path. */
 export type Reasons = Readonly<Record<number, string>>;
 
 /** Responses by status. `schemas` has the name of the schema for each status. */
@@ -73,15 +73,15 @@ export function textResponse(description: string, ...types: readonly string[]): 
   return { 200: { description, content } };
 }
 
-/** The responses for a success with this schema, and for these errors. */
+/** A success response with the schema `name`, and an error response for each status in `errors`. */
 export function responsesWith(name: string, errors: readonly number[], reasons?: Reasons): JsonObject {
   const errorSchemas = errors.map((status) => [status, name.startsWith("Kv") ? kvErrorOf(status) : "Error"]);
   return responsesOf({ 200: name, ...Object.fromEntries(errorSchemas) }, reasons);
 }
 
 /**
- * The schema of an error of `/kv-store`. An error that comes from the server, and not from the API, has the
- * common format.
+ * The schema name for an error of `/kv-store`. Errors that the HTTP server sends before routing a request use
+ * the standard error format.
  */
 function kvErrorOf(status: number): string {
   if (HEAD_ERRORS.includes(status)) return "Error";
@@ -98,7 +98,7 @@ export function readResponses(name: string, reasons?: Reasons): JsonObject {
   return responsesWith(name, READ_ERRORS, reasons);
 }
 
-/** The responses to a read that may have a condition. `hasBytes`: the value may also be the whole body. */
+/** The responses to a conditional read. If `hasBytes` is set, the body may also be the raw value. */
 export function conditionalReadResponses(
   name: string,
   { hasBytes = false }: { readonly hasBytes?: boolean } = {},
@@ -114,7 +114,7 @@ export function conditionalReadResponses(
       { ...responses, 200: success },
       "the version, for `If-None-Match`, and for `If-Match` in strong keyspaces",
     ),
-    304: { description: "the key still has the version of `If-None-Match`" },
+    304: { description: "the key still has the version given in `If-None-Match`" },
   };
 }
 

@@ -30,7 +30,7 @@ const COPIES = { ...count, description: "the number of copies of each key" };
 const SIBLINGS = { type: "array", items: schemaOf("Sibling") };
 
 const STEP: SchemasOf<TraceStep> = {
-  at_ms: { type: "number", description: "milliseconds since the asked replica received the request" },
+  at_ms: { type: "number", description: "milliseconds since the request arrived from the client" },
   what: text,
   "replica?": text,
   "replicas?": replicaIds,
@@ -60,11 +60,14 @@ const RECEIPT: SchemasOf<Receipt> = {
   owed: { ...replicaIds, description: "replicas that had not acknowledged the write before this response" },
   repaired: { ...replicaIds, description: "replicas whose stale copy was repaired before this response" },
   "version?": schemaOf("Version"),
-  "created?": { const: true, description: "the coordinator had no value of the key before this write" },
+  "created?": { const: true, description: "the coordinator had no value for the key before this write" },
   "beside?": { ...count, description: "the number of other concurrent versions of the key" },
   "superseded_by?": schemaOf("Version"),
-  "context?": { ...text, description: "send it with a write to replace the versions of this response" },
-  "session?": { ...text, description: "send it with the next request of the session" },
+  "context?": {
+    ...text,
+    description: "send this context with a write to replace the versions of this response",
+  },
+  "session?": { ...text, description: "send this token with the next request of the session" },
   "trace?": STEPS,
   "maybe_stale?": {
     const: true,
@@ -138,7 +141,7 @@ const PAGE: SchemasOf<Page> = {
   copies: COPIES,
   entries: { type: "array", items: object(PAGE_ENTRY) },
   more: { ...boolean, description: "there may be more keys after this page" },
-  "last?": { oneOf: [text, count], description: "send it as `after` to get the next page" },
+  "last?": { oneOf: [text, count], description: "send this key as `after` to get the next page" },
 };
 
 const RESULT: SchemasOf<OperationResult> = {
@@ -160,7 +163,7 @@ const FAILURE: SchemasOf<Omit<Failure, "definite"> & { readonly definite: boolea
   "elsewhere?": { const: true, description: "this replica cannot serve the request; ask another one" },
   "version?": {
     ...schemaOf("Version"),
-    description: "the delete or the expired value, or the version that does not fulfil a condition",
+    description: "the version of the tombstone or expired value, or the version that failed a condition",
   },
   "siblings?": { type: "array", items: schemaOf("Version"), description: "concurrent deletes" },
   "context?": text,
@@ -195,11 +198,11 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     },
     {
       name: "then",
-      schema: { ...OPERATIONS, description: "the operations if all conditions hold" },
+      schema: { ...OPERATIONS, description: "the operations to run if all conditions hold" },
     },
     {
       name: "else",
-      schema: { ...OPERATIONS, description: "the operations otherwise" },
+      schema: { ...OPERATIONS, description: "the operations to run if any condition fails" },
     },
     LEVEL,
     SESSION,
@@ -236,8 +239,11 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
         description:
           'in strong keyspaces: write only if `{"value"}`, `{"version"}` or `{"absent":true}` holds',
       },
-      "once?": { type: "object", description: "in strong keyspaces: identifies a write that is sent again" },
-      "id?": { oneOf: [text, { type: "integer" }], description: "the response repeats it" },
+      "once?": {
+        type: "object",
+        description: "in strong keyspaces: identifies a write, so that retries are safe",
+      },
+      "id?": { oneOf: [text, { type: "integer" }], description: "an id that is echoed in the response" },
     }),
   },
   BatchAnswers: {
@@ -269,7 +275,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     },
     replicas: {
       type: "array",
-      description: "each member with its `status`, or with the `error` if there is none",
+      description: "each member with its `status`, or with an `error` if the status request failed",
       items: object({
         id: text,
         address: text,
@@ -321,7 +327,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     result: success,
     value: text,
     node_id: { ...text, description: "the replica that coordinated the request" },
-    causal_payload: { ...text, description: "send it with the next request" },
+    causal_payload: { ...text, description: "send this payload with the next request" },
     timestamp: {
       type: "number",
       description: "the time of the write in milliseconds, by the clock of its coordinator",

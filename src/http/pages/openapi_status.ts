@@ -27,7 +27,7 @@ const MACHINE: SchemasOf<MachineStatus> = {
   memory_bytes: { ...count, description: "memory of the process" },
   heap_bytes: count,
   data_bytes: { ...count, description: "size of the data directory" },
-  segments: { ...count, description: "number of log files" },
+  segments: { ...count, description: "number of WAL segments" },
   "disk_bytes?": { ...count, description: "size of the file system" },
   "disk_free_bytes?": count,
   "memory_limit_bytes?": count,
@@ -42,12 +42,12 @@ const STORAGE: SchemasOf<StorageStatus> = {
   },
   memory_bytes: { ...count, description: "memory of the newest entries and of caches" },
   debt_bytes: { ...count, description: "bytes that compactions have to write until none is due" },
-  stalled: { ...boolean, description: "writes wait until a table is written, or until a compaction ends" },
-  flushes: { ...count, description: "tables written from memory since the start" },
+  stalled: { ...boolean, description: "whether writes are waiting for a flush or a compaction" },
+  flushes: { ...count, description: "memtable flushes since startup" },
   compactions: count,
   stalls: { ...count, description: "how often writes had to wait" },
   written_bytes: count,
-  "write_amplification?": { ...number, description: "bytes written for each byte of the log" },
+  "write_amplification?": { ...number, description: "total bytes written per byte of the WAL" },
   "space_amplification?": { ...number, description: "size of all tables ÷ size of the last level" },
 };
 
@@ -56,7 +56,10 @@ const PEER: SchemasOf<PeerStatus> = {
   address: text,
   alive: boolean,
   "changed_ms_ago?": { ...number, description: "time since `alive` last changed" },
-  "reached_by?": { ...replicaIds, description: "live replicas that reach a peer that this replica does not" },
+  "reached_by?": {
+    ...replicaIds,
+    description: "live replicas that can reach the peer if this replica cannot",
+  },
   "heard_ms_ago?": { ...number, description: "time since bytes last arrived from the peer" },
   "clock_offset_ms?": { ...number, description: "the clock of the peer minus the clock of this replica" },
   recovering: boolean,
@@ -64,7 +67,7 @@ const PEER: SchemasOf<PeerStatus> = {
   hint_bytes: count,
   "agreed_ms_ago?": {
     ...number,
-    description: "time since the start of the last anti-entropy pass that found or made the copies equal",
+    description: "time since the start of the last anti-entropy pass that left both replicas in sync",
   },
   "differed?": { ...count, description: "the number of keys that differed in the last complete comparison" },
   "compared?": {
@@ -75,7 +78,10 @@ const PEER: SchemasOf<PeerStatus> = {
     ...count,
     description: "the peer has all writes that this replica coordinated up to this stamp",
   },
-  "complete_heard?": { ...count, description: "the same in the other direction" },
+  "complete_heard?": {
+    ...count,
+    description: "this replica has all writes that the peer coordinated up to this stamp",
+  },
   "repair?": {
     ...object({ keyspace: text, moved: count, left: count }),
     description: "a comparison in progress",

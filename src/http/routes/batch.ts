@@ -53,7 +53,7 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
       description:
         "Requests for the same key run in order, others in any order. The response has one entry for each " +
         "request, in the same order: the body that the request alone would get, or its `error`. With a session " +
-        "the header `X-Quartet-Session` has the next token.",
+        "the header `X-Quartet-Session` contains the next token.",
       parameters: parametersOf(...COMMON),
       requestBody: { required: true, ...jsonBody("Batch") },
       responses: responsesWith("BatchAnswers", [400, 413, 415]),
@@ -104,7 +104,7 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
 
 const NO_ROOM = fail<Failure>({
   code: "overloaded",
-  message: "the response to this batch has no room for this value; get the key in another batch",
+  message: "the response to this batch has reached its size limit; get the key in another batch",
 });
 
 /** The requests of a batch, or the error if the batch is invalid. */
@@ -131,7 +131,7 @@ function withJsonValues(
   fields: RequestFields,
   request: HttpRequest,
 ): Result<readonly Fields[], HttpResponse> {
-  // A value is two levels below the list.
+  // Each value is nested two levels below the request list, so the depth limit is raised by 2.
   const problem = jsonProblem(fields, HTTP_JSON_DEPTH_MAX + 2);
   if (problem !== undefined) return fail(problem);
   const exact = exactJson(jsonTextOf(request)) as
@@ -158,7 +158,7 @@ function isSession(value: unknown): value is string {
   return typeof value === "string" && value.length <= TOKEN_CHARS_MAX && parseSession(value) !== undefined;
 }
 
-/** A name or key as text; empty for an object. Why: the conversion of an object could throw. */
+/** Converts a keyspace name or key to text. An object becomes "". Why: converting an object could throw. */
 function textOf(name: unknown): string {
   return typeof name === "object" ? "" : String(name);
 }

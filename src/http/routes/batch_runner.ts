@@ -1,13 +1,13 @@
 /**
- * Runs the requests of HTTP batches in rounds, so that other clients are served in between. Requests for
- * the same key run in order, all others of a round at the same time.
+ * Runs the requests of HTTP batches in rounds, so that other clients are served between rounds. Within a
+ * round, requests for the same key run in order, and all other requests run concurrently.
  * @module
  */
 import { HTTP_BATCH_CHARS_MAX, HTTP_BATCHED_MAX, HTTP_BATCHES_CHARS_MAX } from "../../protocol/limits.ts";
 
 /** Maximum number of requests in a round: a few milliseconds of work. */
 const ROUND_COUNT_MAX = 128;
-/** Limit for the expected length of all answers of a round together. A single answer may be longer. */
+/** Limit on the expected total length of the answers in one round. A single answer may be longer. */
 const ROUND_CHARS_MAX = 512 * 1024;
 /** Assumed length of an answer in the first round. */
 const FIRST_CHARS = 32 * 1024;
@@ -23,12 +23,12 @@ export class BatchRoom {
     this.#held = held;
   }
 
-  /** Whether an answer did not fit. Then the batch begins no more gets. */
+  /** Whether an answer has exceeded a limit. If so, the batch starts no more gets. */
   get isFull(): boolean {
     return this.#isFull;
   }
 
-  /** Adds the answer to a get; false if there is no room for it. The first answer always fits. */
+  /** Reserves space for the answer to a get; false if it exceeds a limit. The first answer always fits. */
   take(chars: number): boolean {
     const isTooMuch = this.#chars + chars > HTTP_BATCH_CHARS_MAX ||
       this.#held.chars + chars > HTTP_BATCHES_CHARS_MAX;
@@ -41,7 +41,7 @@ export class BatchRoom {
     return true;
   }
 
-  /** Called when the batch has ended. */
+  /** Releases the reserved space when the batch has ended. */
   end(): void {
     this.#held.chars -= this.#chars;
   }
@@ -82,8 +82,8 @@ export class BatchRunner {
   }
 
   /**
-   * Waits until no other round has begun in this turn of the event loop. Why: a replica with many batches
-   * must still read the requests of other clients.
+   * Waits so that at most one round starts per turn of the event loop. Why: a replica with many batches must
+   * still read the requests of other clients.
    */
   async #turn(): Promise<void> {
     const turn = this.#nextTurn;

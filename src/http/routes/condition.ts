@@ -1,9 +1,9 @@
 /**
- * `If-Match`, `If-None-Match` and `ETag`: the tag of a key is its version. A read may name the version that
- * the client has.
+ * Conditional requests with `If-Match`, `If-None-Match` and `ETag`. The ETag of a key is its version, and a
+ * read may send the version that the client already has.
  *
- * A write may have a condition only in a strong keyspace. Why: other keyspaces compare nothing before a
- * write, so the write could replace a version that the client has not seen.
+ * Conditional writes are allowed only in strong keyspaces. Why: other keyspaces do not check the current
+ * version before a write, so the write could replace a version that the client has not seen.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -18,8 +18,8 @@ const CONDITIONS = { "if-match": "If-Match", "if-none-match": "If-None-Match" } 
 const SHOWN_CHARS = 64;
 
 /**
- * The error for a request with a condition. In the message, `why` follows the name of the header. A GET may
- * have `If-None-Match`.
+ * Returns an error if the request has a conditional header, except for `If-None-Match` on a GET. The error
+ * message is the header name followed by `why`.
  */
 export function conditionProblem(
   { method, headers }: Pick<HttpRequest, "method" | "headers">,
@@ -32,7 +32,7 @@ export function conditionProblem(
   return undefined;
 }
 
-/** The reason why a keyspace accepts no conditions, and the alternative. */
+/** Explains that a keyspace does not support conditional writes, and suggests an alternative. */
 export function needsStrong(
   keyspace: string,
   hint = "leave it out, or send X-Quartet-Context to replace known versions",
@@ -61,7 +61,10 @@ export function readCondition(
   return fail(malformed(`If-Match is ${shownOf(match)}; allowed: one ETag of an earlier response`));
 }
 
-/** The response to a write in a strong keyspace, with the current version of the key as its tag, if known. */
+/**
+ * Adds the key's current version, if known, as the ETag of the response to a write in a strong keyspace. A
+ * failed condition gets status 412.
+ */
 export function withWriteTag(
   response: HttpResponse,
   result: Result<Reply, Failure>,
@@ -79,10 +82,10 @@ export function withWriteTag(
 }
 
 /**
- * The response to a read. A value has its version as the tag, unless it has siblings. The status becomes 304
- * if the read found a value, and `If-None-Match` contains that tag or `*`.
+ * Adds the value's version as the ETag of the response to a read, unless the value has siblings. The status
+ * becomes 304 if the read found a value and `If-None-Match` contains that ETag or `*`.
  *
- * Outside strong keyspaces the tag is weak. Why: a weak tag never fulfils `If-Match` (RFC 9110, 13.1.1).
+ * Outside strong keyspaces the ETag is weak. Why: a weak ETag never satisfies `If-Match` (RFC 9110, 13.1.1).
  */
 export function withReadTag(
   { headers }: Pick<HttpRequest, "headers">,
@@ -92,7 +95,7 @@ export function withReadTag(
 ): HttpResponse {
   if (!result.ok || result.value.kind !== "value" || response.status !== 200) return response;
   const { receipt: { version, maybe_stale }, siblings } = result.value;
-  // Several concurrent versions have no common tag.
+  // A key with several concurrent versions has no ETag.
   const tag = version === undefined || siblings !== undefined
     ? undefined
     : isStrong

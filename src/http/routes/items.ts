@@ -1,6 +1,6 @@
 /**
- * `/items/{key}`: keys with any JSON as their value. Items are stored in the keyspace `items`, or in the
- * keyspace of `/kv-store` if there is no `items`.
+ * `/items/{key}`: keys whose values are arbitrary JSON. Items are stored in the keyspace `items` or, if that
+ * keyspace does not exist, in the keyspace that `/kv-store` uses.
  * @module
  */
 import { jsonBody } from "../pages/openapi_responses.ts";

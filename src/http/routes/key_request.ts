@@ -1,6 +1,6 @@
 /**
- * Converts an HTTP request for one key into a request of the wire protocol. The parser of that protocol
- * checks the fields, so fields with the same name mean the same in both protocols.
+ * Converts an HTTP request for one key into a wire protocol request. The wire protocol parser validates the
+ * fields, so a field has the same meaning in both protocols.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -49,13 +49,13 @@ export type KeyOp = "get" | "put" | "delete";
 /** The routes for GET, PUT and DELETE of one path. */
 export function routesOfKey({ path, noun, schema, put, form, answer }: {
   readonly path: string;
-  /** Name of a value in the descriptions, such as `an item`. */
+  /** The noun that the route summaries use for the resource, such as `an item`. */
   readonly noun: string;
   /** The schema of the response to a get. */
   readonly schema: string;
   /** The description of a put and its body. */
   readonly put: Pick<Route["described"], "description" | "requestBody">;
-  /** The field that selects the form of the value, which may be bytes. Absent if there is only one form. */
+  /** The field that selects the format of the value, such as binary. Absent if there is only one format. */
   readonly form?: DescribedField;
   answer(
     op: KeyOp,
@@ -97,7 +97,7 @@ export function routesOfKey({ path, noun, schema, put, form, answer }: {
   ];
 }
 
-/** The request of the wire protocol with these fields, or the failure if they are invalid. */
+/** Parses these fields as a wire protocol request. Returns a failure if they are invalid. */
 export function parseAsWire(fields: Readonly<Record<string, unknown>>): Result<Request, Failure> {
   const parsed = parseRequests({ id: 0, ...fields }, "");
   if (!parsed.ok) return parsed;
@@ -106,8 +106,8 @@ export function parseAsWire(fields: Readonly<Record<string, unknown>>): Result<R
 }
 
 /**
- * Converts a boolean from the query, where it is text. Any other value stays the same, and the parser checks
- * it.
+ * Converts the query strings "true" and "false" to booleans. Any other value is returned unchanged, for the
+ * parser to validate.
  */
 export function booleanOf(value: unknown): unknown {
   return value === "true" ? true : value === "false" ? false : value;

@@ -11,7 +11,7 @@ import { answerKey, KEY_RULES, type KeyOp, PUT_RULES, replyResponse, routesOfKey
 import type { Backend, Route } from "./route.ts";
 import { binaryReply, encodeJsonValue, jsonReply } from "./value_forms.ts";
 
-/** The forms of a value (`as`), each with the body formats of a put and the function for the response. */
+/** The value formats (`as`), each with the body types that a put accepts and its response function. */
 const FORMS = {
   text: { body: ["json", "text", "bytes"], respond: replyResponse },
   json: { body: ["json"], respond: jsonReply },
@@ -44,7 +44,7 @@ export function keyRoutes(backend: Backend): Route[] {
       if (!isForm(as)) return errorResponse(wrongField("as", as, Object.keys(FORMS).join(", ")));
       const { body, respond } = FORMS[as];
       const rules = op === "put" ? { ...PUT_RULES, body } : KEY_RULES;
-      // With `as=binary` the value can only be the body.
+      // With `as=binary` the body is the value, so a `value` field is not allowed.
       const known = rules.fields.filter(({ name }) => as !== "binary" || name !== "value");
       const fields = readFields(request, { ...rules, fields: [...known, AS] });
       if (!fields.ok) return fields.failure;
@@ -63,8 +63,8 @@ function isForm(as: string): as is keyof typeof FORMS {
 }
 
 /**
- * Whether the headers select a binary value. False if the header also lists other media types. Why: programs
- * that accept any response send such a list, and expect JSON.
+ * Whether `Content-Type` (for a put) or `Accept` selects a binary value. False if the header also lists other
+ * media types. Why: clients that accept any response send such a list, and expect JSON.
  */
 function isForBytes(op: KeyOp, { headers }: HttpRequest): boolean {
   const type = headers.get(op === "put" ? "content-type" : "accept") ?? "";

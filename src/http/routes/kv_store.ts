@@ -1,6 +1,7 @@
 /**
- * `/kv-store/{key}`: a small causal store in one keyspace, at level ONE, or LINEARIZABLE if the keyspace is
- * strong. Its causal payload is a session token: "" begins a session, and each success has the next token.
+ * `/kv-store/{key}`: a small causally consistent store in one keyspace, at level ONE, or LINEARIZABLE if the
+ * keyspace is strong. Its causal payload is a session token: "" starts a session, and each successful
+ * response contains the next token.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -27,9 +28,7 @@ import type { Backend, Route } from "./route.ts";
 
 const PATH = "/kv-store/{key}";
 
-/**
- * These keys are not allowed: a GET of their paths has another meaning, and so could not read their values.
- */
+/** Keys that are not allowed, because their paths are API endpoints and a GET could not read their values. */
 const RESERVED_KEYS: ReadonlySet<string> = new Set(["get_node_details", "get_all_replicas"]);
 
 const RULES: FieldRules = {
@@ -46,7 +45,7 @@ interface KvFields {
   readonly session: string;
 }
 
-/** The routes of `/kv-store`, for `httpKeyspace` of the configuration. */
+/** The routes of `/kv-store`, which serve the keyspace that `httpKeyspace` names. */
 export function kvStoreRoutes(backend: Backend): Route[] {
   const { ask, config, selfId } = backend;
   const keyspace = config.httpKeyspace;
@@ -192,8 +191,8 @@ function replicaIdsOf({ config }: Pick<Backend, "config">): string[] {
 }
 
 /**
- * The body of a success. `node_id` is the coordinator, which may differ from the replica that received the
- * request.
+ * The body of a successful response. `node_id` is the coordinator, which may differ from the replica that
+ * received the request.
  */
 function success(value: string, session: string, receipt: Receipt): Record<string, unknown> {
   const { version, coordinator } = receipt;
@@ -215,8 +214,8 @@ function kvFields(request: HttpRequest): Result<KvFields, HttpResponse> {
   if (typeof session !== "string") {
     return fail(kvProblem('"causal_payload" is not text; send the payload of the last response'));
   }
-  // The token is checked here. Why: the error of the replica would name the field `session`, which this path
-  // lacks.
+  // The token is validated here. Why: the replica's own error would mention a field `session`, which
+  // `/kv-store` does not have.
   if (session.length > TOKEN_CHARS_MAX || parseSession(session) === undefined) {
     return fail(
       kvProblem(

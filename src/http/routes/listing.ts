@@ -17,7 +17,7 @@ export function listingRoutes({ ask }: Backend): Route[] {
     described: {
       summary: "List keys in order, one page at a time",
       description:
-        "While `more` is true, get the next page with `last` as `after`. A page may be short or empty.",
+        "While `more` is true, pass `last` as `after` to get the next page. A page may be short or empty.",
       parameters: parametersOf(...PAGE_FIELDS),
       responses: readResponses("Page", NO_KEYSPACE),
     },

@@ -8,7 +8,11 @@ import type { Route } from "./route.ts";
 
 /** The routes of the manual. No secret is needed: the manual is the same for every cluster. */
 export function manualRoutes(): Route[] {
-  const responses = textResponse("HTML if `Accept` has `text/html`, else text", "text/plain", "text/html");
+  const responses = textResponse(
+    "HTML if `Accept` includes `text/html`, else text",
+    "text/plain",
+    "text/html",
+  );
   return [
     {
       method: "GET",
@@ -57,7 +61,7 @@ export function manualRoutes(): Route[] {
   ];
 }
 
-/** The address of another topic, to which pages link as `tour.md`; undefined for other links. */
+/** The URL for a link to another topic, such as `tour.md`; undefined for any other link. */
 function hrefOf(target: string): string | undefined {
   const [page = "", section] = target.split("#");
   if (manualPage(page) === undefined) return undefined;
