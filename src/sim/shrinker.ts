@@ -24,8 +24,8 @@ export interface Shrunk {
 const RUNS_MAX = 600;
 
 /**
- * The network and disks without random faults. The search tries these profiles instead of the scenario's
- * profiles.
+ * Network and disk settings without random faults. The shrinker tries them in place of the scenario's own
+ * settings.
  */
 const GOOD = {
   network: { sites: [], lossPerMille: 0, duplicatePerMille: 0, stragglerPerMille: 0 },
@@ -33,8 +33,8 @@ const GOOD = {
 } as const;
 
 /**
- * Looks for a smaller scenario that fails in the same way. Undefined if there is no finding except that too
- * few requests succeeded.
+ * Looks for a smaller scenario that fails in the same way. Returns undefined if the run has no finding other
+ * than too few successful requests.
  */
 export async function shrink(result: RunResult, options: ShrinkOptions = {}): Promise<Shrunk | undefined> {
   const finding = result.findings.find(({ kind }) => kind !== PROVES_NOTHING);
@@ -69,7 +69,9 @@ class Shrinker {
     return this.#best.result.scenario;
   }
 
-  /** Tries to remove all requests for other keys, if the finding names its keys and their keyspace. */
+  /**
+   * Tries to keep only the requests for the keys in the finding, if the finding names keys and a keyspace.
+   */
   async #removeKeys(): Promise<void> {
     const { keyspace, operations } = this.#best.finding;
     const keys = new Set(operations.map(({ key }) => key));
@@ -103,7 +105,8 @@ class Shrinker {
             hasShrunk = true;
           }
         }
-        // Only single items are worth repeated passes, because the list is then usually short.
+        // Passes are repeated only for single items. Why: the list is usually short by then, so a pass is
+        // cheap.
         if (size > 1) break;
       }
     }
@@ -130,7 +133,7 @@ class Shrinker {
     });
   }
 
-  /** Tries to end the phase of faults soon after the last step or fault. */
+  /** Tries to end the fault phase soon after the last step or fault. */
   async #shorten(): Promise<void> {
     const { phases, steps, faults } = this.#scenario;
     const lastMs = Math.max(
@@ -143,8 +146,8 @@ class Shrinker {
   }
 
   /**
-   * Runs a scenario, unless the limit on runs is reached or the scenario cannot fail in the same way. A
-   * scenario that fails in the same way replaces the best one so far.
+   * Runs a candidate scenario, unless the run limit is reached or the candidate cannot fail in the same way.
+   * A candidate that fails in the same way becomes the best scenario so far.
    */
   async #accept(scenario: Scenario): Promise<boolean> {
     if (this.#runCount >= (this.#options.runsMax ?? RUNS_MAX)) return false;

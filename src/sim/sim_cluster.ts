@@ -1,6 +1,6 @@
 /**
- * A simulated cluster for tests: the real code in virtual time. Virtual time passes only while the test
- * waits. With the same seed, a test runs in the same way again.
+ * A simulated cluster for tests: runs the real code in virtual time, which passes only while the test
+ * waits. The same seed always produces the same run.
  *
  * ```ts
  * await using cluster = await SimCluster.start({ seed: 1 });
@@ -42,7 +42,7 @@ import { settle } from "./world/settle.ts";
 import type { SimReplica } from "./world/sim_replica.ts";
 
 /**
- * The options of a cluster. `keyspace` and `settings` have the fields of these tables in `cluster.toml`.
+ * The options of a cluster. `keyspace` and `settings` match the tables of the same names in `cluster.toml`.
  * `marks` has no effect.
  */
 export interface SimClusterOptions extends RunOptions {
@@ -69,7 +69,7 @@ const START_FIELDS: Fields = {
 export interface AskOptions {
   readonly level?: Level;
   readonly keyspace?: string;
-  /** The only replica to which the client sends the request; any replica if undefined. */
+  /** The only replica to which the client sends the request. If undefined, the client may use any replica. */
   readonly through?: string;
 }
 
@@ -78,7 +78,7 @@ export class RequestFailedError extends Error {
   override readonly name = "RequestFailedError";
   readonly operation: Operation;
 
-  /** `reason` is the message of the replica or the client. */
+  /** `reason` is the error message from the replica or the client. */
   constructor(operation: Operation, reason: string) {
     super(`${describeOperation(operation)}: ${reason}`);
     this.operation = operation;
@@ -101,7 +101,7 @@ interface Waiter {
 /** The longest time that `start` waits until all replicas are connected. */
 const START_MS_MAX = 10_000;
 
-/** Shortest interval between two checks in `until`, or two comparisons of the copies. */
+/** Shortest interval between two checks in `until` or `assertConverged`. */
 const LOOK_MS = 50;
 
 /** A cluster under test. */
@@ -119,7 +119,7 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts all replicas, and waits until they are ready and connected. Throws an error if this takes more
+   * Starts all replicas, and waits until they are ready and connected. Throws an error if startup takes more
    * than ten simulated seconds, and `TypeError` for invalid options.
    */
   static async start(options: SimClusterOptions = {}): Promise<SimCluster> {
@@ -175,8 +175,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Watches keys as a new client; see `client/watch.ts`. The client begins with `through`, and turns to other
-   * replicas when that replica fails.
+   * Watches keys as a new client; see `client/watch.ts`. The client connects to the replica `through` first,
+   * and switches to another replica on failure.
    */
   async *watch({ through, ...options }: WatchOptions & Pick<AskOptions, "through"> = {}): AsyncGenerator<
     WatchBatch
@@ -197,14 +197,14 @@ export class SimCluster implements AsyncDisposable {
     if (failure !== undefined) throw new Error(`the watch failed: ${failure.message}`);
   }
 
-  /** Sends a request as a new client, and returns its operation, even if it failed. */
+  /** Sends a request as a new client, and returns the recorded operation, even if the request failed. */
   async ask(request: KeyRequest, options: Pick<AskOptions, "through"> = {}): Promise<Operation> {
     return (await this.#ask(request, options)).operation;
   }
 
   /**
-   * Sends a request of any kind, such as a transaction, and returns its result. The history does not contain
-   * the request, so the verdict on its keyspace may be wrong.
+   * Sends a request of any kind, such as a transaction, and returns its result. The request is not recorded
+   * in the history, so the verdict for its keyspace may be wrong.
    */
   async request(
     request: Request,
@@ -264,8 +264,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault now; `wipe` and `rot` only under their conditions (`FAULT_KINDS`). Ignores `atMs`,
-   * `onAck` and `onSync`. Throws `TypeError` if the fault is invalid or names a role.
+   * Injects a fault now, ignoring `atMs`, `onAck` and `onSync`. `wipe` and `rot` take effect only under the
+   * conditions in `FAULT_KINDS`. Throws `TypeError` if the fault is invalid or names a role.
    */
   fault(fault: Partial<Fault> & Pick<Fault, "kind">): void {
     // The kind is checked at run time. Why: tests run without type checks.
@@ -288,15 +288,14 @@ export class SimCluster implements AsyncDisposable {
     this.#run.nemesis.heal();
   }
 
-  /** The copies of one replica, by key; empty while the replica is not running. */
+  /** The data that one replica stores, by key; empty while the replica is not running. */
   held(replica: string, keyspace: string = this.#run.config.defaultKeyspace): FinalState {
     return this.#replicaNamed(replica).held(keyspace);
   }
 
   /**
-   * Waits until the copies of each key are equal, and their replicas are ready. After a timeout, throws an
-   * error that names a replica that is not ready or a key with different copies, and the active faults that
-   * may be the cause.
+   * Waits until all replicas of each key are ready and store the same versions. After a timeout, throws an
+   * error that names the unready replica or the differing key, and the active faults that may be the cause.
    */
   async assertConverged(options: { readonly withinMs?: number } = {}): Promise<void> {
     requireFields("assertConverged", options, CONVERGENCE_FIELDS);
@@ -319,7 +318,7 @@ export class SimCluster implements AsyncDisposable {
     const lookedMs = this.nowMs;
     let nextLookMs = lookedMs;
     await this.#until(() => {
-      // The copies are not compared at every event. Why: comparing all copies costs far more than an event.
+      // The replicas are not compared after every event. Why: a comparison costs far more than an event.
       if (this.nowMs < nextLookMs) return false;
       nextLookMs = this.nowMs + LOOK_MS;
       return difference() === undefined;
@@ -331,14 +330,14 @@ export class SimCluster implements AsyncDisposable {
     throw new Error(`${left}; waited ${waitedMs} ms${still}`);
   }
 
-  /** The completed operations of a keyspace, and the current copies of its replicas. */
+  /** The completed operations of a keyspace, and the current data of its replicas. */
   history(keyspace: string = this.#run.config.defaultKeyspace): History {
     const history = this.#run.histories().get(keyspace);
     if (history === undefined) throw new TypeError(`no recorded request to keyspace ${keyspace}`);
     return history;
   }
 
-  /** The verdict on the history. The model `quorum` requires that all copies are equal at this time. */
+  /** The verdict on the history. The `quorum` model requires that the replicas have already converged. */
   verdict(model: Model, keyspace?: string): Verdict {
     return judgeHistory(this.history(keyspace), model);
   }
@@ -348,15 +347,15 @@ export class SimCluster implements AsyncDisposable {
     return renderTimeline(this.history(keyspace), this.verdict(model, keyspace));
   }
 
-  /** Throws if the simulator found a violation, such as a copy that lost its latest version. */
+  /** Throws if the simulator found a violation, such as a replica that lost the latest version of a key. */
   [Symbol.asyncDispose](): Promise<void> {
     const [first] = this.#run.world.complaints;
     return first === undefined ? Promise.resolve() : Promise.reject(new Error(first.sentence));
   }
 
   /**
-   * The replica with this name. Throws `TypeError` for an unknown name, because a fault on no replica would
-   * test nothing.
+   * The replica with the given name. Throws `TypeError` for an unknown name. Why: a fault with a misspelt
+   * target would test nothing.
    */
   #replicaNamed(name: string): SimReplica {
     const found = this.#run.replicas.find(({ id }) => id === name);
@@ -372,7 +371,7 @@ export class SimCluster implements AsyncDisposable {
     return { keyspace, level: level ?? this.#run.config.keyspaces.get(keyspace)?.defaultLevel ?? "QUORUM" };
   }
 
-  /** Runs events until the condition holds, or the time has passed. */
+  /** Runs events until the condition holds or `withinMs` has passed. */
   #until(isOver: () => boolean, withinMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiters.add({ isOver, endMs: this.nowMs + withinMs, resolve, reject });
@@ -381,8 +380,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Runs events for all waiting calls. Only one pump runs at a time. Why: with two pumps, promises could not
-   * settle between events.
+   * Runs events for all waiting calls. Only one such loop runs at a time. Why: with two loops, promises could
+   * not settle between events.
    */
   async #pump(): Promise<void> {
     this.#isPumping = true;
@@ -393,7 +392,7 @@ export class SimCluster implements AsyncDisposable {
           this.#waiters.delete(waiter);
           waiter.resolve();
         }
-        // When a call has ended, the test may start another one.
+        // When a call has returned, the test gets a chance to make its next call.
         if (over.length > 0) await settle();
         else await this.#run.world.runNext(Math.min(...[...this.#waiters].map(({ endMs }) => endMs)));
       }

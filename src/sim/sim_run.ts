@@ -1,4 +1,8 @@
-/** Runs one scenario: faults, a calm phase and last reads. Checks the histories. @module */
+/**
+ * Runs one scenario through its fault phase, a fault-free phase and the final reads, and checks the
+ * histories.
+ * @module
+ */
 import { countMarks, type MarkCounts } from "../base/mark.ts";
 import type { History, Operation, Snapshot } from "../checker/history/history.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
@@ -25,7 +29,7 @@ import { SimWorld } from "./world/sim_world.ts";
 export interface RunOptions {
   /** Receives every line of the trace. */
   readonly onTrace?: (atMs: number, line: string) => void;
-  /** Counts how often each mark is reached. Only one run at a time may count marks. */
+  /** Counts how often each `mark` call is reached. Only one run at a time may count marks. */
   readonly marks?: MarkCounts;
   /** Receives events that clients cannot see. */
   readonly meter?: RunMeter;
@@ -37,9 +41,9 @@ export interface RunMeter {
   onCommitted(keyspace: string, command: Command): void;
 }
 
-/** The last reads have greater client numbers than this. Each key has its own client. */
+/** The clients of the final reads are numbered above this value. Each key is read by its own client. */
 const LAST_CLIENTS_FROM = 1000;
-/** Time in which replicas start, recover and delete moved keys after a change of the configuration. */
+/** Time allowed for replicas to start, recover and delete moved keys after a configuration change. */
 const SETTLE_MS = 5000;
 
 /** A simulated cluster with its clients and faults. */
@@ -55,7 +59,7 @@ export class SimRun {
   readonly #moves: Moves;
   readonly #meter: RunMeter | undefined;
   #config: ClusterConfig;
-  /** The greatest number of copies so far, by keyspace. */
+  /** The highest replication factor so far, by keyspace. */
   readonly #copies = new Map<string, number>();
   /** The request timeouts of all configurations so far. */
   readonly #requestTimeoutsMs: number[];
@@ -134,7 +138,7 @@ export class SimRun {
     }
   }
 
-  /** Returns the observer of a strong keyspace's group. */
+  /** Returns the observer of a strong keyspace's Raft group. */
   #watchOf(keyspace: string): GroupWatch<Command> {
     let watch = this.#watches.get(keyspace);
     if (watch === undefined) {
@@ -147,7 +151,7 @@ export class SimRun {
     return watch;
   }
 
-  /** The leader of the first strong keyspace. Of several leaders, the one with the latest term. */
+  /** The leader of the first strong keyspace. If several replicas claim to lead, the highest term wins. */
   get leader(): SimReplica | undefined {
     const name = [...this.#config.keyspaces.values()].find(({ mode }) => mode === "strong")?.name;
     let latest: { readonly replica: SimReplica; readonly term: number } | undefined;
@@ -169,7 +173,9 @@ export class SimRun {
     return this.#config;
   }
 
-  /** The operations and the current copies of each keyspace in which an operation has ended. */
+  /**
+   * The history of each keyspace with a completed operation: its operations and the replicas' current data.
+   */
   histories(): Map<string, History> {
     const histories = new Map<string, History>();
     for (const [keyspace, operations] of this.workload.operations) {
@@ -184,8 +190,8 @@ export class SimRun {
       histories.set(keyspace, {
         keyspace,
         operations: operations.map((operation) => this.#withLive(operation, placed)),
-        // The history has the greatest replication factor so far. Why: with a smaller factor, checkers would
-        // expect overlaps of reads and writes where there were none.
+        // The history records the highest replication factor so far. Why: with a lower factor, checkers would
+        // expect read and write quorums to overlap where they did not.
         copies: this.#copies.get(keyspace)!,
         replicas: this.replicas.map(({ id }) => id),
         diskLosses: this.nemesis.diskLosses,
@@ -199,24 +205,24 @@ export class SimRun {
     return histories;
   }
 
-  /** Adds the number of holders that could have served the operation, if this number is known. */
+  /** Adds the number of replicas that could have served the operation, if the number is known. */
   #withLive(operation: Operation, placed: Keyspace): Operation {
-    // Strong keyspaces are left out, because it is unknown here whether there was a leader. The last reads
-    // check the availability of strong keyspaces.
+    // Strong keyspaces are skipped, because this method cannot tell whether there was a leader. The final
+    // reads check their availability instead.
     if (this.workload.traced.has(operation) || placed.config.mode === "strong") return operation;
     const requestTimeoutMs = Math.min(...this.#requestTimeoutsMs);
     const patienceMs = this.scenario.clients.timeoutMs;
     const timeoutMs = Math.min(requestTimeoutMs, patienceMs);
-    // A get with a session may wait up to `request_timeout_ms` for the only copy that is recent enough
+    // A get with a session may wait up to `request_timeout_ms` for the only replica that is up to date
     // (HAZARD H12).
     const needsAll = operation.op === "get" && operation.session !== undefined &&
       patienceMs <= Math.max(...this.#requestTimeoutsMs);
     const holders = holdersOf(placed, operation.key);
-    // A replica without a copy forwards writes.
+    // A replica that does not store the key forwards writes.
     const isSpread = placed.config.coordination === "spread" ||
       mustForward(operation.op === "get" ? "get" : "put") && !holders.includes(operation.coordinator);
-    // Before the timeout, a possibly stale answer usually means that the coordinator has heard from all
-    // copies that it can reach.
+    // A possibly stale answer that arrives before the timeout usually means that the coordinator has heard
+    // from every replica that it can reach.
     const mustHearAll = operation.maybeStale === true &&
       operation.endedMs - operation.invokedMs < requestTimeoutMs;
     const live = this.disturbances.liveFor(operation, {
@@ -229,8 +235,8 @@ export class SimRun {
   }
 
   /**
-   * Reads the keys that clients have used: in strong keyspaces at `LINEARIZABLE`, and in keyspaces with read
-   * repair at `ALL`, so that the repair runs. Does not read other keyspaces. Reports each read that fails.
+   * Reads every key that clients have used: at `LINEARIZABLE` in strong keyspaces, and at `ALL` in keyspaces
+   * with read repair, to trigger the repair. Skips other keyspaces, and reports each failed read.
    */
   readAll(): void {
     const { world, workload } = this;
@@ -266,8 +272,8 @@ export class SimRun {
     try {
       return await this.#run();
     } finally {
-      // Promises settle before the counting stops. Why: marks that follow from the last event must be counted
-      // in this run, not in the next one.
+      // Promises settle before counting stops. Why: marks caused by the last event must be counted in this
+      // run, not in the next run.
       await settle();
       stopCounting();
     }
@@ -285,7 +291,7 @@ export class SimRun {
     workload.stop();
     let calmEndMs = faultsMs + calmMs;
     await world.runUntil(calmEndMs);
-    // A late change of the configuration restarts the replicas, and so extends the calm phase.
+    // A late configuration change restarts the replicas, and so extends the fault-free phase.
     while (this.#moves.problem === undefined && calmEndMs < this.#moves.changedMs + SETTLE_MS) {
       calmEndMs = this.#moves.changedMs + SETTLE_MS;
       await world.runUntil(calmEndMs);
@@ -322,7 +328,7 @@ export class SimRun {
     };
   }
 
-  /** The number of checked keyspaces, by checker. The simulator counts as a checker of one keyspace. */
+  /** The number of checked keyspaces, by checker. The simulator's own checks are counted once. */
   #judgedCounts(histories: ReadonlyMap<string, History>): Map<string, number> {
     const counts = new Map([["simulator", 1]]);
     for (const judge of [...histories.keys()].flatMap((keyspace) => judgesOf(this, keyspace))) {
@@ -339,11 +345,14 @@ export class SimRun {
     }
     const { problem } = this.#moves;
     if (problem !== undefined) {
-      this.world.violate("move", `keys still move ${calmMs} ms after the end of all faults: ${problem}`);
+      this.world.violate(
+        "move",
+        `keys are still moving ${calmMs} ms after the end of all faults: ${problem}`,
+      );
     } else if (this.scenario.faults.some(({ kind }) => kind === "move")) this.#expectNoSurplus();
   }
 
-  /** Checks that each member has deleted the keys that moved to others. */
+  /** Checks that each member has deleted the keys that moved to other replicas. */
   #expectNoSurplus(): void {
     for (const replica of this.replicas.filter(({ isMember }) => isMember)) {
       for (const placed of keyspacesOf(this.#config).values()) {

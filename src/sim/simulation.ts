@@ -1,8 +1,4 @@
-/**
- * Runs a given scenario, or a scenario that is drawn from a seed. The same scenario always runs in the same
- * way.
- * @module
- */
+/** Runs a given scenario, or a scenario generated from a seed. Runs are deterministic. @module */
 import type { RunResult } from "./run_judges.ts";
 import { type DrawOptions, drawScenario } from "./scenario/draw.ts";
 import type { Scenario } from "./scenario/scenario.ts";
@@ -13,7 +9,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): Promi
   return new SimRun(scenario, options).run();
 }
 
-/** Runs the scenario of one seed. */
+/** Generates the scenario for a seed, and runs it. */
 export function simulate(seed: number, options: RunOptions & DrawOptions = {}): Promise<RunResult> {
   return runScenario(drawScenario(seed, options), options);
 }

@@ -1,6 +1,6 @@
 /**
- * The error for stored data that cannot be used. Includes the file and the offset, so that an operator can
- * inspect them.
+ * The error for stored data that cannot be used. The error includes the file and the offset, so that an
+ * operator can inspect the data.
  * @module
  */
 

@@ -1,9 +1,9 @@
-/** Cursors: step through sorted entries, and merge several sources into one sorted sequence. @module */
+/** Cursors that iterate over sorted entries, and merge several sources into one sorted sequence. @module */
 import type { ByteString } from "../base/bytes.ts";
 import type { EntryPage, EntryRange, StoreWrite } from "../ports.ts";
 import { DELETED } from "./deleted.ts";
 
-/** A position in sorted entries. */
+/** A position in a sorted sequence of entries. */
 export interface Cursor {
   /** The current key; undefined after the last entry. */
   readonly key: ByteString | undefined;

@@ -1,6 +1,6 @@
 /**
- * The marker of a removed key. Older tables may still have a value of the key, so memtables and tables store
- * this marker in place of the value, until a compaction reaches the oldest tables.
+ * The marker for a removed key. Older tables may still hold a value for the key, so memtables and tables
+ * store this marker in place of the value until a compaction reaches the oldest tables.
  * @module
  */
 

@@ -54,8 +54,8 @@ const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 /** Options of `Engine.open`. */
 export interface EngineOptions extends OpeningOptions, Pick<MaintenanceOptions, "scrubTicks"> {
   /**
-   * Called at most once: when the disk fails, a table is damaged, or an invariant is false. The engine then
-   * answers no more writes.
+   * Called at most once: when the disk fails, a table is damaged, or an invariant is violated. The engine
+   * then stops answering writes.
    */
   halt(cause: unknown): void;
 }
@@ -77,8 +77,8 @@ interface Pending {
 }
 
 /**
- * The reason for refusing writes: the disk has no room for the next segment, for a write to the current one,
- * or for a table.
+ * The reason for refusing writes: the disk has no room for the next segment, for a write to the current
+ * segment, or for a table.
  */
 type Shortage = "segment" | "write" | "table";
 
@@ -102,14 +102,13 @@ export class Engine implements Store {
   #isCommitting = false;
   #framesAtTick = 0;
   /**
-   * Whether the log is empty or ends with a frame without writes, which proves that all earlier frames were
-   * synced.
+   * Whether the WAL is empty or ends with an empty frame, which proves that all earlier frames were synced.
    */
   #isSealed = true;
   #isSealDue = false;
   #shortage: Shortage | undefined;
   #isRetryDue = false;
-  /** Whether the next segment may be prepared; false for some ticks after the disk was full. */
+  /** Whether the next segment may be prepared; false for a few ticks after the disk was full. */
   #mayPrepare = true;
 
   private constructor(options: EngineOptions, opened: Opened) {
@@ -203,8 +202,8 @@ export class Engine implements Store {
   }
 
   /**
-   * Completes the queued writes and ends all snapshots, before another replica of this process uses the
-   * store. Requires: the previous replica adds no more writes.
+   * Completes the queued writes and releases all snapshots, so that a new `Replica` instance can take over
+   * the store. Requires: the previous instance adds no more writes.
    */
   async settle(): Promise<void> {
     this.flush();
@@ -227,7 +226,7 @@ export class Engine implements Store {
       try {
         await this.#maintenance.seal(this.#sequence);
       } catch (error) {
-        // The next start replays the log and searches for its end, as after a crash.
+        // The next startup replays the log and searches for its end, as after a crash.
         if (!(error instanceof DiskFullError)) throw error;
         mark("engine: no room for the last table");
       }
@@ -255,8 +254,8 @@ export class Engine implements Store {
     } catch (cause) {
       this.#halt(cause);
     }
-    // The flag is cleared in the same turn as the last check. Why: a `flush` in between would assume that the
-    // loop is still running.
+    // The flag is cleared synchronously after the last `#hasWork` check. Why: a `flush` in between would
+    // assume that the loop is still running.
     this.#isRunning = false;
   }
 
@@ -310,7 +309,7 @@ export class Engine implements Store {
     this.#maintenance.work();
   }
 
-  /** Takes the writes of as many calls of `apply` as fit into one frame, but of at least one call. */
+  /** Dequeues as many `apply` calls as fit into one frame, and always at least one. */
   #takeBatch(): Pending[] {
     const queue = this.#queue;
     const bytesMax = Math.min(this.#wal.roomBytes, FRAME_BYTES_MAX);
@@ -330,7 +329,7 @@ export class Engine implements Store {
   /** Completes the frame that the encoder has built, and appends it to the log. */
   #append(): Appended {
     const { position } = this.#wal;
-    assert(position !== undefined, "a frame without a segment");
+    assert(position !== undefined, "cannot append a frame: no WAL segment is open");
     const sequence = this.#sequence;
     // The log is synced up to the previous frame. Why: each frame is synced before the next one is written.
     const frame = this.#encoder.finish({ segment: position.segment, sequence, syncedUntil: sequence - 1 });
@@ -396,7 +395,7 @@ export class Engine implements Store {
     for (const { done } of batch) done({ kind: "disk_full" });
   }
 
-  /** Switches to the next segment. False if there is none, because the disk is or was full. */
+  /** Switches to the next segment. Returns false if a full disk prevented its creation. */
   async #roll(): Promise<boolean> {
     if (!await this.#prepare()) return false;
     this.#wal.roll(this.#sequence);
@@ -405,8 +404,8 @@ export class Engine implements Store {
   }
 
   /**
-   * Creates the next segment, unless it exists, and records it in the manifest. False if the disk is full, or
-   * was full at a recent attempt.
+   * Creates the next segment, unless it exists, and records it in the manifest. Returns false if the disk is
+   * full, or was full during a recent attempt.
    */
   async #prepare(): Promise<boolean> {
     if (!this.#mayPrepare) {
@@ -415,8 +414,8 @@ export class Engine implements Store {
       return false;
     }
     try {
-      // On a full disk, waits until the memtable is written. Why: a new segment could take the last free
-      // space from the table that frees old segments.
+      // On a full disk, waits until the memtable is flushed. Why: a new segment could take the space needed
+      // for the flush, which frees old segments.
       while (this.#shortage !== undefined && this.#maintenance.flushed) await this.#maintenance.flushed;
       await this.#wal.prepare();
       await this.#maintenance.admit(this.#wal.prepared!, this.#sequence);
@@ -440,7 +439,7 @@ export class Engine implements Store {
   #prepareAhead(): void {
     if (this.#wal.prepared !== undefined || !this.#mayPrepare) return;
     this.#wal.prepare().catch((error) => {
-      // A full disk is no problem yet, because the current segment usually still has room.
+      // A full disk is not a problem yet, because the current segment usually still has room.
       if (!(error instanceof DiskFullError)) return this.#halt(error);
       mark("engine: no room to prepare a segment ahead");
       this.#mayPrepare = false;

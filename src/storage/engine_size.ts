@@ -8,9 +8,9 @@ export interface EngineSize {
   readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
   /** Bytes of keys and values in all tables, including values that newer tables replace or remove. */
   readonly dataBytes: number;
-  /** Memory of the current and the frozen memtable, the caches, and the old values that snapshots keep. */
+  /** Memory used by the current and frozen memtables, the caches, and the old values that snapshots keep. */
   readonly memoryBytes: number;
-  /** Approximate number of bytes that the due compactions will write. */
+  /** Approximate number of bytes that pending compactions will write. */
   readonly debtBytes: number;
   /** Whether writes must wait until a memtable is written to a table or a compaction ends. */
   readonly isStalled: boolean;
@@ -18,7 +18,7 @@ export interface EngineSize {
   readonly writtenBytes: number;
 }
 
-/** The current size of a store. `loggedBytes` were written to its log. */
+/** The current size of a store. `loggedBytes` is the number of bytes written to its WAL. */
 export function sizeOf(
   { levels, memoryBytes }: Entries,
   { debtBytes, isStalled, counters }: Maintenance,

@@ -7,7 +7,7 @@ import type { GroupMessage } from "../../replica/messages/group.ts";
 import { StateMachine } from "../../replica/strong/state/state_machine.ts";
 import type { SimRun } from "../sim_run.ts";
 
-/** All causes of messages between replicas. */
+/** The categories in which messages between replicas are counted. */
 export const CAUSES = [
   /** Log entries. */
   "append",
@@ -17,14 +17,14 @@ export const CAUSES = [
   "appended",
   "votes",
   "snapshots",
-  /** Heartbeats of the failure detector, and their answers. Raft does not need them. */
+  /** Heartbeats of the failure detector, and their answers. These messages are not part of Raft. */
   "detector",
   /** Forwarded requests, and their answers. */
   "forwards",
   "other",
 ] as const;
 
-/** The cause of a message. */
+/** The category of a message. */
 export type Cause = typeof CAUSES[number];
 
 const GROUP_CAUSES: Readonly<Record<GroupMessage["body"]["kind"], Cause>> = {
@@ -40,7 +40,7 @@ const GROUP_CAUSES: Readonly<Record<GroupMessage["body"]["kind"], Cause>> = {
   free: "other",
 };
 
-/** An empty store, because all values stay in the memory of the state machine. */
+/** An empty store. Why: the state machine keeps all values in memory here. */
 const NO_STORE: StoreView = {
   get: () => undefined,
   scan: () => ({ entries: [], more: false }),
@@ -50,13 +50,15 @@ const NO_STORE: StoreView = {
 /** Interval between two checks of the leader. */
 const LOOK_MS = 20;
 
-/** The meter of one run. Messages and the time without a leader are counted until the faults end. */
+/** Measures one run. Messages and the time without a leader are counted until the fault phase ends. */
 export class ScoreMeter {
   readonly messages = new Map<Cause, number>(CAUSES.map((cause) => [cause, 0]));
-  /** The time without a leader that could reach a majority. */
+  /** The total time during which no leader could reach a majority. */
   leaderlessMs = 0;
   #isOver = false;
-  /** Changes of the leader in order of time. `leader` is undefined while no leader can reach a majority. */
+  /**
+   * The leader changes in chronological order. `leader` is undefined while no leader can reach a majority.
+   */
   readonly #leaders: { readonly fromMs: number; readonly leader: string | undefined }[] = [];
   #keyspaces: ReadonlyMap<string, Keyspace> | undefined;
   /** The state of each keyspace, computed from its committed commands. */
@@ -64,13 +66,14 @@ export class ScoreMeter {
   readonly #written = new Map<string, number>();
 
   /**
-   * How many times puts were applied again, even if no client noticed. Requires: each put has a unique value.
+   * The number of times that a put was applied again, even if no client noticed. Requires: each put has a
+   * unique value.
    */
   get duplicates(): number {
     return [...this.#written.values()].reduce((sum, count) => sum + count - 1, 0);
   }
 
-  /** Starts to observe the leader. Requires: the run has not begun. */
+  /** Starts tracking the leader. Requires: the run has not begun. */
   watch(run: SimRun): void {
     this.#keyspaces = keyspacesOf(run.replicas[0]!.config);
     const { queue } = run.world;
@@ -87,12 +90,12 @@ export class ScoreMeter {
     look();
   }
 
-  /** The leader at a given time; undefined if none could reach a majority. */
+  /** The leader at `atMs`; undefined if no leader could reach a majority. */
   leaderAt(atMs: number): string | undefined {
     return this.#leaders.findLast(({ fromMs }) => fromMs <= atMs)?.leader;
   }
 
-  /** Called when a replica sent a message to another one. The message may be lost. */
+  /** Called when a replica sends a message to a peer, even if the message is then lost. */
   onSent(message: Message): void {
     if (this.#isOver) return;
     const cause = causeOf(message);

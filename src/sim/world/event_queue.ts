@@ -1,7 +1,9 @@
-/** Virtual time: runs events in order of time, then in the order in which they were added. @module */
+/** Implements virtual time: runs events in time order, and simultaneous events in insertion order. @module */
 import { assert } from "../../base/assert.ts";
 
-/** Immediate events are removed together, when all of them have run and there are at least this many. */
+/**
+ * The list of immediate events is cleared once all of them have run and it has at least this many entries.
+ */
 const IMMEDIATE_MAX = 256;
 
 interface Entry {
@@ -10,13 +12,13 @@ interface Entry {
   readonly run: () => void;
 }
 
-/** A queue of events. Invariant: `#heap` is a binary heap by time, then sequence. */
+/** A queue of events. Invariant: `#heap` is a binary heap ordered by time, then sequence. */
 export class EventQueue {
   #nowMs = 0;
   #sequence = 0;
   readonly #heap: Entry[] = [];
   /**
-   * Events without a delay, from `#immediateBegin` on. These events are not in the heap. Why: many events
+   * Events without a delay, starting at `#immediateBegin`. These events bypass the heap. Why: many events
    * have no delay, and a list keeps them in order at no cost. Invariant: ordered by time, then sequence.
    */
   readonly #immediate: Entry[] = [];
@@ -32,7 +34,7 @@ export class EventQueue {
 
   /** Runs a function `delayMs` from now. */
   after(delayMs: number, run: () => void): void {
-    assert(delayMs >= 0, () => `the delay of an event is ${delayMs} ms`);
+    assert(delayMs >= 0, () => `an event needs a non-negative delay, but got ${delayMs} ms`);
     const entry = { atMs: this.#nowMs + delayMs, sequence: this.#sequence++, run };
     if (delayMs === 0) {
       this.#immediate.push(entry);
@@ -42,7 +44,7 @@ export class EventQueue {
     this.#rise(entry, this.#heap.length - 1);
   }
 
-  /** Runs the next event. Returns false if there is no event until `endMs`. */
+  /** Runs the next event. Returns false if no event is due by `endMs`. */
   runNext(endMs: number): boolean {
     const first = this.#first();
     if (first === undefined || first.atMs > endMs) return false;
@@ -53,11 +55,11 @@ export class EventQueue {
     return true;
   }
 
-  /** Advances the time to `ms`. Requires: there is no event before `ms`. */
+  /** Advances the clock to `ms`. Requires: there is no event before `ms`. */
   passTo(ms: number): void {
     assert(
       ms >= this.#nowMs && (this.#first()?.atMs ?? Infinity) >= ms,
-      () => `time cannot pass to ${ms} ms`,
+      () => `cannot advance the clock to ${ms} ms`,
     );
     this.#nowMs = ms;
   }
@@ -83,8 +85,8 @@ export class EventQueue {
   }
 
   /**
-   * Replaces the first entry. The free position sinks to the bottom first. Why: `entry` usually belongs near
-   * the bottom.
+   * Replaces the root of the heap with `entry`. The hole first moves down to a leaf, and `entry` rises from
+   * there. Why: `entry` usually belongs near the bottom.
    */
   #sink(entry: Entry): void {
     const heap = this.#heap;
@@ -97,7 +99,7 @@ export class EventQueue {
     this.#rise(entry, index);
   }
 
-  /** Moves an entry up from a free position. */
+  /** Sifts `entry` up from the hole at `index`. */
   #rise(entry: Entry, index: number): void {
     const heap = this.#heap;
     while (index > 0) {

@@ -4,7 +4,7 @@ import type { Machine } from "../../replica/runner.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { SimDiskError } from "./sim_disk.ts";
 
-/** A machine that calls `halt` for disk errors in a step. A real host halts on all errors in a step. */
+/** Wraps a machine so that a disk error in a step calls `halt`. A real host halts on any error in a step. */
 export function haltingMachine(machine: Machine, halt: (cause: unknown) => void): Machine {
   return {
     step(now, event): readonly Effect[] {

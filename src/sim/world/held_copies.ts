@@ -1,11 +1,11 @@
-/** Reads the copies of a simulated replica directly from its store, for checkers. @module */
+/** Reads the data of a simulated replica directly from its store, for the checkers. @module */
 import { type FinalState, type HeldKey, heldKey, type HeldVersion } from "../../checker/history/history.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { dataRange, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreReader } from "../../ports.ts";
 import { decodeRecord } from "../../versions/record.ts";
 
-/** The copies of a keyspace, by key. `onInvalid` is called for each invalid entry. */
+/** The stored versions in a keyspace, by key. `onInvalid` is called for each invalid entry. */
 export function heldIn(
   store: StoreReader,
   keyspace: Keyspace,
@@ -20,7 +20,7 @@ export function heldIn(
       const [first, ...others] = decodeRecord(record).map((
         { stamp, origin, value = null },
       ): HeldVersion => ({ stamp, origin, value }));
-      if (first === undefined) throw new TypeError("a record without versions");
+      if (first === undefined) throw new TypeError("the record has no versions");
       state.set(name, heldKey([first, ...others]));
     } catch {
       onInvalid(name);

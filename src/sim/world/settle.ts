@@ -1,4 +1,4 @@
-/** Lets promises settle between two simulated events, without real waiting. @module */
+/** Lets promises settle between two simulated events, without waiting in real time. @module */
 
 /**
  * Number of turns of the event loop that are requested together. Why: promises settle between any two turns,
@@ -6,7 +6,7 @@
  */
 const BATCH = 32;
 
-/** Callers that wait for a turn. Each turn resumes at most one of them. */
+/** Callers that wait for a turn of the event loop. Each turn resumes at most one caller. */
 const waiting: (() => void)[] = [];
 
 /** Number of turns that were requested and have not run yet. */
@@ -15,8 +15,8 @@ let dueCount = 0;
 /**
  * Resolves when all promises that can settle have settled.
  *
- * Uses `setImmediate`. Why: its turn is the cheapest turn that runs after all microtasks. The turn of a
- * `MessageChannel` can overtake a chain of more than three awaits, which would make runs random.
+ * Uses `setImmediate`. Why: it is the cheapest way to run after all microtasks. A `MessageChannel` callback
+ * can overtake a chain of more than three awaits, which would make runs nondeterministic.
  */
 export function settle(): Promise<void> {
   return new Promise((resolve) => {
@@ -33,6 +33,6 @@ function askForTurns(): void {
 function onTurn(): void {
   dueCount--;
   waiting.shift()?.();
-  // Two simulated clusters may wait at the same time, for example if one starts while the other ends.
+  // Two simulated clusters may wait at the same time, for example if one starts while the other shuts down.
   if (dueCount === 0 && waiting.length > 0) askForTurns();
 }

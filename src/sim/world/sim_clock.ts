@@ -12,7 +12,7 @@ export const SIM_EPOCH_MS = 1_750_000_000_000;
 export class SimClock {
   readonly #driftPpm: number;
   #skewMs: number;
-  /** Invariant: the least and greatest skew so far, at the times when the skew was checked. */
+  /** Invariant: the minimum and maximum of all skews sampled so far. */
   #leastMs: number;
   #greatestMs: number;
 
@@ -23,7 +23,7 @@ export class SimClock {
     this.#greatestMs = skewMs;
   }
 
-  /** The time on both clocks at a true time. */
+  /** The readings of both clocks at the true time `trueMs`. */
   now(trueMs: number): Now {
     const passedMs = trueMs + trueMs * this.#driftPpm / 1_000_000;
     return { monotonicMs: passedMs, wallMs: Math.floor(SIM_EPOCH_MS + passedMs + this.#skewMs) };
@@ -36,7 +36,7 @@ export class SimClock {
     this.#note(trueMs);
   }
 
-  /** The least and greatest skew until a true time. */
+  /** The minimum and maximum skew up to the true time `trueMs`. */
   bounds(trueMs: number): { readonly leastMs: number; readonly greatestMs: number } {
     this.#note(trueMs);
     return { leastMs: this.#leastMs, greatestMs: this.#greatestMs };

@@ -1,10 +1,13 @@
-/** The damaged files of a simulated directory, and the damage that its processes have found. @module */
+/**
+ * Tracks the damaged files in a simulated data directory, and which damage the replica has detected.
+ * @module
+ */
 import { CorruptionError } from "../../storage/corruption.ts";
 
-/** The damage of one directory. */
+/** The damage in one data directory. */
 export class SimDamage {
   readonly #files = new Set<string>();
-  /** Tables that a process found damaged. The next start replaces them. */
+  /** Tables in which the replica has detected damage. They are replaced at the next startup. */
   readonly noticed: string[] = [];
 
   /** Records a damaged file. */
@@ -12,20 +15,20 @@ export class SimDamage {
     this.#files.add(file);
   }
 
-  /** Whether one of the directory's `files` is damaged, and no process has found the damage. */
+  /** Whether any of `files` has damage that the replica has not detected. */
   isHiddenIn(files: readonly string[]): boolean {
     return files.some((file) => this.#files.has(file) && !this.noticed.includes(file));
   }
 
-  /** Whether an error of a process correctly names a damaged file. */
+  /** Whether `error` is a corruption error that names a file that really is damaged. */
   isRightful(error: unknown): error is CorruptionError {
     return error instanceof CorruptionError && this.#files.has(error.file) &&
       Number.isSafeInteger(error.offset);
   }
 
   /**
-   * Records a damaged table that the next start replaces. Returns false for other errors, and for a table
-   * that is already recorded.
+   * Records the damaged table that `error` names, to be replaced at the next startup. Returns false for other
+   * errors, and for a table that is already recorded.
    */
   notice(error: unknown): boolean {
     if (!this.isRightful(error) || !error.file.startsWith("table-") || this.noticed.includes(error.file)) {
@@ -36,8 +39,8 @@ export class SimDamage {
   }
 
   /**
-   * Called when a process has started. From then on, only damage to tables matters, because a start does not
-   * read them completely.
+   * Called when a process has started. From then on only damage to tables matters, because tables are not
+   * read completely at startup.
    */
   onStarted(): void {
     for (const file of this.#files) if (!file.startsWith("table-")) this.#files.delete(file);

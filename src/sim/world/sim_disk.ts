@@ -1,7 +1,6 @@
 /**
- * A disk in memory that guarantees no more than a real disk: when power is cut, unsynced sectors and the
- * names of files in an unsynced directory may be lost. The disk has no clock: `after` schedules the end of
- * each sync.
+ * An in-memory disk that guarantees no more than a real disk: when power is cut, unsynced sectors and
+ * unsynced directory entries may be lost. The disk has no clock: `after` schedules the end of each sync.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -15,11 +14,11 @@ export interface SimDiskOptions {
   /** Calls `fn` after `delayMs` of virtual time. */
   after(delayMs: number, fn: () => void): void;
   /**
-   * Called at least when a process starts an operation that returns a promise. Why: the promise may settle
-   * without a scheduled event.
+   * Called whenever a process starts an operation that returns a promise, and possibly at other times. Why:
+   * the promise may settle without a scheduled event.
    */
   onUse?(): void;
-  /** Called when a sync of a file with unsynced data starts. */
+  /** Called when a sync starts on a file that has unsynced data. */
   onSync?(): void;
 }
 
@@ -28,19 +27,21 @@ export class SimDiskError extends Error {
   override readonly name = "SimDiskError";
 }
 
-/** Limit on the sync time of a good disk. A disk with longer syncs counts as slow. */
+/** The maximum sync time of a healthy disk. A disk with longer syncs counts as slow. */
 const GOOD_SYNC_MS_MAX = 20;
 
-/** Limit on the random positions that are tried to find a byte that is not zero. */
+/** The maximum number of random positions to try when looking for a non-zero byte. */
 const OLD_BYTE_TRIALS = 20;
 
-/** A change of the directory that is not synced. */
+/** A directory change that has not been synced. */
 type DirectoryChange =
   | { readonly kind: "create"; readonly name: string; readonly inode: SimInode }
   | { readonly kind: "remove"; readonly name: string }
   | { readonly kind: "rename"; readonly from: string; readonly to: string };
 
-/** One directory on a simulated disk. Fields marked as knobs may change at any time. */
+/**
+ * One directory on a simulated disk. Fields marked as knobs inject faults, and may be changed at any time.
+ */
 export class SimDisk implements Disk {
   readonly #random: Random;
   readonly #after: (delayMs: number, fn: () => void) => void;
@@ -52,23 +53,23 @@ export class SimDisk implements Disk {
   #durableNames = new Map<string, SimInode>();
   #changes: DirectoryChange[] = [];
   #isLocked = false;
-  /** Incremented when the process dies. Then its writes and pending syncs have no effect. */
+  /** Incremented when the process dies, which cancels its pending syncs and disables its writes. */
   #life = 0;
 
   /** Knob: the duration of a sync. */
   syncMs: { readonly first: number; readonly last: number } = { first: 1, last: 3 };
   /** Knob: the size of the disk. */
   bytesMax = Infinity;
-  /** Knob: the chance, in thousandths, that a write stores only a part of its data. */
+  /** Knob: the chance, in thousandths, that a write stores only part of its data. */
   shortWritesPerMille = 0;
   /**
-   * Knob: the number of bytes that can still be written, even to existing parts of files, as on a
-   * copy-on-write file system. Sectors that wait for a sync can be written again.
+   * Knob: the number of bytes that can still be written. Overwrites count too, as on a copy-on-write file
+   * system, but rewriting unsynced sectors is free.
    */
   writableBytes = Infinity;
   /**
-   * Knob: how many of the next syncs fail. The data of a file then stays in the cache, marked clean (HAZARD
-   * H5).
+   * Knob: how many of the next syncs fail. After a failed sync, the file's data stays in the page cache,
+   * marked clean (HAZARD H5).
    */
   failingSyncs = 0;
 
@@ -80,8 +81,8 @@ export class SimDisk implements Disk {
   }
 
   /**
-   * The disk as one process sees it. After the death of the process, its calls have no effect, and their
-   * promises never settle. Why: a crash may happen between two microtasks.
+   * The disk as one process sees it. After the process dies, its calls have no effect, and their promises
+   * never settle. Why: a crash may happen between two microtasks.
    */
   mount(): Disk {
     const life = this.#life;
@@ -163,14 +164,16 @@ export class SimDisk implements Disk {
     );
   }
 
-  /** Ends the process, but not the machine, so the page cache survives. Pending operations never end. */
+  /**
+   * Kills the process, but not the machine, so the page cache survives. Pending operations never complete.
+   */
   kill(): void {
     this.#life++;
     this.#isLocked = false;
     for (const inode of this.#names.values()) inode.forgetSyncs();
   }
 
-  /** Cuts the power of the machine. Any part of the unsynced data may survive. */
+  /** Cuts power to the machine. Any part of the unsynced data may survive. */
   powerCut(): void {
     this.kill();
     const kept = this.#random.between(0, this.#changes.length);
@@ -180,12 +183,12 @@ export class SimDisk implements Disk {
     this.#names = new Map(this.#durableNames);
   }
 
-  /** Flips one bit, in the cache and on disk. Requires: the file has the byte at `offset`. */
+  /** Flips one bit, in the cache and on disk. Requires: `offset` is within the file. */
   flipBit(name: string, offset: number, bit: number): void {
     this.#inode(name).flipBit(offset, bit);
   }
 
-  /** Flips a bit in old synced data (`SimInode.oldSectors`). Undefined if none was found. */
+  /** Flips a bit in old synced data (`SimInode.oldSectors`). Returns undefined if no such data was found. */
   flipOldBit(random: Random): { readonly file: string; readonly offset: number } | undefined {
     const places = this.names().flatMap((file) => {
       const sectors = this.#inode(file).oldSectors();
@@ -195,7 +198,7 @@ export class SimDisk implements Disk {
     const { file, sectors } = random.pick(places);
     const inode = this.#inode(file);
     let offset = 0;
-    // Bytes that are not zero are preferred, because large parts of a log segment may be unused.
+    // Non-zero bytes are preferred, because large parts of a WAL segment may be unused.
     for (let trial = 0; trial < OLD_BYTE_TRIALS; trial++) {
       offset = random.pick(sectors) * SECTOR_BYTES + random.below(SECTOR_BYTES);
       if (offset < inode.size && inode.byteAt(offset) !== 0) break;
@@ -235,7 +238,7 @@ export class SimDisk implements Disk {
     return [...this.#names.keys()].sort();
   }
 
-  /** Whether the disk has room, and syncs are fast and succeed. */
+  /** Whether the disk has free space, and its syncs are fast and do not fail. */
   get isAtBest(): boolean {
     return this.bytesMax === Infinity && this.writableBytes === Infinity && this.failingSyncs === 0 &&
       this.syncMs.last <= GOOD_SYNC_MS_MAX;
@@ -273,7 +276,7 @@ export class SimDisk implements Disk {
   }
 
   /**
-   * The number of bytes that a write at `offset` may store, at most `bytes`. Reserves this space on the disk.
+   * Reserves disk space for a write of `bytes` at `offset`. Returns the number of bytes that may be written.
    */
   #take(inode: SimInode, bytes: number, offset: number): number {
     const growth = Math.max(0, offset + bytes - inode.size);
@@ -287,7 +290,7 @@ export class SimDisk implements Disk {
     return taken;
   }
 
-  /** Syncs a file. Syncs may overtake each other, even syncs of the same file. */
+  /** Syncs a file. Syncs may complete out of order, even for the same file. */
   #sync(inode: SimInode): Promise<void> {
     return new Promise((resolve, reject) => {
       const fails = this.#takeFailure();
@@ -330,9 +333,7 @@ interface FilePorts {
   sync(): Promise<void>;
 }
 
-/**
- * An open file. After the death of its process, writes and syncs have no effect, and promises never settle.
- */
+/** An open file. After its process dies, writes and syncs have no effect, and promises never settle. */
 class SimFile implements DiskFile {
   readonly #inode: SimInode;
   readonly #ports: FilePorts;
@@ -348,7 +349,7 @@ class SimFile implements DiskFile {
   }
 
   read(buffer: Uint8Array, offset: number): number {
-    assert(!this.#isClosed, "read a closed file");
+    assert(!this.#isClosed, "cannot read from a closed file");
     return this.#inode.readInto(buffer, offset);
   }
 

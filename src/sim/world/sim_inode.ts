@@ -5,8 +5,8 @@ import type { Random } from "../../base/random.ts";
 export const SECTOR_BYTES = 512;
 
 /**
- * Possible chances, in thousandths, that changes to an unsynced sector survive a power cut. One of them is
- * drawn for each file.
+ * Possible chances, in thousandths, that changes to an unsynced sector survive a power cut. Each file gets
+ * one of these chances at random.
  */
 const KEPT_PER_MILLE = [900, 500, 500, 100];
 
@@ -17,11 +17,11 @@ const KEPT_PER_MILLE = [900, 500, 500, 100];
 const OLD_SYNCS = 3;
 
 /**
- * The sectors that a sync writes, as they were at its start. Undefined for sectors that have not changed
- * since then. Why: few sectors change, so most need not be copied and compared.
+ * The sectors that a sync writes, with their contents when the sync started. The contents are undefined for a
+ * sector that has not changed since. Why: few sectors change, so most need not be copied and compared.
  */
 export interface Captured {
-  /** The number of the sync, so that a sync that ends late does not overwrite newer data. */
+  /** The sequence number of the sync, so that a sync that completes late does not overwrite newer data. */
   readonly number: number;
   readonly size: number;
   readonly sectors: Map<number, Uint8Array<ArrayBuffer> | undefined>;
@@ -33,7 +33,7 @@ export class SimInode {
   #size = 0;
   #durable: Uint8Array<ArrayBuffer> = new Uint8Array();
   #durableSize = 0;
-  /** Unsynced sectors, with their earlier contents since the last sync. */
+  /** Unsynced sectors, each with the earlier contents that it has had since the last sync. */
   readonly #dirty = new Map<number, Uint8Array<ArrayBuffer>[]>();
   #captureCount = 0;
   /** The syncs in progress. */
@@ -54,7 +54,7 @@ export class SimInode {
     return this.#cache.slice(0, this.#size);
   }
 
-  /** Copies cached bytes, and returns their number. */
+  /** Copies cached bytes into `buffer`, and returns how many were copied. */
   readInto(buffer: Uint8Array, offset: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.#size - offset));
     buffer.set(this.#cache.subarray(offset, offset + count));
@@ -75,9 +75,9 @@ export class SimInode {
   }
 
   /**
-   * Sectors that were synced several syncs ago and not written since. Why: a log recognizes a completed sync
-   * only by later data, so damage to the last frames looks like an incomplete write. In a file that was
-   * synced only once, all synced sectors count.
+   * Sectors that were synced several syncs ago and not written since. Why: WAL recovery can tell that a sync
+   * completed only from later data, so damage to the last frames looks like an incomplete write. In a file
+   * that was synced only once, all synced sectors count as old.
    */
   oldSectors(): number[] {
     const settled = [...this.#settledAt].filter(([sector]) => !this.#dirty.has(sector));
@@ -131,14 +131,14 @@ export class SimInode {
     }
   }
 
-  /** Drops all syncs in progress, which then never end. */
+  /** Drops all syncs in progress, which then never complete. */
   forgetSyncs(): void {
     this.#syncs = [];
   }
 
   /**
-   * Applies a power cut. Each unsynced sector keeps its synced contents, or gets one of its contents since
-   * the last sync. The new size is between the synced size and the cached size.
+   * Applies a power cut. Each unsynced sector ends up with its synced contents, or with any contents written
+   * since the last sync. The new size is between the synced size and the cached size.
    */
   powerCut(random: Random): void {
     let size = this.#durableSize;
@@ -146,8 +146,8 @@ export class SimInode {
       const whole = Math.floor((this.#size - size) / SECTOR_BYTES);
       size = random.pick([size, this.#size, size + random.between(0, whole) * SECTOR_BYTES]);
     }
-    // The chance is drawn for each file. Why: with even chances for many sectors, a power cut would hardly
-    // ever keep or lose only one of them.
+    // The chance is picked for each file. Why: with a fixed 50% chance and many sectors, a power cut would
+    // hardly ever keep or lose just one sector.
     const keptPerMille = random.pick(KEPT_PER_MILLE);
     for (const [sector, older] of this.#dirty) {
       if (!random.chance(keptPerMille)) continue;
@@ -156,7 +156,7 @@ export class SimInode {
     this.#dirty.clear();
     this.#syncs = [];
     this.#durable = grown(this.#durable, size);
-    // Data after the end must not reappear when the file grows.
+    // Data past the end of the file must not reappear when the file grows.
     this.#durable.fill(0, size);
     this.#durableSize = size;
     this.#cache = this.#durable.slice();
@@ -187,7 +187,7 @@ export class SimInode {
     this.#durableSize = size;
   }
 
-  /** Whether the disk already has later data for this sector. */
+  /** Whether a later sync has already written this sector to disk. */
   #isReplaced(sector: number, { number }: Captured): boolean {
     return (this.#durableSync.get(sector) ?? 0) > number;
   }
@@ -235,7 +235,7 @@ function isSector(bytes: Uint8Array, sector: number, expected: Uint8Array): bool
   return true;
 }
 
-/** Returns the bytes with room for at least `length`, in whole sectors. New bytes are zero. */
+/** Grows a buffer, in whole sectors, to hold at least `length` bytes. New bytes are zero. */
 function grown(bytes: Uint8Array<ArrayBuffer>, length: number): Uint8Array<ArrayBuffer> {
   if (length <= bytes.length) return bytes;
   const whole = Math.ceil(length / SECTOR_BYTES) * SECTOR_BYTES;

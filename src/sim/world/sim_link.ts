@@ -1,6 +1,6 @@
 /**
- * Connects one simulated client to the replicas. The client connects when it needs a connection, and again
- * after a connection broke.
+ * Connects one simulated client to the replicas. The client connects on demand, and reconnects after a
+ * connection breaks.
  *
  * Requests and answers pass through the real codec. Both may be reordered, but are lost only if the replica
  * dies.
@@ -36,7 +36,7 @@ export class SimLink implements Link {
   readonly #random: Random;
   readonly #replicas: ReadonlyMap<string, SimReplica>;
   readonly #numbers: RequestNumbers;
-  /** The replicas to which the client has connected, each with its life at that time. */
+  /** The replicas to which the client has connected, each with its value of `life` at connection time. */
   readonly #connected = new Map<string, number>();
 
   constructor(options: {
@@ -133,8 +133,8 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
 }
 
 /**
- * Checks that traced requests, and no others, are answered with steps. The steps must be in order of time,
- * and exactly one must say whether the request succeeded.
+ * Checks that an answer carries trace steps if and only if the request was traced. The steps must be in time
+ * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
   const isTraced = "trace" in request && request.trace === true;
@@ -147,8 +147,8 @@ function checkTrace(request: Request, result: Result<Reply, Failure>): void {
 }
 
 /**
- * Checks that successful answers in a session, and `not_found`, carry a greater session token than the
- * request. A `conflict` may carry one too, and other answers carry none.
+ * Checks that successful and `not_found` answers in a session carry a greater session token than the request.
+ * A `conflict` may also carry a token; other answers must not.
  */
 function checkSession(request: Request, result: Result<Reply, Failure>): void {
   const before = "session" in request ? request.session : undefined;

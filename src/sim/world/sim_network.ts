@@ -1,4 +1,4 @@
-/** The simulated network. Connections may be cut, and messages may be late, lost or repeated. @module */
+/** The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. @module */
 import type { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../replica/core/envelope.ts";
@@ -9,25 +9,27 @@ import type { SimWorld } from "./sim_world.ts";
 /** A process on the network. */
 export interface SimEndpoint {
   readonly isUp: boolean;
-  /** The number of the current life, incremented when the process starts and when it ends. */
+  /**
+   * Identifies the current incarnation of the process. Incremented when the process starts and when it exits.
+   */
   readonly life: number;
   /** Receives messages. `line` is their encoded text. */
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void;
   onLink(peer: ReplicaId, state: "up" | "down"): void;
 }
 
-/** The direction from one process to another, and the connection that the first process opens. */
+/** One direction between two processes, and the connection that `from` opens to `to`. */
 interface Link {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly random: Random;
   readonly delayMsMax: number;
   isUp: boolean;
-  /** The lives of both ends when the connection was opened. */
+  /** The values of `life` at both ends when the connection was opened. */
   fromLife: number;
   toLife: number;
   resetCount: number;
-  /** The number of active cuts of this direction. */
+  /** The number of active faults that block this direction. */
   cutCount: number;
   /** Additional delay of messages. */
   slowMs: number;
@@ -43,7 +45,7 @@ export class SimNetwork {
   readonly #profile: NetworkProfile;
   readonly #lineBytesMax: number;
   readonly #endpoints = new Map<ReplicaId, SimEndpoint>();
-  /** Links by the process that opens the connection, then by the other process. */
+  /** The links, indexed by `from` and then by `to`. */
   readonly #links = new Map<ReplicaId, Map<ReplicaId, Link>>();
   #isCalm = false;
 
@@ -53,7 +55,7 @@ export class SimNetwork {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Adds a process. While the process is up, it tries to connect to all others. */
+  /** Adds a process. While the process is up, it tries to connect to all other processes. */
   join(id: ReplicaId, endpoint: SimEndpoint): void {
     const index = this.#endpoints.size;
     [...this.#endpoints.keys()].forEach((other, otherIndex) => {
@@ -63,12 +65,12 @@ export class SimNetwork {
     this.#endpoints.set(id, endpoint);
   }
 
-  /** Cuts one direction until `unblock` or `heal`. Open connections are not closed. */
+  /** Blocks one direction until `unblock` or `heal`. Open connections are not closed. */
   block(from: ReplicaId, to: ReplicaId): void {
     this.#link(from, to).cutCount++;
   }
 
-  /** Ends one cut of a direction. */
+  /** Undoes one call of `block`. */
   unblock(from: ReplicaId, to: ReplicaId): void {
     const link = this.#link(from, to);
     link.cutCount = Math.max(0, link.cutCount - 1);
@@ -80,9 +82,7 @@ export class SimNetwork {
     link.slowMs = Math.max(0, link.slowMs + byMs);
   }
 
-  /**
-   * Breaks the connection from one process to another, if it is open. All messages in flight on it are lost.
-   */
+  /** Breaks the connection from one process to another, if it is open. Its in-flight messages are lost. */
   reset(from: ReplicaId, to: ReplicaId): void {
     const link = this.#link(from, to);
     if (!link.isUp) return;
@@ -96,7 +96,7 @@ export class SimNetwork {
     return this.#link(from, to).isUp;
   }
 
-  /** Whether a request and its response can pass over this connection. */
+  /** Whether a request and its response can pass over the connection from `from` to `to`. */
   isOpen(from: ReplicaId, to: ReplicaId): boolean {
     const link = this.#link(from, to);
     return link.isUp && link.toLife === this.#endpoints.get(to)!.life && !this.#isCut(link);
@@ -107,17 +107,17 @@ export class SimNetwork {
     return this.isOpen(from, to) && this.#link(from, to).slowMs === 0 && this.#link(to, from).slowMs === 0;
   }
 
-  /** Whether messages are never lost or late, except during faults. */
+  /** Whether messages are lost or delayed only during faults. */
   get isReliable(): boolean {
     return this.#profile.lossPerMille === 0 && this.#profile.stragglerPerMille === 0;
   }
 
-  /** The longest usual delay between any two processes. */
+  /** The maximum normal delay between any two processes. */
   get delayMsMax(): number {
     return Math.max(...this.#all().map((link) => link.delayMsMax));
   }
 
-  /** Ends all cuts and additional delays. */
+  /** Unblocks all links, and removes additional delays. */
   heal(): void {
     for (const link of this.#all()) {
       link.cutCount = 0;
@@ -126,8 +126,8 @@ export class SimNetwork {
   }
 
   /**
-   * Ends all cuts and additional delays. Messages sent from now on between live processes are not lost,
-   * repeated or late by chance.
+   * Like `heal`, and also turns off the random loss, duplication and delay of later messages between live
+   * processes.
    */
   calm(): void {
     this.heal();
@@ -135,8 +135,8 @@ export class SimNetwork {
   }
 
   /**
-   * Sends encoded messages as one line, or loses them. With `needsLink`, they are lost unless the connection
-   * is open.
+   * Sends encoded messages as one line, which may be lost. If `needsLink` is set, the line is dropped unless
+   * the sender's connection is open.
    */
   send(
     from: ReplicaId,
@@ -172,8 +172,8 @@ export class SimNetwork {
   }
 
   /**
-   * Called when a process died or its machine lost power. The connections of the process break, and a peer
-   * soon notices this, unless it is cut off.
+   * Called when a process dies or its machine loses power. The connections of the process break, and each
+   * peer that is not cut off soon notices.
    */
   onDeath(id: ReplicaId): void {
     for (const link of this.#all()) {
@@ -257,7 +257,7 @@ export class SimNetwork {
     return this.#links.get(from)!.get(to)!;
   }
 
-  /** The longest usual delay between two replicas, which depends on their sites. */
+  /** The maximum normal delay between two replicas, which depends on their sites. */
   #delayMsMax(a: number, b: number): number {
     const { sites, nearMs, farMs } = this.#profile;
     const siteOf = (index: number): string | undefined => sites[Math.min(index, sites.length - 1)];

@@ -1,18 +1,18 @@
-/** Collects the messages that a simulated replica sends in one turn. @module */
+/** Buffers the messages that a simulated replica sends while it handles one batch of events. @module */
 import type { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Envelope, isAnswer, type Message } from "../../replica/core/envelope.ts";
 import { encodeMessage } from "../../transport/codec/message.ts";
 import type { SimNetwork } from "./sim_network.ts";
 
-/** The encoded messages of one turn for one peer and connection. */
+/** The buffered messages for one peer and connection, in encoded form. */
 interface Unsent {
   readonly to: ReplicaId;
   readonly needsLink: boolean;
   readonly encoded: string[];
 }
 
-/** The messages of one turn, by receiver and connection. */
+/** The messages that wait for the next `flush`, by receiver and connection. */
 export class SimOutbox {
   readonly #selfId: ReplicaId;
   readonly #network: SimNetwork;
@@ -46,7 +46,7 @@ export class SimOutbox {
     }
   }
 
-  /** Sends the messages to each peer together, or one by one, as if turns were shorter. */
+  /** Sends each peer's messages, randomly either together or one by one, to simulate smaller batches. */
   flush(): void {
     if (this.#unsent.length === 0) return;
     for (const { to, needsLink, encoded } of this.#unsent) {
@@ -56,7 +56,7 @@ export class SimOutbox {
     this.clear();
   }
 
-  /** Drops all messages that are not sent yet. */
+  /** Drops all messages that have not been sent yet. */
   clear(): void {
     this.#unsent.length = 0;
   }

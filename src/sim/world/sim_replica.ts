@@ -42,7 +42,7 @@ import type { SimWorld } from "./sim_world.ts";
 
 const TICK_MS = 25;
 
-/** Time until a process restarts after most errors. */
+/** Delay before a process is restarted after most kinds of error. */
 const RESTART_MS = 500;
 
 /** The options of a process. */
@@ -53,17 +53,19 @@ export interface SimReplicaOptions {
   readonly config: ClusterConfig;
   readonly disk: DiskProfile;
   readonly clock: SimClock;
-  /** Returns the observer of a strong keyspace's group. */
+  /** Returns the observer of a strong keyspace's Raft group. */
   readonly witness: (keyspace: string) => RaftWitness<Command>;
   /** Called for each sent message, once for each receiver. */
   readonly onSent: (message: Message) => void;
   /** Called when a write was acknowledged to a client, which is the worst moment for a crash. */
   readonly onAcknowledged: (coordinator: SimReplica) => void;
-  /** Called when a sync of unsynced data started, which is another bad moment for a crash. */
+  /** Called when a sync of unsynced data starts, which is a bad moment for a crash. */
   readonly onSync: (replica: SimReplica) => void;
-  /** Called when the process correctly refuses to start because of a damaged file. An operator has to act. */
+  /**
+   * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
+   */
   readonly onCorrupt: (replica: SimReplica) => void;
-  /** Called when the process has lost a part of its data, and continues without it. */
+  /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
 }
 
@@ -106,7 +108,7 @@ export class SimReplica implements SimEndpoint {
   #runner: Runner | undefined;
   readonly #outbox: SimOutbox;
   readonly #askers = new Map<RequestId, Asker>();
-  /** Clients that waited when power was cut. Their connections break when the machine is back. */
+  /** Clients that were waiting when power was cut. Their connections break when the machine comes back up. */
   #unclosed: Asker[] = [];
 
   constructor(options: SimReplicaOptions) {
@@ -138,12 +140,12 @@ export class SimReplica implements SimEndpoint {
     return this.#life;
   }
 
-  /** Whether the configuration has this replica. Otherwise `start` has no effect. */
+  /** Whether the configuration lists this replica as a member. If not, `start` has no effect. */
   get isMember(): boolean {
     return this.config.members.some(({ id }) => id === this.id);
   }
 
-  /** The status of the running process; undefined if it does not run. */
+  /** The status of the process; undefined if the process is not running. */
   get status(): Status | undefined {
     return this.#machine?.status();
   }
@@ -152,7 +154,7 @@ export class SimReplica implements SimEndpoint {
     return this.#startCount;
   }
 
-  /** The disk, for faults. */
+  /** The disk, exposed for fault injection. */
   get disk(): SimDisk {
     return this.#disk;
   }
@@ -162,15 +164,15 @@ export class SimReplica implements SimEndpoint {
     return this.#isUp && (this.#machine?.isReady ?? false);
   }
 
-  /** Whether the process is down or recovering, or not a voter of one of its groups. */
+  /** Whether the process is down, is recovering, or is not a voter in one of its Raft groups. */
   get isRecovering(): boolean {
     const status = this.#machine?.status();
     if (status === undefined || status.recovering) return true;
-    // After the loss of its directory, a replica is not a voter until the group adds it again.
+    // After losing its data directory, a replica is not a voter until the Raft group adds it again.
     return status.groups?.some(({ voter }) => !voter) ?? false;
   }
 
-  /** The status of the groups of this process. */
+  /** The status of each Raft group on this replica. */
   get groups(): readonly GroupStatus[] {
     return this.#machine?.status().groups ?? [];
   }
@@ -207,8 +209,8 @@ export class SimReplica implements SimEndpoint {
   }
 
   /**
-   * Flips an old synced bit, or truncates a file. The replica must notice the damage at the next start or
-   * later, or have lost nothing. Returns false if no suitable data was found.
+   * Flips a bit in old synced data, or truncates a file. Unless no data was lost, the replica must detect the
+   * damage at the next startup or later. Returns false if no suitable data was found.
    */
   rot(random: Random): boolean {
     const place = random.chance(300) ? this.#disk.cutShort(random) : this.#disk.flipOldBit(random);
@@ -223,12 +225,12 @@ export class SimReplica implements SimEndpoint {
     return this.#damage.isHiddenIn(this.#disk.names());
   }
 
-  /** Records a damaged file, which may make the next start fail. */
+  /** Records a damaged file, which may make the next startup fail. */
   onDamage(file: string): void {
     this.#damage.on(file);
   }
 
-  /** Restarts the process, because only a start can replace the damaged table. */
+  /** Restarts the process, because a damaged table can be replaced only at startup. */
   #startMending(cause: unknown): void {
     this.#world.trace(`${this.id} restarts to replace a damaged table: ${cause}`);
     this.#end("kill");
@@ -253,9 +255,9 @@ export class SimReplica implements SimEndpoint {
     }
     // If the disk has failed or is full, a supervisor would restart the process.
     if (!(error instanceof SimDiskError) && !(error instanceof DiskFullError)) {
-      return this.#world.violate("start", `${this.id} does not start: ${error}`);
+      return this.#world.violate("start", `${this.id} failed to start: ${error}`);
     }
-    this.#world.trace(`${this.id} does not start: ${error}`);
+    this.#world.trace(`${this.id} failed to start: ${error}`);
     this.#end("kill");
     const { life } = this;
     this.#world.queue.after(RESTART_MS, () => {
@@ -321,7 +323,7 @@ export class SimReplica implements SimEndpoint {
     this.#feed({ kind: "link", peer, state });
   }
 
-  /** The copies of a keyspace, by key, read directly from the engine. */
+  /** The stored versions in a keyspace, by key, read directly from the engine. */
   held(keyspace: string): FinalState {
     const keys = keyspacesOf(this.config).get(keyspace);
     if (keys === undefined || this.#engine === undefined) return new Map();
@@ -338,7 +340,10 @@ export class SimReplica implements SimEndpoint {
     if (problem !== undefined) this.#world.violate("leaves", `${this.id}: ${problem}`);
   }
 
-  /** Number of hints dropped in all lives. If hints were dropped, hints alone may not repair all copies. */
+  /**
+   * Number of hints dropped, across all restarts. If any were dropped, hints alone may not repair all
+   * replicas.
+   */
   get hintsDropped(): number {
     return this.#hintsDropped + (this.#machine?.status().counters.hints_dropped ?? 0);
   }
@@ -355,9 +360,9 @@ export class SimReplica implements SimEndpoint {
     const { epoch } = await openIdentity(disk, { cluster, id: this.id, entropy, derive: leaves });
     const halt = (cause: unknown): void => {
       if (!isAlive()) return;
-      // A start does not read the tables completely, so the replica may find the damage later.
+      // Tables are not read completely at startup, so the replica may detect the damage later.
       if (this.#damage.notice(cause)) return this.#startMending(cause);
-      // A disk may fail. Any other cause is a bug, and a restart must not hide the bug.
+      // Disk failures are expected. Any other cause is a bug, which a restart must not hide.
       if (cause instanceof SimDiskError || cause instanceof DiskFullError) {
         this.#world.trace(`${this.id} halts: ${cause}`);
       } else this.#world.violate("halt", `${this.id} halts: ${cause}`);
@@ -468,7 +473,7 @@ export class SimReplica implements SimEndpoint {
     return disk;
   }
 
-  /** Ends all faults of a disk. */
+  /** Clears all injected faults from a disk. */
   mend(disk: SimDisk = this.#disk): void {
     const { syncFirstMs, syncLastMs, shortWritesPerMille } = this.#options.disk;
     disk.syncMs = { first: syncFirstMs, last: syncLastMs };

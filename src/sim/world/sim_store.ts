@@ -1,4 +1,4 @@
-/** A store for simulations. Reports copies that return to an older version. @module */
+/** Wraps the store in simulations, and reports any key that reverts to an older version. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import type { EntryRange, Store, StoreResult, StoreView, StoreWrite } from "../../ports.ts";
 import { isDrop } from "../../replica/repair/surplus.ts";
@@ -7,15 +7,15 @@ import { firstDot } from "../../versions/record.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { EventQueue } from "./event_queue.ts";
 
-/** For each store key, the last version that a process with this data directory has reported. */
+/** For each store key, the last version that the store has returned from this data directory. */
 export type Shown = Map<ByteString, ShownVersion>;
 
 interface ShownVersion {
   readonly stamp: number;
   readonly origin: string;
   /**
-   * Whether the removal of this version was started, as a tombstone or as a surplus copy. Then the key may be
-   * gone, even if the process has died since (HAZARD H14).
+   * Whether removal of this version has started, because it is a tombstone or its key has moved. The key may
+   * then be missing, even if the process has died since (HAZARD H14).
    */
   readonly mayBeCollected?: true;
 }
@@ -35,8 +35,8 @@ export class SimStore implements Store {
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
   /**
-   * Whether the result of a write is being reported. Reads are not checked at this time. Why: a read already
-   * sees the whole commit, so results of the commit that are reported later would look like older versions.
+   * Whether a write's callback is running. Reads are not checked meanwhile. Why: a read already sees the
+   * whole commit, so results of the commit that are reported later would look like older versions.
    */
   #isReporting = false;
 
@@ -44,7 +44,7 @@ export class SimStore implements Store {
     readonly store: StoredStore;
     readonly queue: EventQueue;
     readonly isAlive: () => boolean;
-    /** The versions that earlier processes with this directory reported. */
+    /** The versions that the store returned to earlier processes with the same data directory. */
     readonly shown: Shown;
     readonly onRegression: (sentence: string) => void;
     /** Whether a key belongs to a strong keyspace. */
@@ -58,7 +58,7 @@ export class SimStore implements Store {
     this.#onRegression = options.onRegression;
   }
 
-  /** Reads the synced entries. Checks the values that `get` returns, except while a result is reported. */
+  /** Reads the synced entries. Checks the values that `get` returns, except during a write's callback. */
   get reader(): StoreView {
     const { reader } = this.#store;
     return {
@@ -105,14 +105,16 @@ export class SimStore implements Store {
     if (this.#store.isCommitting) this.#queue.needsSettling = true;
   }
 
-  /** Checks after a start that no copy is older than the version that was last reported (HAZARD H2). */
+  /**
+   * Checks after startup that no key has reverted from the last version that the store returned (HAZARD H2).
+   */
   judgeAll(): void {
     for (const key of [...this.#shown.keys()]) this.#judge(key, this.#store.reader.get(key));
   }
 
   #judge(key: ByteString, held: Uint8Array | undefined): void {
-    // In a strong keyspace a delete leaves no record, and a restart applies the log again from the last
-    // stored state.
+    // Strong keyspaces are not checked. Why: a delete leaves no record there, and a restart replays the log
+    // from the last stored state.
     if (key[0] !== "d" || this.#isLogged(key)) return;
     const before = this.#shown.get(key);
     const dot = held ? firstDot(held) : undefined;

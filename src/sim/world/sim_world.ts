@@ -13,12 +13,12 @@ export interface Complaint {
 }
 
 /**
- * If promises have not settled for this long, they settle at the next event. Why: some code waits only for
- * its own promises, not for the disk.
+ * The longest time for which events run without letting promises settle. Why: some code waits only for its
+ * own promises, and so never triggers settling through the disk.
  */
 const SETTLE_MS_MAX = 100;
 
-/** After this many violations, an uncaught error ends the run. Why: some errors repeat without end. */
+/** After this many violations, an uncaught error ends the run. Why: some errors repeat forever. */
 const COMPLAINTS_MAX = 100;
 
 /** The environment of one run. */
@@ -39,13 +39,14 @@ export class SimWorld {
     this.#onTrace = options.onTrace;
   }
 
-  /** The random stream with this name, from its start. */
+  /** Returns the random stream for `name`. Each call starts the stream from the beginning. */
   draw(name: string): Random {
     return Random.of(this.seed, name);
   }
 
   /**
-   * Adds a line to the trace, in two parts. Why: joining the parts would copy the text, and is seldom needed.
+   * Adds the line `line + rest` to the trace. The parts are passed separately. Why: joining them would copy
+   * the text, and is seldom needed.
    */
   trace(line: string, rest = ""): void {
     const { nowMs } = this.queue;
@@ -68,7 +69,7 @@ export class SimWorld {
     return this.#hash.hex();
   }
 
-  /** Runs all events until a time. */
+  /** Runs all events that are due by `endMs`. */
   async runUntil(endMs: number): Promise<void> {
     while (this.#runNext(endMs)) {
       if (!this.#isToSettle()) continue;
@@ -78,7 +79,7 @@ export class SimWorld {
     this.queue.passTo(endMs);
   }
 
-  /** Runs the next event. If there is no event until `endMs`, advances the time to `endMs`. */
+  /** Runs the next event. If no event is due by `endMs`, advances the clock to `endMs`. */
   async runNext(endMs: number): Promise<void> {
     if (!this.#runNext(endMs)) this.queue.passTo(endMs);
     if (!this.#isToSettle()) return;
@@ -86,7 +87,10 @@ export class SimWorld {
     this.queue.needsSettling = false;
   }
 
-  /** Runs the next event. An error counts as a violation, and ends the run only after many others. */
+  /**
+   * Runs the next event. An error counts as a violation, and ends the run only after `COMPLAINTS_MAX`
+   * violations.
+   */
   #runNext(endMs: number): boolean {
     try {
       return this.queue.runNext(endMs);
