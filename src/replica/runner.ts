@@ -1,5 +1,6 @@
 /**
- * Connects one `Replica` to its store and to the host: feeds events, performs effects, flushes once per turn.
+ * Connects one `Replica` to its store and to the host: feeds it events, performs its effects, and flushes
+ * once per turn of the event loop.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -26,7 +27,7 @@ export interface RunnerPorts {
   wake(): void;
 }
 
-/** A replica, as the runner uses it. */
+/** The part of a replica that the runner uses. */
 export interface Machine {
   step(now: Now, event: Event): readonly Effect[];
 }
@@ -61,31 +62,33 @@ export class Runner {
       return;
     }
     this.#isBusy = true;
-    // Events from before `resume` come first.
+    // Events that were queued before `resume` are handled first.
     if (this.#inbox.length > 0) this.#drain();
     this.#handle(event);
     if (this.#inbox.length > 0) this.#drain();
     this.#isBusy = false;
   }
 
-  /** Whether the replica is paused, or has failed while it handled an event. */
+  /** Whether the replica is paused, or has thrown while handling an event. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
   /** Pauses the replica: from now on events are only queued. */
   pause(): void {
-    assert(!this.#isBusy, "a replica is paused twice, or by its own event");
+    assert(!this.#isBusy, "cannot pause a replica that is already paused or is handling an event");
     this.#isBusy = true;
   }
 
-  /** Continues with the queued events. Requires: paused. */
+  /** Resumes the replica and handles the queued events. Requires: the replica is paused. */
   resume(): void {
     this.#isBusy = false;
     this.feed({ kind: "tick" });
   }
 
-  /** Ends a turn. Messages are sent first, so that peers work while the local disk syncs. */
+  /**
+   * Ends a turn of the event loop. Messages are sent first, so that peers work while the local disk syncs.
+   */
   flush(): void {
     this.#endTurn();
     this.#isAwake = false;

@@ -1,13 +1,13 @@
 /**
- * Tracks which of this replica's writes each peer has without gaps, to report this to the peer (HAZARD H12):
- * one span (`spans.ts`) for each peer.
+ * Tracks which of this replica's writes each peer has without gaps, as one span (`spans.ts`) per peer. Each
+ * peer is told its span (HAZARD H12).
  *
- * The span ends below the oldest unfinished write that the peer has not acknowledged, and does not grow while
- * there are hints for the peer. Some missing writes are not recorded anywhere: writes whose hint was dropped,
- * writes in a keyspace without hints, writes that a wiped peer had acknowledged, and writes that were sent
- * before a crash and lost on the local disk. After such a loss, a new span begins.
+ * The span ends before the oldest unfinished write that the peer has not acknowledged, and does not grow
+ * while there are hints for the peer. Some missing writes are not recorded anywhere: writes whose hint was
+ * dropped, writes in a keyspace without hints, writes that a wiped peer had acknowledged, and writes that
+ * were sent before a crash and lost on the local disk. After such a loss, a new span begins.
  *
- * Invariant: a reported span remains true, also after restarts of both sides, as long as the peer keeps its
+ * Invariant: a reported span remains valid, even after either replica restarts, as long as the peer keeps its
  * data directory.
  * @module
  */
@@ -17,18 +17,21 @@ import type { Span } from "./spans.ts";
 
 /** The state of the coordinator's own writes. */
 export interface Bookkeeping {
-  /** From now on only greater stamps are assigned, even after a restart. */
+  /** All future writes get a greater stamp than this, even after a restart. */
   readonly latest: Stamp;
   /** The stamp of the oldest unfinished write that the peer may lack; `Infinity` if there is none. */
   readonly oldest: Stamp;
-  /** Whether there are hints for the peer, or owed records that hints must still replace. */
+  /** Whether there are hints for the peer, or owed records that are not yet converted to hints. */
   readonly isOwed: boolean;
 }
 
 interface Target {
   /** The epoch of the peer's data directory; undefined before its first heartbeat. */
   epoch: string | undefined;
-  /** Whether the peer has acknowledged writes of this process, with this directory or an earlier one. */
+  /**
+   * Whether the peer has acknowledged writes from this process, with its current or an earlier data
+   * directory.
+   */
   hasAcked: boolean;
   after: Stamp;
   until: Stamp;
@@ -36,7 +39,7 @@ interface Target {
 
 /** The spans that one replica reports for its own writes. */
 export class CompleteTold {
-  /** The peers, and this replica: its own copies may lack a write too. */
+  /** The peers and this replica, whose own copies may also lack a write. */
   readonly #targets: ReadonlyMap<string, Target>;
   #run: Stamp = 0;
   #lossesUntil: Stamp = 0;
@@ -58,8 +61,8 @@ export class CompleteTold {
   }
 
   /**
-   * Starts the spans of this process. Earlier writes, up to `run`, may have been sent and then lost on the
-   * local disk. In a new directory `run` is 0.
+   * Starts new spans at startup. Earlier writes, up to the stamp `run`, may have been sent and then lost on
+   * the local disk. For a new data directory, `run` is 0.
    */
   begin(run: Stamp): void {
     if (run > 0) mark("complete: new spans after a restart");
@@ -67,7 +70,9 @@ export class CompleteTold {
     for (const id of this.#targets.keys()) this.#lose(id, run);
   }
 
-  /** Begins a new span for a replica that missed a write up to `latest` and gets no hint for it. */
+  /**
+   * Begins a new span for a replica that missed a write at or before `latest` and will get no hint for it.
+   */
   onMissed(id: string, latest: Stamp): void {
     mark("complete: new span after a missed write without a hint");
     this.#lose(id, latest);
@@ -79,7 +84,10 @@ export class CompleteTold {
     if (target !== undefined) target.hasAcked = true;
   }
 
-  /** Records the epoch of a peer's data directory. An earlier directory may have acknowledged writes. */
+  /**
+   * Records the epoch of a peer's data directory. Begins a new span if an earlier directory may have held
+   * acknowledged writes.
+   */
   onEpoch(id: string, epoch: string, latest: Stamp): void {
     const target = this.#targets.get(id);
     if (target === undefined || target.epoch === epoch) return;
@@ -90,7 +98,10 @@ export class CompleteTold {
     target.epoch = epoch;
   }
 
-  /** The report for a replica's data directory; undefined before its first heartbeat. */
+  /**
+   * The span to report to a replica, with the epoch of its data directory; undefined before its first
+   * heartbeat.
+   */
   tell(id: string, books: Bookkeeping): Span & { readonly epoch: string } | undefined {
     const target = this.#targets.get(id)!;
     const { epoch, after } = target;

@@ -2,8 +2,8 @@
  * Decides whether the local copies have all versions that a session has seen (HAZARD H12).
  *
  * Write messages and heartbeats report which of the sender's writes this replica has without gaps, as a span
- * of stamps (`spans.ts`). So the decision needs only a lookup. Writes between two spans are complete once
- * all replicas provably have them (`replica/tombstones/proof.ts`).
+ * of stamps (`spans.ts`). So the decision needs only a lookup. Writes in the gap between two spans count as
+ * present once all replicas provably have them (`replica/tombstones/proof.ts`).
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -26,7 +26,7 @@ import { type Span, Spans } from "./spans.ts";
 export interface Outstanding {
   /** The stamp of the oldest unfinished write that a replica may lack; `Infinity` if there is none. */
   oldestMissing(id: ReplicaId): Stamp;
-  /** Whether there are hints for a peer, or owed records that hints must still replace. */
+  /** Whether there are hints for a peer, or owed records that are not yet converted to hints. */
   isOwedTo(id: ReplicaId): boolean;
 }
 
@@ -51,12 +51,12 @@ export class Completeness {
   readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
   readonly #told: CompleteTold;
   readonly #heard: Spans;
-  /** The latest beginning of a reported span. */
+  /** The greatest `after` stamp among the spans that peers have reported. */
   #lossesHeardUntil: Stamp = 0;
   /** The keyspaces whose local keys have no copies on other replicas. */
   readonly #unshared: ReadonlySet<Keyspace>;
   readonly #isShared: boolean;
-  /** The number of writes at the last tick, and the time at which it last changed. */
+  /** The write count at the last tick, and the time at which the count last changed. */
   #writeCount = 0;
   #writtenMs = -Infinity;
   #storedMs = 0;
@@ -75,8 +75,7 @@ export class Completeness {
     readonly provenOf: (keyspace: string) => Stamp;
     readonly outstanding: Outstanding;
     /**
-     * Whether this replica still fetches keys of a keyspace that it did not have to store before, or that it
-     * has lost.
+     * Whether this replica is still fetching keys of a keyspace because they were lost or are newly assigned.
      */
     readonly lacksKeysOf: (keyspace: Keyspace) => boolean;
   }) {
@@ -111,7 +110,7 @@ export class Completeness {
     this.#hearOurselves();
   }
 
-  /** Stores the spans while there are writes, so that a restart does not forget them. */
+  /** Periodically stores the spans while writes arrive, so that the spans survive a restart. */
   tick(): void {
     const { now, writeCount, isDiskFull } = this.#queue;
     if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
@@ -135,14 +134,16 @@ export class Completeness {
     return Math.max(this.#told.lossesUntil, this.#lossesHeardUntil);
   }
 
-  /** The stamp up to which no write of this replica still waits for the local disk. */
+  /** No write coordinated by this replica up to this stamp is still waiting for the local disk. */
   get ownUntil(): Stamp {
     return Math.min(this.#clock.latest(0), this.#outstanding.oldestMissing(this.#selfId) - 1);
   }
 
-  /** Records that a replica, or the local disk, missed a write of this replica and gets no hint for it. */
+  /**
+   * Records that a peer or the local disk missed a write coordinated by this replica, and will get no hint.
+   */
   readonly onMissed = (id: ReplicaId): void => {
-    // Why: the last span of the local copies ends here, and no heartbeat reports it.
+    // Record this replica's own span now. Why: the span is about to end, and no heartbeat reports it.
     if (id === this.#selfId) this.#hearOurselves();
     this.#told.onMissed(id, this.#clock.latest(0));
   };
@@ -157,7 +158,7 @@ export class Completeness {
     this.#heard.add(origin, span);
   }
 
-  /** The fields of a heartbeat to a peer. Requires: the state on disk has been read. */
+  /** The completeness fields of a heartbeat to a peer. Requires: the state on disk has been read. */
   reportFor(id: ReplicaId): CompleteFields {
     const complete = this.#tell(id);
     return { ...(complete === undefined ? {} : { complete }), ...(this.run === 0 ? {} : { run: this.run }) };
@@ -168,7 +169,7 @@ export class Completeness {
     return this.#told.toldTo(id) >= until;
   }
 
-  /** Handles a heartbeat, or the answer to one. */
+  /** Handles a heartbeat or a heartbeat acknowledgement. */
   onHeartbeat(from: ReplicaId, { epoch, complete, run = 0 }: Heartbeat): void {
     const origin = originOf(from, epoch);
     this.#told.onEpoch(from, epoch, this.#clock.latest(0));
@@ -191,9 +192,9 @@ export class Completeness {
     const covered: number[] = [];
     let index = 0;
     for (const name in vector) {
-      // While keys are fetched, only the writes of this process count. Why: other spans are only true for
-      // keys that this replica had to store when the spans were reported. This replica stores each write that
-      // it coordinates.
+      // While keys are being fetched, only writes coordinated by this process count as covered. Why: this
+      // replica stores each write that it coordinates, but other spans are valid only for the keys that were
+      // assigned to this replica when the spans were reported.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, proven)) covered.push(index);
       index++;
@@ -201,7 +202,7 @@ export class Completeness {
     return covered;
   }
 
-  /** Whether the writes of an entry were coordinated by this process. */
+  /** Whether this process coordinated the writes that an entry of a session's vector stands for. */
   #isFromThisRun(name: string): boolean {
     const { origin, after } = partsOf(name);
     return origin === this.#origin && after >= this.run;
@@ -210,8 +211,8 @@ export class Completeness {
   #covers(name: string, until: Stamp, proven: Stamp): boolean {
     const { origin, after } = partsOf(name);
     if (origin === this.#origin) this.#hearOurselves();
-    // A proof covers only current origins. Why: a write that was lost with its disk may be on no replica, and
-    // the proof does not account for that write.
+    // `proven` applies only to current origins. Why: a write that was lost with its origin's disk may be on
+    // no replica, and `proven` does not account for such a write.
     if (until <= proven && (proven === Infinity || this.#isCurrent(origin))) return true;
     return this.#heard.has(origin, { after, until });
   }
@@ -225,7 +226,7 @@ export class Completeness {
     let joined = vector;
     for (const { origin, stamp, seen = {}, deps = {} } of versions) {
       const name = nameOf({ origin, after: this.#heard.runOf(origin, stamp) });
-      // `deps` is added too. Why: a client that has seen a write must also see all versions that its writer
+      // `deps` is added too. Why: a client that has seen a write must also see all versions that the writer
       // had seen.
       joined = joinVectors(joinVectors(joined, { [name]: stamp }), joinVectors(seen, deps));
     }

@@ -1,10 +1,10 @@
 /**
- * For each origin, the spans of stamps in which this replica lacks none of the origin's writes to eventual
+ * For each origin, the spans of stamps in which this replica has all of the origin's writes to eventual
  * keyspaces.
  *
- * A span covers the writes with stamps after `after` and up to `until`. The replica has all such writes that
- * it should store, or newer versions. A span remains true as long as the data directory exists, except while
- * the replica fetches keys that it did not have to store before.
+ * A span covers the writes with `after` < stamp <= `until`. The replica has all such writes that it should
+ * store, or newer versions. A span remains valid as long as the data directory exists, except while the
+ * replica fetches newly assigned keys.
  * @module
  */
 import { decodeText, encodeText } from "../../base/bytes.ts";
@@ -24,9 +24,9 @@ interface OwnSpan extends Span {
 
 /** The spans of one origin. */
 interface Known {
-  /** Invariant: the spans do not touch, and are in order. */
+  /** Invariant: the spans are sorted, and neither overlap nor touch. */
   readonly spans: readonly OwnSpan[];
-  /** The stamps after which a process of the origin began to write, in order. */
+  /** The stamp at which each run (one process lifetime) of the origin began, in ascending order. */
   readonly runs: readonly Stamp[];
 }
 
@@ -35,17 +35,17 @@ const UNKNOWN: Known = { spans: [], runs: [] };
 /** The maximum number of spans, and of runs, that are remembered for each origin. */
 const SPANS_MAX = 8;
 
-/** The maximum number of origins that are stored, and of spans and runs for each. */
+/** The maximum number of origins that are stored on disk, and of spans and runs per origin. */
 const STORED_ORIGINS_MAX = 64;
 const STORED_SPANS_MAX = 6;
 
 /**
- * The maximum number of remembered origins per member, which is more than one. Why: a wiped replica gets a
- * new origin.
+ * The maximum number of origins that are remembered per member. Why: a replica gets a new origin each time it
+ * is wiped.
  */
 const ORIGINS_PER_MEMBER_MAX = 8;
 
-/** The complete spans on one replica. */
+/** The spans for which one replica has all writes. */
 export class Spans {
   readonly #originsMax: number;
   #known = new Map<Origin, Known>();
@@ -59,7 +59,7 @@ export class Spans {
     const before = this.#known.get(origin) ?? UNKNOWN;
     let { after, until } = span;
     const last = before.spans.at(-1);
-    // The usual case: the next writes.
+    // Fast path: the new span starts within the last span.
     if (last !== undefined && last.after <= after && after <= last.until) {
       if (until > last.until) last.until = until;
       return;
@@ -78,7 +78,7 @@ export class Spans {
     this.#set(origin, { ...before, spans: spans.slice(-SPANS_MAX) });
   }
 
-  /** Adds the stamp after which a process of the origin began to write. */
+  /** Records the stamp at which a new run of the origin began. */
   addRun(origin: Origin, run: Stamp): void {
     const before = this.#known.get(origin) ?? UNKNOWN;
     if (before.runs.includes(run)) return;
@@ -99,7 +99,7 @@ export class Spans {
     this.#known = new Map(JSON.parse(decodeText(bytes)));
   }
 
-  /** Whether a span contains all these writes. */
+  /** Whether a known span of the origin contains the given span. */
   has(origin: Origin, { after, until }: Span): boolean {
     const { spans } = this.#known.get(origin) ?? UNKNOWN;
     return spans.some((span) => span.after <= after && until <= span.until);

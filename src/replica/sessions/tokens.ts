@@ -36,8 +36,8 @@ export type CausalAnswer = Pick<Receipt, "session" | "context">;
 export const UNTOLD: Causal = {};
 
 /**
- * The parsed form of a request without tokens in a keyspace with siblings. The answer has a context for the
- * next write.
+ * The parsed form of a request without tokens in a keyspace with siblings. The answer still includes a
+ * context token for the next write.
  */
 export const BLIND: Causal = {};
 const NO_TOKENS: CausalAnswer = {};
@@ -68,8 +68,8 @@ export function parseTokens(
 }
 
 /**
- * Limits the time up to which keys have expired for a session. A token contains a later time only if the
- * clock of a replica was wrong, or a client has changed the token.
+ * Caps the session's `expiredMs` at `latestMs`. A token contains a later time only if the clock of a replica
+ * was wrong or a client has modified the token.
  */
 function withExpiryUntil(causal: Causal, latestMs: number): Causal {
   const { session } = causal;
@@ -77,7 +77,7 @@ function withExpiryUntil(causal: Causal, latestMs: number): Causal {
   return { ...causal, session: { ...session, expiredMs: latestMs } };
 }
 
-/** The greatest stamp in the tokens; a new write must get a greater one. */
+/** The greatest stamp in the tokens; a new write must get a greater stamp. */
 export function greatestOf({ session, context }: Causal): Stamp {
   return Math.max(session?.stamp ?? 0, ...Object.values(context ?? {}));
 }
@@ -90,7 +90,10 @@ export function depsOf({ session }: Causal): Pick<Version, "deps"> {
   return session === undefined || Object.keys(session.vector).length === 0 ? {} : { deps: session.vector };
 }
 
-/** The tokens after a put or delete; `beside` are the siblings of the version on its coordinator's disk. */
+/**
+ * The tokens for the answer to a put or delete. `beside` lists the siblings of the new version on the
+ * coordinator's disk.
+ */
 export function afterWrite(
   causal: Causal,
   keyspace: string,
@@ -118,7 +121,7 @@ function isSeenBy({ origin, seen }: Version, stamp: Stamp | undefined): boolean 
   return stamp === undefined || covers(seen, origin, stamp);
 }
 
-/** The tokens after a get. The stamp of the session always increases, even if nothing new was read. */
+/** The tokens for the answer to a get. The session's stamp always increases, even if nothing new was read. */
 export function afterRead(
   causal: Causal,
   keyspace: string,
@@ -152,7 +155,7 @@ function answerOf(
   };
 }
 
-/** The latest expiry time that a session has seen pass, after it has read these versions. */
+/** The latest expiry time among all expired values that the session has read, including `versions`. */
 function expiredMsOf({ expiredMs = 0 }: Session, versions: Held): Pick<Session, "expiredMs"> {
   let latestMs = expiredMs;
   for (const { value, expires } of versions) {

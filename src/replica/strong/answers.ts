@@ -26,8 +26,8 @@ export interface AnsweredRequest {
 }
 
 /**
- * A log entry. After a write, the replicas in `acked` have it on disk, and those in `owed` have not confirmed
- * it yet.
+ * The index of a log entry. After a write, the replicas in `acked` have the entry on disk, and those in
+ * `owed` have not acknowledged it yet.
  */
 export interface LogPlace {
   readonly index: number;
@@ -35,7 +35,7 @@ export interface LogPlace {
   readonly owed: readonly ReplicaId[];
 }
 
-/** The answer to a write with this outcome, or to a transaction that only reads. */
+/** Builds the answer to a write or a read-only transaction from its outcome. */
 export function writeAnswer(
   asked: AnsweredRequest,
   request: LoggedRequest,
@@ -107,7 +107,7 @@ function receiptOfWrite(
   };
 }
 
-/** The reply to a transaction. An increment gets the new value. */
+/** The reply to a transaction. The reply to an increment contains the new value. */
 function transactionReply(
   asked: AnsweredRequest,
   request: LoggedRequest,

@@ -26,7 +26,7 @@ export interface StrongAsked {
 
 /**
  * The index of the last log entry that the client has seen, according to its session or watch. Undefined if
- * the index is unknown; then only the leader can answer.
+ * the index is unknown, in which case only the leader can answer.
  */
 export function seenIndex({ keyspace, request, causal: { session } }: StrongAsked): number | undefined {
   if (request.op === "scan" && request.watch !== undefined) return parseCursor(request.watch)?.revision ?? 0;
@@ -41,7 +41,7 @@ export function hasLevel({ op }: StrongRequest): boolean {
   return op !== "register" && op !== "transfer";
 }
 
-/** The total length of the values that a request puts. */
+/** The total length of the values that a request writes. */
 export function valueChars(request: Request): number {
   if (request.op === "put") return request.value.length;
   if (request.op !== "txn") return 0;

@@ -1,12 +1,12 @@
 /**
- * Finds copies of a strong keyspace that differ because a disk lost or changed data. The members report the
- * hash of their state at some entries to the leader, which compares the hashes for the same entry (HAZARD
- * H29).
+ * Finds copies of a strong keyspace that differ because a disk lost or corrupted data. Members report the
+ * hash of their state at certain log indexes to the leader, which compares the hashes for the same index
+ * (HAZARD H29).
  *
- * The state of a majority of voters counts as correct, even if the leader's state differs. A member with a
- * different state, or without entries that it had acknowledged, is excluded. That member starts again as a
- * new member in the same directory, and copies the state from the others. If there is no majority, nothing
- * shows which copy is wrong, and all members continue.
+ * The state of a majority of voters counts as correct, even if the leader's state differs. A member is
+ * excluded if its state differs or it has lost entries that it acknowledged. That member rejoins as a new
+ * member with the same data directory, and copies the state from the others. Without a majority there is no
+ * way to tell which copy is wrong, and no member is excluded.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -28,10 +28,15 @@ const AGAIN_MS = 1000;
 /** The maximum number of reports that are kept per member. */
 const MARKS_MAX = 8;
 
-/** A difference without a majority is shown after this time: some reports may still be missing. */
+/**
+ * If copies differ and no majority agrees, the warning appears after this delay, because some reports may
+ * still be missing.
+ */
 const DOUBT_MS = 5000;
 
-/** The warning about a contradiction ends after this time, unless there is another contradiction. */
+/**
+ * The warning about a message that breaks the rules of Raft is cleared this long after the last such message.
+ */
 const CONTRADICTION_MS = 5000;
 
 /** The parts of a group that `CopyWatch` uses. */
@@ -48,7 +53,7 @@ export class CopyWatch {
   readonly #options: CopyWatchOptions;
   #reportedIndex = 0;
   #reportedMs = -Infinity;
-  /** The reports of the other members: hashes by entry. */
+  /** The hashes that the other members have reported, by log index. */
   readonly #reports = new Map<MemberName, Map<number, number>>();
   #generation = 0;
   /** The other members with wrong copies. */
@@ -64,7 +69,7 @@ export class CopyWatch {
   /** The report to add to an acknowledgement, if one is due. */
   report(): CopyMark | undefined {
     const { applied } = this.#options;
-    // The comparison uses `!==` and not `>`. Why: a copy that starts again may be at an earlier entry than
+    // The comparison uses `!==` and not `>`. Why: a member that has rejoined may be at a lower index than
     // before.
     const isNew = applied.hashedIndex > 0 && applied.hashedIndex !== this.#reportedIndex;
     if (applied.isIncomplete || !isNew && this.#nowMs - this.#reportedMs < AGAIN_MS) return undefined;
@@ -102,8 +107,8 @@ export class CopyWatch {
   }
 
   /**
-   * Reports that the stored values do not match their stored hash. The next reports have the corrected hash,
-   * which the leader compares with those of the others.
+   * Reports that the stored values do not match their stored hash. Later reports carry the recomputed hash,
+   * which the leader compares with the hashes of the other members.
    */
   onWrongHash(): void {
     const { identity: { self, isDamaged }, logger, group: { witness } } = this.#options;
@@ -129,7 +134,10 @@ export class CopyWatch {
     store.saveMember(identity.record(raft.state), () => {});
   }
 
-  /** The membership with a new learner in place of a wrong copy; undefined if no such change is due. */
+  /**
+   * The membership in which a new learner replaces a member with a wrong copy; undefined if no such change is
+   * needed.
+   */
   nextMembership({ voters, learners }: Membership): Membership | undefined {
     const { group } = this.#options;
     for (const wrong of this.#wrong) {

@@ -1,9 +1,9 @@
 /**
- * Removes expired values of strong keyspaces through entries of the log.
+ * Removes expired values from strong keyspaces by appending entries to the Raft log.
  *
- * A value exists until an entry removes it. When the leader finds an expired value, the leader adds that
- * entry before it answers. So no later leader shows the value again, even if its clock is behind. Reads at
- * ONE may still return expired values.
+ * A value exists until an entry removes it. When the leader finds an expired value, the leader appends such
+ * an entry before answering. So no later leader returns the value again, even if its clock is behind. Reads
+ * at ONE may still return expired values.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -19,15 +19,15 @@ import type { Groups } from "./groups.ts";
 const KEYS_CHARS_MAX = 6 * 1024;
 
 /**
- * A sweep that found expired values starts again after this time. Why: the index follows the log with a delay
- * of about a second.
+ * The pause after a sweep that found expired values. Why: the expiry index lags behind the log by about a
+ * second.
  */
 const AGAIN_MS = 1000;
 
 /** The reason why an expired value may still exist. */
 export type Unsettled = Exclude<Decision["kind"], "applied">;
 
-/** The regular removal of expired values in one group, whether or not they are read. */
+/** The periodic removal of expired values in one group, whether or not clients read them. */
 interface Sweep {
   isRunning: boolean;
   /** The last position in the index that this sweep has reached. */
@@ -35,7 +35,7 @@ interface Sweep {
   notBeforeMs: number;
 }
 
-/** The expired values of all groups on one replica. */
+/** Removes expired values in all groups on one replica. */
 export class Expirations {
   readonly #core: Core;
   readonly #groups: Groups;
@@ -87,7 +87,7 @@ export class Expirations {
   tick(): void {
     for (const group of this.#groups.all()) {
       if (!group.isServing || !this.#index.mayHave(group.keyspace.name)) continue;
-      // The only member of a group can become leader before it hears the clock of another replica.
+      // The only member of a group can become leader before any other replica has reported its time.
       if (this.#core.peers.isTimeConfirmed) this.#sweep(group);
     }
   }

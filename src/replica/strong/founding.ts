@@ -1,9 +1,10 @@
 /**
- * Creates a group: the first replica of a keyspace asks all others whether they belong to a group, and
- * creates one if none does. During a move the former replicas are asked too.
+ * Bootstraps a Raft group: the first replica of a keyspace asks all other replicas whether they belong to a
+ * group, and creates a group if none does. During a move the former replicas are asked too.
  *
- * All of these replicas must answer. Why: if the first replica is new or lost its directory, the members of
- * the old group do not answer. If a replica could be left out, there could be two groups (HAZARD H17).
+ * All of these replicas must answer. Why: if the first replica is new or has lost its data directory, a group
+ * may already exist, and its members do not answer. Skipping a replica could therefore create a second group
+ * (HAZARD H17).
  * @module
  */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
@@ -11,7 +12,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { replicaOf } from "./members.ts";
 
-/** The time between two questions to the other replicas. */
+/** The interval between requests to the other replicas. */
 const ASK_MS = 200;
 
 /** The next step of the first replica: ask these replicas, create a group, or wait. */
@@ -37,12 +38,12 @@ export class Founding {
     return others.filter((id) => !this.#free.has(id));
   }
 
-  /** The next step. `others` has the current name of each replica, if known. */
+  /** The next step. `others` maps each replica to its current member name, if known. */
   next(others: ReadonlyMap<ReplicaId, MemberName | undefined>, nowMs: number): FoundingStep {
     if (this.isUnderWay) return { kind: "wait" };
     const names = [...others.values()].filter((name) => name !== undefined);
-    // The member names are compared too. Why: a replica that has lost its directory since its answer is
-    // another member.
+    // The member names are compared too. Why: a replica that has lost its data directory since it answered is
+    // a different member.
     const areFree = [...others].every(([id, name]) => name !== undefined && this.#free.get(id) === name);
     if (areFree) return { kind: "found", names };
     if (nowMs - this.#askedMs < ASK_MS) return { kind: "wait" };

@@ -131,7 +131,7 @@ export class Group {
       !this.#identity.isDamaged;
   }
 
-  /** The replicas that returned with another directory, so that their voters no longer answer. */
+  /** The replicas that came back with a new data directory, so that their old voters no longer answer. */
   get lostVoters(): readonly ReplicaId[] {
     return this.#raft === undefined ? [] : lostVoters(this.#raft.log.membership, this.#wanted(this.#raft));
   }
@@ -145,10 +145,10 @@ export class Group {
     return this.#raft?.leader && replicaOf(this.#raft.leader);
   }
 
-  /** Reads the state that earlier runs stored. */
+  /** Reads the stored state at startup. */
   recover(): void {
     const found = this.#applied.recover();
-    // The start decides this. Why: a copy that arrives from the others later must not replace theirs.
+    // Decided at startup. Why: a copy received later from other members must not replace their state.
     this.#isRecoveryDue = this.#options.acceptsLoss && hasCopy(found);
     if (this.#options.acceptsLoss && !this.#isRecoveryDue) this.#logger.onRecoveryRefused();
     if (found !== undefined) this.#join(found);
@@ -176,7 +176,7 @@ export class Group {
     }
   }
 
-  /** Ends a turn: sends the collected messages, and stores the collected entries. */
+  /** Sends the messages and stores the entries that were collected in this turn of the event loop. */
   endTurn(): void {
     if (!this.#isReplacing) this.#act((raft) => raft.flush());
   }
@@ -202,8 +202,8 @@ export class Group {
     }
     if (!this.#identity.fits(message)) return mark("group: a message of another group ignored");
     if (this.#identity.isDamaged && body.kind === "request_vote") return;
-    // The memory limit of deletes, which is higher, applies here. Why: a delete can be stored only after the
-    // puts before it. Messages without values, such as heartbeats, need hardly any memory.
+    // The higher memory limit for deletes applies here. Why: a delete can be stored only after the puts that
+    // precede it. Messages without values, such as heartbeats, need hardly any memory.
     if (this.#core.queue.memory.refuses("delete") && bringsValues(body)) return;
     switch (body.kind) {
       case "appended":
@@ -221,7 +221,7 @@ export class Group {
         if (this.#isReplacing) return;
         if (this.#applied.isIncomplete) {
           this.#receiver.want(name, this.#applied.record);
-          // This member cannot apply the entries, but can still confirm the reads of the leader.
+          // This member cannot apply the entries, but can still confirm the leadership for reads.
           return this.#act((raft) => raft.receive(this.#core.queue.now.monotonicMs, name, signOfLife(body)));
         }
         if (isTooLarge(this.#core.config.settings, body.entries)) {
@@ -271,7 +271,7 @@ export class Group {
     this.#waits.addApplied(index, this.appliedIndex, then, waiting);
   }
 
-  /** Starts a leadership transfer to `to`, or to any suitable voter. False if none can start. */
+  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns false if that is impossible. */
   transfer(to: ReplicaId | undefined): boolean {
     const target = this.#raft?.log.membership.voters.find((voter) => replicaOf(voter) === to);
     if (to !== undefined && target === undefined) return false;
@@ -297,7 +297,7 @@ export class Group {
     });
   }
 
-  /** Creates the group if this is the first replica and all others have answered that they have none. */
+  /** Creates the group if this is the first replica and all others have reported that they have no group. */
   #createGroup(): void {
     if (this.#core.selfId !== this.#replicas[0]) return;
     const names = new Map(this.#others.map((id) => [id, directoryOf(this.#options, id)]));
@@ -320,7 +320,7 @@ export class Group {
 
   #join({ member, applied, first, previousTerm, entries }: FoundGroup): void {
     const { index, term, membership } = applied;
-    // All entries in an incomplete snapshot are committed. A candidate without them must get no vote.
+    // All entries in an incomplete snapshot are committed, so a candidate that lacks them must get no vote.
     if (this.#applied.isIncomplete) this.#store.compactLog(Infinity);
     const log = this.#applied.isIncomplete
       ? new RaftLog<Command>({ index, term, membership })
@@ -328,7 +328,7 @@ export class Group {
     this.#begin(member, log, index);
   }
 
-  /** Makes this replica the only voter, if its state is complete. The others return as learners. */
+  /** Makes this replica the only voter, if its state is complete. The other replicas rejoin as learners. */
   #forceRecovery(raft: Raft<Command>): void {
     this.#isRecoveryDue = false;
     if (this.#applied.isIncomplete) return this.#logger.onRecoveryRefused();
@@ -349,7 +349,7 @@ export class Group {
     });
   }
 
-  /** Starts again as a new member: the group was recovered without this member, or has excluded it. */
+  /** Rejoins as a new member, because the group was recovered without this member or has excluded it. */
   #rejoin({ group, generation = 0 }: GroupMessage, life: number): void {
     if (this.#isReplacing) return;
     mark("group: a member starts again in a group that continued without it");
@@ -427,7 +427,7 @@ export class Group {
   ): void {
     const member = state && this.#identity.record(state);
     this.#store.saveLog({ member, log: raft.log, first, entries }, (isStored) => {
-      // If this member has started again, the same ticket may stand for another save.
+      // If this member has rejoined since, the same ticket may refer to a different save.
       if (raft === this.#raft) this.#act(() => raft.onSaved(ticket, { isStored }));
     });
   }
@@ -451,7 +451,7 @@ export class Group {
     if (raft === undefined) return;
     raft.compact(keptFrom);
     this.#store.compactLog(raft.log.begin.index);
-    // Committed entries may have waited for the disk.
+    // Apply the committed entries that were waiting for the disk.
     if (raft.commit > this.#applied.index) this.#apply(raft);
   }
 

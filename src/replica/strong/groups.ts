@@ -82,7 +82,7 @@ export class Groups {
     return [...this.#groups.values()].some(({ leaderId }) => leaderId === this.#selfId);
   }
 
-  /** Reads the state that earlier runs stored. */
+  /** Reads the stored state at startup. */
   recover(): void {
     for (const group of this.#groups.values()) group.recover();
   }
@@ -91,12 +91,12 @@ export class Groups {
     for (const group of this.#groups.values()) group.tick();
   }
 
-  /** Ends a turn: sends the collected messages, and stores the collected entries. */
+  /** Sends the messages and stores the entries that were collected in this turn of the event loop. */
   endTurn(): void {
     for (const group of this.#groups.values()) group.endTurn();
   }
 
-  /** Tries to transfer all leaderships, because this replica is about to stop. */
+  /** Tries to transfer the leadership of every group that this replica leads, because it is about to stop. */
   handOver(): void {
     for (const group of this.#groups.values()) group.transfer(undefined);
   }

@@ -15,18 +15,18 @@ import type { MemberRecord } from "./state/raft_store.ts";
 export class MemberIdentity {
   readonly #keyspace: string;
   readonly #history: Pick<History, "name">;
-  /** The name of the first member in this directory. */
+  /** The name of the first member that used this data directory. */
   readonly #directory: MemberName;
   #group = "";
   #generation = 0;
   #life = 0;
-  /** The generation of the forced recovery that has begun here, if any. */
+  /** The generation of the forced recovery that this replica has started, if any. */
   #recovery: number | undefined;
   #self: MemberName;
   /** Whether the copy is wrong or lacks acknowledged entries, so that this member is excluded. */
   isDamaged = false;
 
-  /** `history` gets a name that all members of the group share. */
+  /** `set` gives `history` a name that is the same on all members of the group. */
   constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
     this.#keyspace = keyspace;
     this.#history = history;
@@ -40,14 +40,14 @@ export class MemberIdentity {
 
   /**
    * The generation of a forced recovery that begins now, based on the wall time. Why: if two replicas are
-   * recovered independently, the whole group must continue with one of them, usually the later one. So
-   * another attempt after a full disk keeps the generation of the first attempt.
+   * recovered independently, the whole group must follow one of them, usually the one recovered later. For
+   * the same reason, a retry after a full disk keeps the generation of the first attempt.
    */
   generationAt(wallMs: number): number {
     return this.#recovery ??= Math.max(this.#generation + 1, Math.floor(wallMs));
   }
 
-  /** Whether a message is from a group that was recovered after the recovery that has begun here. */
+  /** Whether a message comes from a group that was recovered after this replica began its own recovery. */
   isRecoveredLater({ generation = 0 }: GroupMessage): boolean {
     return this.#recovery !== undefined && generation > this.#recovery;
   }
@@ -68,8 +68,8 @@ export class MemberIdentity {
   }
 
   /**
-   * The number in the next member name (see `lifeOf`) if this directory must start again as a new member,
-   * because the group was recovered without it or has excluded it. Undefined if the member may stay.
+   * The number in the next member name (see `lifeOf`) if this replica must rejoin as a new member, because
+   * the group was recovered without it or has excluded it. Undefined if the replica need not rejoin.
    */
   newLife(message: GroupMessage): number | undefined {
     if (message.body.kind !== "append") return undefined;

@@ -49,7 +49,7 @@ export class GroupLogger {
   onRecoveryRefused(): void {
     this.#write(
       "error",
-      `--accept-loss ${this.#keyspace} has no effect, because the copy of this replica is missing or ` +
+      `--accept-loss ${this.#keyspace} has no effect, because the copy on this replica is missing or ` +
         "incomplete; use it on a replica with a complete copy",
     );
   }
@@ -76,7 +76,7 @@ export class GroupLogger {
     });
   }
 
-  /** Logs that an excluded local copy is being replaced. */
+  /** Logs that the local copy was excluded and is being replaced. */
   onCopyReplaced(): void {
     this.#write(
       "error",

@@ -9,10 +9,10 @@ export interface WantedReplica {
 }
 
 /**
- * The next membership, or undefined if no change is due.
+ * The next membership, or undefined if no change is needed.
  *
- * A replica with a new directory becomes a learner first. After catching up, the learner replaces the old
- * member, so that the group lacks a voter for as short a time as possible (HAZARD H17).
+ * A replica with a new data directory becomes a learner first. The learner replaces the old member only after
+ * catching up, which minimises the time for which the group is one voter short (HAZARD H17).
  */
 export function nextMembership(
   { voters, learners }: Membership,
@@ -38,7 +38,7 @@ export function nextMembership(
   return { voters: [...voters, ready], learners: learners.filter((name) => name !== ready) };
 }
 
-/** Replicas whose voter was lost with its directory. */
+/** The replicas whose voting member was lost together with its data directory. */
 export function lostVoters({ voters }: Membership, wanted: readonly WantedReplica[]): ReplicaId[] {
   return wanted.flatMap(({ id, name }) => {
     const voter = voters.find((each) => replicaOf(each) === id);
@@ -47,19 +47,20 @@ export function lostVoters({ voters }: Membership, wanted: readonly WantedReplic
 }
 
 /**
- * The number of hexadecimal digits after the epoch in a member name. The digits count how often the member of
- * the directory was replaced; the name of the first member has none. Why: a member that lost acknowledged
- * entries must not vote under its old name again, but the rest of the directory is intact (HAZARD H17).
+ * The number of hexadecimal digits after the epoch in a member name. The digits count how many times the
+ * replica has rejoined with the same data directory; the first name has no such digits. Why: a member that
+ * lost acknowledged entries must not vote under its old name again, but the rest of the directory is intact
+ * (HAZARD H17).
  */
 const LIFE_DIGITS = 4;
 
-/** The name of the member in a directory, after it was replaced `life` times. */
+/** The member name of a replica that has rejoined `life` times with the same data directory. */
 export function memberName(directory: MemberName, life: number): MemberName {
   return life === 0 ? directory : directory + life.toString(16).padStart(LIFE_DIGITS, "0");
 }
 
 /**
- * The number of times that the member of this directory was replaced; undefined for a name of another
+ * The number of rejoins that a member name encodes; undefined if the name belongs to a different data
  * directory.
  */
 export function lifeOf(name: MemberName, directory: MemberName): number | undefined {
@@ -82,14 +83,14 @@ export function wantedReplicas(
   });
 }
 
-/** The replica of a member. */
+/** The replica id in a member name. */
 export function replicaOf(name: MemberName): ReplicaId {
   return name.slice(0, name.lastIndexOf("."));
 }
 
 /**
- * Checks that members keep up: within one interval a member must reach the commit index from the start of the
- * interval.
+ * Checks that members keep up: by the end of each interval, a member must reach the index that was committed
+ * when the interval began.
  */
 export class CatchUpCheck {
   readonly #intervalMs: number;

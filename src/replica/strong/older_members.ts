@@ -1,6 +1,6 @@
 /**
- * Protects members that run an older version from log entries and snapshots that they do not know. A
- * cluster is upgraded one replica at a time, and an older member gets this content after its own upgrade.
+ * Withholds log entries and snapshots from members whose quartet version is too old to understand them.
+ * During a rolling upgrade, each member receives this content once it has been upgraded.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -18,8 +18,8 @@ interface Part {
 }
 
 /**
- * Splits a message: members that do not know its content get a heartbeat instead. Why: without a heartbeat,
- * these members would consider the leader dead.
+ * Splits a message by receiver: members that cannot understand its content get a heartbeat instead. Why:
+ * without a heartbeat, these members would consider the leader dead.
  */
 export function partsFor({ peers }: Pick<Core, "peers">, to: readonly MemberName[], body: GroupBody): Part[] {
   const older = peers.olderThan(TRANSACTIONS_VERSION, to.map(replicaOf));

@@ -1,4 +1,4 @@
-/** The options of a group, and the creation of its `Raft`. @module */
+/** The options of a group, and the function that creates its `Raft` instance. @module */
 import { Random } from "../../base/random.ts";
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import { Raft } from "../../consensus/raft.ts";
@@ -36,8 +36,8 @@ export interface GroupOptions {
 }
 
 /**
- * The name of the first member in a replica's current data directory; undefined if the directory is not
- * known. Later members in the same directory also have a suffix (`memberName`).
+ * The name of the first member that used a replica's current data directory; undefined if the directory is
+ * not known. The names of later members with the same directory add a suffix (`memberName`).
  */
 export function directoryOf(
   { core: { selfId, epoch, peers } }: Pick<GroupOptions, "core">,

@@ -24,17 +24,19 @@ export interface Pending {
   timeoutMs: number;
   /** The leader, according to a replica that refused the request. */
   hint: ReplicaId | undefined;
-  /** The forwarding attempts of a write that may have taken effect. */
+  /** The forwarding attempts that may have applied the write. */
   open: readonly Sent[];
   /** The identity that this replica gave to a forwarded write, if any. */
   named: WriteName | undefined;
   notBeforeMs: number;
   againMs: number;
-  /** Ends the wait for a majority or an entry, if any. */
+  /** Cancels the wait for a majority or for an entry to be applied; undefined if no wait has begun. */
   stopWaiting: (() => void) | undefined;
 }
 
-/** Whether the request was forwarded to this leader, or while this leader was already known. */
+/**
+ * Whether `leader` was the target of the forwarding attempt, or was already the known leader at that time.
+ */
 export function isSameLeader(sent: Sent, leader: ReplicaId): boolean {
   return leader === sent.to || leader === sent.leader;
 }

@@ -7,7 +7,7 @@ import { commandChars } from "./state/log_record.ts";
 
 type Listener = (decision: Decision) => void;
 
-/** The caller of a function that waits. The function sets `stopWaiting`, which ends the wait. */
+/** A handle for cancelling a wait. The function that starts the wait sets `stopWaiting`. */
 export interface Waiting {
   stopWaiting?: (() => void) | undefined;
 }
@@ -23,7 +23,7 @@ interface Proposed {
 /** The pending proposals of one member. */
 export class Proposals {
   readonly #byIndex = new PassingMap<number, Proposed>();
-  /** The log index of each named write. */
+  /** The log index of each exactly-once write, by its identity. */
   readonly #byName = new PassingMap<string, number>();
   #chars = 0;
   /** The term of the last applied entry. */
@@ -39,7 +39,7 @@ export class Proposals {
 
   /** Adds the proposal at `index`; `then` gets its decision. */
   add(index: number, term: number, proposal: Proposal, then: Listener): void {
-    // If an earlier proposal has this index, its entry was truncated here, but may still be committed.
+    // An earlier proposal at this index was truncated from the local log, but may still be committed.
     this.end(index, () => ({ kind: "unknown" }));
     const name = nameOf(proposal);
     const chars = commandChars(proposal);
@@ -48,7 +48,9 @@ export class Proposals {
     if (name !== undefined) this.#byName.set(name, index);
   }
 
-  /** If the same write is pending in the same term, `then` gets its decision. Returns false otherwise. */
+  /**
+   * Adds `then` as a listener if the same write is already pending in the same term. Returns whether it was.
+   */
   join(term: number, proposal: Proposal, then: Listener): boolean {
     const name = nameOf(proposal);
     const index = name === undefined ? undefined : this.#byName.get(name);
@@ -60,13 +62,14 @@ export class Proposals {
   }
 
   /**
-   * An entry was applied. `decision` is the decision for its proposal; undefined if the entry has no command.
+   * Called when an entry was applied. `decision` is the result for its proposal; undefined if the entry has
+   * no command.
    */
   onApplied(index: number, term: number, decision: Decision | undefined): void {
     if (term > this.#appliedTerm) {
       this.#appliedTerm = term;
-      // After a committed entry no entry of an earlier term can be committed, so the proposals of earlier
-      // terms end now. Why: the log may not reach their indexes for a long time.
+      // Once an entry is committed, no entry of an earlier term can follow it, so the proposals of earlier
+      // terms fail now. Why: the log may not reach their indexes for a long time.
       const old = [...this.#byIndex].filter(([, proposed]) => proposed.term < term);
       // All these proposals are removed before any listener runs. Why: a listener may propose its write
       // again, at the index of another of these proposals.
@@ -76,7 +79,7 @@ export class Proposals {
     this.end(index, (proposed) => proposed === term && decision ? decision : { kind: "lost" });
   }
 
-  /** Ends the proposal at `index`. `decisionFor` gets the term in which it was proposed here. */
+  /** Ends the proposal at `index`. `decisionFor` receives the term in which the proposal was made. */
   end(index: number, decisionFor: (term: number) => Decision): void {
     const proposed = this.#remove(index);
     if (proposed === undefined) return;
@@ -95,7 +98,7 @@ export class Proposals {
     return proposed;
   }
 
-  /** Ends all proposals, because their outcome can no longer be known here. */
+  /** Ends all proposals, because this replica can no longer learn their outcomes. */
   abandon(): void {
     const listeners = Array.from(this.#byIndex.values(), (proposed) => proposed.listeners).flat();
     this.#byIndex.clear();
@@ -138,7 +141,7 @@ export class GroupWaits {
     this.endReads([...this.#reads.keys()], { isRead: false });
   }
 
-  /** Runs `then` when the entry at `index` is applied, or now. */
+  /** Runs `then` when the entry at `index` is applied, or at once if it is already applied. */
   addApplied(index: number, appliedIndex: number, then: () => void, waiting: Waiting): void {
     const wait = { index, then };
     waiting.stopWaiting = () => void this.#applied.delete(wait);

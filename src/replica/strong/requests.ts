@@ -2,8 +2,8 @@
  * Handles client requests to strong keyspaces.
  *
  * The leader answers the requests, and voters may also answer reads at level ONE. Other replicas forward the
- * requests, follow a new leader, and retry until the deadline. If a forwarded write names no client, this
- * replica adds its own name, so that the write is applied only once (HAZARD H19).
+ * requests to the current leader and retry until the deadline. If a forwarded write has no client id, this
+ * replica adds its own id, so that the write is applied only once (HAZARD H19).
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -41,7 +41,7 @@ const AGAIN_MS = 50;
 /** The first timeout of a forwarded request is one fifth of the election timeout. */
 const FIRST_TIMEOUTS = 5;
 
-/** Added to the first round number, so that the rounds differ from those of other requests to peers. */
+/** Added to the first request id (`round`), so that the ids differ from those of other requests to peers. */
 const ROUNDS_BEGIN = 2 ** 50;
 
 const NOT_SENT: Pending["open"] = [];
@@ -112,7 +112,7 @@ export class StrongRequests {
         continue;
       }
       if (pending.asked.request.op === "transfer" && (pending.isLocal || pending.sent !== undefined)) {
-        // A transfer is not repeated at the next leader. Why: the leadership would move again.
+        // A transfer is not retried with the next leader. Why: the leadership would move again.
         this.#checkTransfer(pending);
         continue;
       }
@@ -238,7 +238,7 @@ export class StrongRequests {
 
   #onRefused(pending: Pending, from: ReplicaId, round: number, failure: Failure): void {
     const { queue } = this.#core;
-    // No round counts as the last once this replica handles the request itself.
+    // Once this replica handles the request itself, no forwarding attempt is the current one.
     const isLast = !pending.isLocal && pending.sent?.round === round;
     if (failure.code === "no_leader") {
       pending.open = pending.open.filter((sent) => sent.round !== round);
@@ -247,8 +247,8 @@ export class StrongRequests {
       pending.hint = failure.leader === from ? undefined : failure.leader;
       const { monotonicMs: nowMs } = queue.now;
       const isFollowed = pending.hint !== undefined && pending.notBeforeMs <= nowMs;
-      // Not every hint is followed at once. Why: if two replicas name each other as the leader, the request
-      // would go back and forth without a pause.
+      // A leader hint is not always followed at once. Why: if two replicas name each other as the leader, the
+      // request would go back and forth without a pause.
       pending.notBeforeMs = nowMs + (isFollowed ? AGAIN_MS : pending.againMs);
       if (isFollowed) return this.#attempt(pending);
       const group = this.#groups.get(pending.asked.keyspace.name);
@@ -263,22 +263,23 @@ export class StrongRequests {
       pending.open = pending.open.filter((sent) => sent.round !== round);
     }
     if (isForgotten) return pending.isLocal ? undefined : this.#onForgotten(pending, from);
-    // A decision is final. Why: all rounds carry the same write, which is applied only once. After any other
-    // failure another round, or this replica as the new leader, may still succeed.
+    // A decision is final. Why: all attempts carry the same write, which is applied only once. After any
+    // other failure, another attempt may still succeed, or this replica may apply the write as the new
+    // leader.
     const isRefused = !pending.isLocal &&
       (isWrite(pending.asked.request) ? pending.open.length === 0 : pending.sent?.to === from);
     if (isDecision(failure) || isRefused) this.#endForwarded(pending, fail(failure));
     else if (isLast) pending.notBeforeMs = queue.now.monotonicMs + AGAIN_MS;
   }
 
-  /** The group did not apply a write, because it has forgotten this replica. */
+  /** Handles a write that was not applied because this replica's client registration has expired. */
   #onForgotten(pending: Pending, leader: ReplicaId): void {
     mark("strong requests: the group has forgotten this replica");
     const { asked: { id, keyspace, request }, named, open } = pending;
     if (this.#pending.get(id) !== pending) return;
     this.#names.forget(keyspace, named!.window);
     if (open.length > 0) {
-      // Another round may have been applied before.
+      // An earlier attempt may already have been applied.
       return this.#end(pending, fail(failures.strongTimeout(leader, request, "no longer knows its outcome")));
     }
     pending.named = pending.sent = undefined;
@@ -372,7 +373,7 @@ export class StrongRequests {
       case "lost":
         return this.#onLeadershipLost(pending);
       case "unknown":
-        // Only a write must not be repeated.
+        // Requests other than writes are safe to retry.
         if (!isWrite(pending.asked.request)) return this.#onLeadershipLost(pending);
         return this.#giveUp(pending, { isUnknown: true });
       case "full":
@@ -459,12 +460,12 @@ export class StrongRequests {
     const timeoutMs = config.settings.requestTimeoutMs;
     const mayHaveHappened = isWrite(request) && (isUnknown || pending.isLocal || pending.open.length > 0);
     const missing = pending.isLocal ? "did not complete it" : "did not answer";
-    const why = isUnknown ? "lost the leadership" : `${missing} within ${timeoutMs} ms`;
+    const why = isUnknown ? "lost leadership" : `${missing} within ${timeoutMs} ms`;
     const handler = pending.isLocal ? selfId : pending.open.at(-1)?.to ?? selfId;
     const failure = mayHaveHappened || pending.isLocal
       ? failures.strongTimeout(handler, request, why)
       : failures.noLeader(keyspace, {
-        // The list uses `isAlive`. Why: a replica that still copies eventual keyspaces may have a vote.
+        // The list uses `isAlive`. Why: a replica that is still recovering eventual keyspaces may be a voter.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
         lost: group?.lostVoters ?? [],
         timeoutMs,
@@ -473,7 +474,7 @@ export class StrongRequests {
     this.#end(pending, fail(failure));
   }
 
-  /** Ends a request with another replica's answer. A trace usually also gets the steps of that replica. */
+  /** Ends a request with another replica's answer. That replica's steps are usually added to the trace. */
   #endForwarded(pending: Pending, result: Result<Reply, Failure>): void {
     const { trace } = pending.asked;
     if (trace === undefined || pending.sent === undefined) return this.#end(pending, result);
@@ -488,7 +489,7 @@ export class StrongRequests {
     else this.#core.queue.refuse(id, result.failure);
   }
 
-  /** Removes a request. False if it had ended already. */
+  /** Removes a pending request. Returns false if the request had already ended. */
   #forget({ asked: { id, request }, named, stopWaiting }: Pending): boolean {
     if (!this.#pending.delete(id)) return false;
     stopWaiting?.();

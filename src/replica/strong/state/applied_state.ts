@@ -30,8 +30,8 @@ const HASHES_MAX = 64;
 const AGAIN_MS = 200;
 
 /**
- * A leader whose disk is too full for its state leads at least this long. Why: the disks of the other members
- * may be full too.
+ * A leader whose disk has no room for the state keeps the leadership for at least this long. Why: the disks
+ * of the other members may be full too.
  */
 const LEAD_MS_MIN = 5000;
 
@@ -54,23 +54,23 @@ export class AppliedState {
    * object is changed in place. Why: a new object for each entry would create a lot of garbage.
    */
   #record: { -readonly [Name in keyof AppliedRecord]: AppliedRecord[Name] } = { ...NOTHING_APPLIED };
-  /** Recent hashes of the state, by entry. */
+  /** Recent hashes of the state, by log index. */
   readonly #hashes = new Map<number, number>();
   /** The index of the last hash. Invariant: the last entry in `#hashes`. */
   #hashedIndex = 0;
   #storedIndex = 0;
   #storedMs = 0;
   /**
-   * Whether changes are being written. Only one write runs at a time. Why: the next write would not include
-   * changes that the disk refused.
+   * Whether changes are being written. Only one write runs at a time. Why: if the disk refused the first
+   * write, a concurrent second write would lack its changes.
    */
   #isStoring = false;
   #isIncomplete = false;
   /** A refused write, to be tried again. */
   #again: { readonly atMs: number; readonly run: () => void } | undefined;
-  /** An upper bound for the bytes that changed since the last write of changes began. */
+  /** An upper bound for the bytes that changed since the last flush of the state began. */
   #changedBytes = 0;
-  /** The recent writes of changes: the last entry of each, and the bytes of its entries. */
+  /** The recent flushes of the state, each with its last log index and the size of its log entries. */
   readonly #kept: { readonly index: number; readonly bytes: number }[] = [];
   #keptBytes = 0;
   #entryBytes = 0;
@@ -82,11 +82,11 @@ export class AppliedState {
     readonly newState: () => StateMachine;
     /** The history to which the state adds its changes. */
     readonly history: History;
-    /** The largest atomic write. */
+    /** The maximum size of an atomic write. */
     readonly batchBytesMax: number;
     /**
-     * The maximum size of the log entries that are kept after their changes are stored, while no member
-     * catches up.
+     * The maximum size of the log entries that are kept after their changes are stored. A higher limit
+     * applies while a member is catching up.
      */
     readonly keptBytesMax: number;
     /** Whether a member may need the entries after a snapshot that it is receiving or has received. */
@@ -132,7 +132,7 @@ export class AppliedState {
     return this.#record.stamp;
   }
 
-  /** The last entry at which a hash was kept. Other members keep their hashes at the same entries. */
+  /** The last log index at which a hash was recorded. Other members record hashes at the same indexes. */
   get hashedIndex(): number {
     return this.#hashedIndex;
   }
@@ -148,7 +148,7 @@ export class AppliedState {
   }
 
   /**
-   * Whether a leader should transfer leadership, because its disk has no room for the state, and so the entry
+   * Whether a leader should transfer leadership because its disk has no room for the state, so that the entry
    * at `commit` cannot be applied. The disk may still have room for log entries, which are smaller.
    */
   isStuckBefore(commit: number, ledMs: number): boolean {
@@ -224,8 +224,8 @@ export class AppliedState {
   }
 
   /**
-   * Stores the changes; `done` runs when they are on disk, or cannot be stored now: the disk is full, or a
-   * snapshot replaces the state.
+   * Stores the changes. `done` runs when they are on disk, or as soon as a full disk or an incoming snapshot
+   * prevents the write.
    */
   storeNow(done: () => void = () => {}): void {
     if (this.#isIncomplete || this.#again !== undefined) return done();
@@ -236,7 +236,9 @@ export class AppliedState {
   /** The callers of `storeNow`, each with the last entry whose changes must be on disk. */
   #waits: { readonly index: number; readonly done: () => void }[] = [];
 
-  /** Runs the callbacks that wait for entries up to `index`, and stores the changes for the others. */
+  /**
+   * Runs the callbacks that wait for entries up to `index`. If other callbacks remain, stores the changes.
+   */
   #endWaits(index: number): void {
     const waits = this.#waits;
     this.#waits = waits.filter((wait) => wait.index > index);
@@ -264,10 +266,11 @@ export class AppliedState {
   }
 
   /**
-   * Stores a part of a snapshot; `done` runs when it is on disk. The first part removes the old state, and
-   * the last part completes the new one. Until then the state is incomplete, in memory and on disk. `member`
-   * is a function. Why: a write that a full disk refused is repeated later, and must not replace the record
-   * of a vote that was stored meanwhile.
+   * Stores a part of a snapshot; `done` runs when the part is on disk. The first part removes the old state,
+   * and the last part completes the new state. In between, the state is incomplete, in memory and on disk.
+   *
+   * `member` is a function. Why: a write that a full disk refused is retried later, and must not overwrite a
+   * vote that was stored in the meantime.
    */
   install(part: SnapshotPart, member: () => MemberRecord, done: () => void): void {
     if (part.part > 0) return this.#add(part, done);
@@ -302,7 +305,7 @@ export class AppliedState {
     });
   }
 
-  /** Drops the state, because this member starts again. */
+  /** Drops the state, because this replica is rejoining the group as a new member. */
   forget(member: MemberRecord, done: () => void): void {
     this.#drop(NOTHING_APPLIED);
     this.#untilTaken((then) => this.#store.markIncomplete({ member, applied: NOTHING_APPLIED }, then), done);
