@@ -28,10 +28,10 @@ import type {
   Welcome,
 } from "./hello.ts";
 
-/** A hash function keyed with the cluster's secret. Converts a text to hex digits. */
+/** A hash function keyed with the cluster's secret. Returns the hash of a string in hex. */
 export type Hmac = (text: string) => string;
 
-/** The identity of this replica in a handshake, and its settings for checking others. */
+/** The identity of this replica in a handshake, and the settings that it checks the other side against. */
 export interface Self {
   readonly id: ReplicaId;
   readonly cluster: string;
@@ -40,7 +40,7 @@ export interface Self {
   /** Whether the configuration comes from the environment instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly memberIds: ReadonlySet<ReplicaId>;
-  /** Returns the current claim. Why: the claim changes when a peer rejects this replica. */
+  /** Returns the fields that identify this process. Why: they change when a peer rejects this replica. */
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */
   readonly hmac?: Hmac;
@@ -79,15 +79,15 @@ function proofText(prover: "listener" | "dialler", encounter: Encounter): string
 }
 
 /**
- * Minimum age of a process that may displace an older process. Why: other replicas may soon reject the newer
- * process.
+ * A process that is younger than this cannot displace an older process with the same id. Why: other replicas
+ * may soon reject the newer process.
  */
 const NEWCOMER_MS = 5000;
 
 /**
- * The reason to reject a caller if another process, `server`, answered at the configured address of the same
- * id. Both are alive, and only one can have the id. Undefined if both are the same process, or if one of them
- * sends no `run_id`.
+ * Returns the failure that rejects a caller when a different process, `server`, answers at the address that
+ * is configured for the caller's id. Both processes are alive, and only one can have the id. Returns
+ * undefined if the caller and `server` are the same process, or if either sends no `run_id`.
  */
 export function rivalProblem(
   selfId: ReplicaId,
@@ -132,7 +132,7 @@ export function placeOf({ hello: { address }, from }: Caller): string {
   return isElsewhere ? `${address} (connected from ${from})` : address;
 }
 
-/** Compares two texts. The duration does not depend on the position of the first difference. */
+/** Compares two strings in a time that does not depend on the position of the first difference. */
 export function equalsInConstantTime(a: string, b: string): boolean {
   let difference = a.length ^ b.length;
   for (let i = 0; i < a.length; i++) difference |= a.charCodeAt(i) ^ b.charCodeAt(i % (b.length || 1));
@@ -163,7 +163,10 @@ export function clientHello(server: ServerHello, nonce: string, hmac: Hmac | und
   return present({ role: "client", nonce, proof: hmac?.(proofText("dialler", encounter)) });
 }
 
-/** Checks the answer to `server`, the hello of this replica. Returns the welcome or the refusal. */
+/**
+ * Checks the hello of a peer or client. `server` is the hello that this replica sent. Returns a welcome or a
+ * failure.
+ */
 export function welcomeFor(
   self: Self,
   server: ServerHello,
@@ -205,8 +208,8 @@ export function serverProblem(self: Self, server: ServerHello, expectedId: Repli
 }
 
 /**
- * Reports a replica that has no protocol version in common with this one. Otherwise both use the newest
- * common version.
+ * Returns a failure if the other replica has no protocol version in common with this replica. Otherwise both
+ * use the newest common version.
  */
 function versionProblem(
   selfId: ReplicaId,
@@ -222,7 +225,7 @@ function versionProblem(
   };
 }
 
-/** Checks the welcome that a replica received as a peer. */
+/** Checks the welcome that this replica received from a peer that it dialled. */
 export function peerWelcomeProblem(
   self: Self,
   server: ServerHello,
@@ -284,8 +287,8 @@ function proofProblem(
 }
 
 /**
- * Limit on the characters shown of an entry, higher than for other values. Why: the difference may be near
- * the end.
+ * An error message shows at most this many characters of a digest entry, more than for other values. Why: the
+ * difference may be near the end.
  */
 const DIGEST_SHOWN_MAX = 200;
 

@@ -1,6 +1,6 @@
 /**
- * The first lines of a connection. Each hello has the protocol version, and the hello of a replica also
- * identifies the replica and its cluster.
+ * Encodes and parses the handshake lines that open a connection. Each hello has the protocol version, and the
+ * hello of a replica also identifies the replica and its cluster.
  *
  * Wire format: only append.
  * @module
@@ -34,8 +34,8 @@ export type Digest = Readonly<Record<string, string>>;
  */
 export interface ProcessClaim {
   /**
-   * 32 hex digits, drawn at random by the process. A replica that lost its id to another process, or lost its
-   * data directory, does not send this field.
+   * 32 random hex digits that identify the process. A replica that lost its id to another process, or lost
+   * its data directory, does not send this field.
    */
   readonly run_id?: string;
   /** The address of the process in its own configuration. */
@@ -66,7 +66,7 @@ export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly line_bytes_max: number;
 }
 
-/** The first line of a replica that dialled another one as a peer. */
+/** The first line that a replica sends after it has dialled a peer. */
 export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly role: "peer";
   readonly cluster: string;
@@ -74,7 +74,7 @@ export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly epoch: string;
   readonly nonce: string;
   readonly digest: Digest;
-  /** The proof that the replica knows the secret; present if the cluster has one. */
+  /** The proof that the replica knows the secret; present if the cluster has a secret. */
   readonly proof?: string;
 }
 
@@ -96,7 +96,8 @@ const NONCE = /^[0-9a-f]{32}$/;
 const NONCE_ALLOWED = "32 hex digits";
 const PROOF = /^[0-9a-f]{64}$/;
 /**
- * The limit exceeds `KEYSPACES_MAX`. Why: the members also have an entry, and later versions may add entries.
+ * The limit exceeds `KEYSPACES_MAX`. Why: the member list also takes an entry, and later versions may add
+ * more entries.
  */
 const DIGEST_ENTRIES_MAX = KEYSPACES_MAX + 24;
 const DIGEST_CHARS_MAX = 4096;
@@ -139,7 +140,7 @@ export function isHello(input: unknown): input is { readonly hello: unknown } {
   return isFields(input) && Object.hasOwn(input, "hello");
 }
 
-/** A server's hello from parsed JSON. */
+/** Parses a server's hello from JSON. */
 export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   const fields = helloFields(input);
   if (!fields.ok) return fields;
@@ -149,7 +150,7 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   if (!isEpoch(epoch)) return refuseField("epoch", epoch, "1 to 16 hex digits");
   if (!isNonce(nonce)) return refuseField("nonce", nonce, NONCE_ALLOWED);
   if (typeof auth !== "boolean") return refuseField("auth", auth, "true, false");
-  if (!isCount(line_bytes_max)) return refuseField("line_bytes_max", line_bytes_max, "a count of bytes");
+  if (!isCount(line_bytes_max)) return refuseField("line_bytes_max", line_bytes_max, "a number of bytes");
   const versions = parseVersions(fields.value);
   if (!versions.ok) return versions;
   const claim = parseClaim(fields.value);
@@ -157,7 +158,7 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   return ok({ cluster, id, epoch, nonce, auth, line_bytes_max, ...claim.value, ...versions.value });
 }
 
-/** The hello of a peer or client, from parsed JSON. */
+/** Parses the hello of a peer or a client from JSON. */
 export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHello, Failure> {
   const fields = helloFields(input);
   if (!fields.ok) return fields;
@@ -191,11 +192,11 @@ function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions
 function parseClaim({ run_id, address, uptime_ms }: Fields): Result<ProcessClaim, Failure> {
   if (!isOptional(run_id, isNonce)) return refuseField("run_id", run_id, NONCE_ALLOWED);
   if (!isOptional(address, isPlain)) return refuseField("address", address, "HOST:PORT");
-  if (!isOptional(uptime_ms, isCount)) return refuseField("uptime_ms", uptime_ms, "a count of milliseconds");
+  if (!isOptional(uptime_ms, isCount)) return refuseField("uptime_ms", uptime_ms, "a number of milliseconds");
   return ok(present({ run_id, address, uptime_ms }));
 }
 
-/** A welcome from parsed JSON; undefined if it is malformed. */
+/** Parses a welcome from JSON; undefined if it is malformed. */
 export function parseWelcome(input: unknown): Welcome | undefined {
   if (!isFields(input) || !isFields(input.welcome)) return undefined;
   const { proof, digest } = input.welcome;
@@ -204,7 +205,7 @@ export function parseWelcome(input: unknown): Welcome | undefined {
   return present({ proof, digest });
 }
 
-/** The fields of a hello in this protocol version. */
+/** Returns the fields of a hello. Fails if the input is not a hello, or has a different protocol version. */
 function helloFields(input: unknown): Result<Fields, Failure> {
   if (!isHello(input) || !isFields(input.hello)) {
     const what = typeof input === "object" ? "not a hello" : show(input);

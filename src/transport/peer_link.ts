@@ -35,7 +35,7 @@ export interface LinkContext {
   readonly faults?: LineFaults | undefined;
   nowMs(): number;
   drawNonce(): string;
-  /** Returns a random integer from 0 to 2^32 − 1, which adds jitter to pauses. */
+  /** Returns a random integer from 0 to 2^32 − 1, used as jitter for the reconnect backoff. */
   uint32(): number;
   /** Connects to a member. Rejects if there is no connection after `timeoutMs`. */
   connect(member: Member, timeoutMs: number): Promise<Socket>;
@@ -46,7 +46,7 @@ export interface LinkContext {
   onHeard(id: ReplicaId): void;
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   onSkipped(from: ReplicaId, count: number): void;
-  /** Called when the peer accepts another process as this replica. */
+  /** Called when the peer rejects this process, because it has accepted another process with the same id. */
   onRejected(reason: string): void;
   /** The peer, if it is connected to this replica, and the approximate time at which it last sent bytes. */
   callerOf(member: Member): (Caller & { readonly heardMs: number }) | undefined;
@@ -58,11 +58,11 @@ export interface LinkContext {
 }
 
 const REDIAL_MIN_MS = 20;
-/** Shortest silence after which a link is closed, even if the failure timeout is shorter. */
+/** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
 const SILENCE_MIN_MS = 500;
 /**
- * Limit on the time between two sweeps that counts as silence. Why: a suspended process could not receive
- * anything from its peers.
+ * At most this much of the time between two sweeps counts as silence. Why: while this process is suspended,
+ * it cannot receive anything from its peers.
  */
 const SWEEP_MAX_MS = 400;
 const READ_BYTES_MAX = 64 * 1024;
@@ -91,9 +91,9 @@ export class PeerLink {
   #sweptMs = 0;
   #wake: () => void = () => {};
   #lastReason = "";
-  /** The time of the first failure since the link was last up; undefined if there was none. */
+  /** The time of the first failure since the link was last up; undefined if there was no failure. */
   #failingSinceMs: number | undefined;
-  /** The hello of the last dial, if the right peer answered. */
+  /** The hello that the last dial received, if it came from the expected peer. */
   #server: ServerHello | undefined;
 
   constructor(member: Member, context: LinkContext) {
@@ -118,7 +118,8 @@ export class PeerLink {
       this.#note(reason);
       this.#watchAddress();
       const { redialCapMs } = this.#context.settings;
-      // Only a lasting link resets the pause. Why: links that break immediately would cause a tight loop.
+      // The backoff is reset only if the link stayed up for a while. Why: links that break immediately would
+      // cause a tight loop.
       if (this.#isUp) {
         this.#isUp = false;
         if (spentMs > redialCapMs) backoffMs = REDIAL_MIN_MS;
@@ -143,13 +144,15 @@ export class PeerLink {
   /**
    * The reason to reject a caller that claims to be this peer; undefined if the caller is accepted.
    *
-   * Opens a new connection to the peer's address. Why: the existing link may outlive its process for a while,
-   * but a process that answers now is alive. If no process answers, the caller is accepted. But while the
-   * link still leads to another process, the caller must retry, because that process may only be slow.
+   * Opens a new connection to the peer's address. Why: the existing link may stay open for a while after the
+   * remote process dies, but a process that answers now is alive.
+   *
+   * If no process answers, the caller is accepted, unless the link is still connected to another process.
+   * That process may only be slow, so the caller must retry.
    */
   async rivalOf(caller: Caller): Promise<Failure | undefined> {
-    // Compares with the last hello instead of `runId`. Why: the process that answered the dial listens at
-    // this address before the link is up.
+    // Compares with the last hello instead of `runId`. Why: `runId` is undefined until the link is up, but
+    // the hello already shows which process listens at this address.
     if (caller.hello.run_id === undefined || caller.hello.run_id === this.#server?.run_id) return undefined;
     const server = await this.#callBack();
     const address = placeText(this.#member);
@@ -183,7 +186,7 @@ export class PeerLink {
     this.#channel?.flush();
   }
 
-  /** Applies changed network faults. */
+  /** Applies changes to the injected network faults. */
   obstruct(): void {
     const { faults } = this.#context;
     if (faults !== undefined) {
@@ -191,7 +194,7 @@ export class PeerLink {
     }
   }
 
-  /** Ends the pause before the next dial, if there is one, because the peer has just connected. */
+  /** Cuts short the backoff before the next dial. Called when the peer has just connected to this replica. */
   nudge(): void {
     this.#wake();
   }
@@ -269,7 +272,7 @@ export class PeerLink {
     return Math.min(CALL_BACK_MS_MAX, this.#dialTimeoutMs / 2);
   }
 
-  /** Dials once, and serves the connection until it ends. Returns the reason for the end. */
+  /** Dials once, and serves the connection until it ends. Returns the reason why it ended. */
   async #connectAndServe(): Promise<string> {
     const timeoutMs = this.#dialTimeoutMs;
     this.#server = undefined;
@@ -418,8 +421,8 @@ function unreachableText(selfId: ReplicaId, member: Member, caller: Caller): str
 }
 
 /**
- * The next line as parsed JSON, from `lines` or else from the connection. Null if it is not JSON; undefined
- * if no line follows.
+ * Parses the next line, taken from `lines` or else read from the connection. Returns null if the line is not
+ * JSON, and undefined if the input has ended.
  */
 async function nextLine(channel: LineChannel, lines: Line[]): Promise<unknown> {
   while (lines.length === 0) {

@@ -41,7 +41,7 @@ interface PendingRequest {
   readonly isWatch: boolean;
   readonly weight: number;
   readonly isWrite: boolean;
-  /** Whether the replica has the request, and must answer it. */
+  /** Whether the request was passed to the replica, which must answer it. */
   isStarted: boolean;
 }
 
@@ -60,13 +60,13 @@ export function drawNonce(): string {
   return randomBytes(16).toString("hex");
 }
 
-/** A replica's network. */
+/** The TCP transport of one replica. */
 export class TcpTransport {
   readonly counters: TransportCounters = { dropped: 0, skipped: 0, refused: 0, evicted: 0, displaced: 0 };
   /**
-   * Decides which client's request is next. HTTP requests and requests of this protocol share the turns.
-   * Turns are scheduled with `setTimeout`. Why: `setImmediate` is cheaper, but Deno seldom polls for input
-   * between its calls.
+   * Decides which client's request starts next. HTTP clients and TCP clients share this scheduler, which
+   * yields with `setTimeout`. Why: `setImmediate` is cheaper, but Deno seldom polls for input between its
+   * callbacks.
    */
   readonly turns: AnswerTurns;
   #options: TransportOptions;
@@ -80,9 +80,9 @@ export class TcpTransport {
   readonly held = new HeldRequests();
   /** Invariant: connections are in the order of arrival. */
   readonly #connections = new Set<InboundConnection>();
-  /** Connections beyond the limit, in the order of arrival. */
+  /** Connections that were accepted beyond the connection limit, in the order of arrival. */
   readonly #beyond = new Set<InboundConnection>();
-  /** Connections that are closed here, but still open in the operating system. */
+  /** Connections that were closed, but whose sockets are still open in the operating system. */
   readonly #lingering = new Set<InboundConnection>();
   readonly #room: ConnectionRoom;
   /** Limit on the connections in `#beyond`. */
@@ -136,8 +136,8 @@ export class TcpTransport {
   }
 
   /**
-   * Waits at most `drainMs` for the answers to requests in flight, and disconnects from the peers, because
-   * the replica ends. Clients stay connected, and most of their new requests wait for the next replica.
+   * Called before the replica is replaced. Waits at most `drainMs` for requests in flight, then disconnects
+   * from the peers. Clients stay connected, and most of their new requests wait for the new replica.
    */
   async leave({ drainMs }: { readonly drainMs: number }): Promise<void> {
     this.held.onLeft();
@@ -155,21 +155,24 @@ export class TcpTransport {
     }
     this.flush();
     for (const link of this.#links.values()) link.stop();
-    for (const connection of this.#inboundPeers.values()) connection.close("the replica changes");
+    for (const connection of this.#inboundPeers.values()) connection.close("reconfiguring the replica");
     this.#links.clear();
     this.#inboundPeers.clear();
   }
 
-  /** Serves the next replica of this process, after `leave`. Peers may have connected since. */
+  /** Starts to serve the new replica after `leave`. Peers may have connected in the meantime. */
   serve(options: TransportOptions): void {
     this.#options = options;
     this.#claims = this.#newClaims(this.#claims.runId);
-    // These peers connected with the configuration and the limits of the former replica.
-    for (const connection of this.#inboundPeers.values()) connection.close("the replica has changed");
+    // These peers connected under the configuration and the limits of the previous replica instance.
+    for (const connection of this.#inboundPeers.values()) connection.close("the replica was reconfigured");
     this.#dialPeers();
   }
 
-  /** Listens, and usually dials its peers. Throws if `selfId` is not a member or `Deno.listen` fails. */
+  /**
+   * Starts to listen, and dials the peers unless `peerRefusal` is set. Throws if `selfId` is not a member or
+   * `Deno.listen` fails.
+   */
   static start(options: TransportOptions): TcpTransport {
     const { members } = options.config;
     const self = members.find((member) => member.id === options.selfId);
@@ -185,7 +188,7 @@ export class TcpTransport {
     return this.#connections.size;
   }
 
-  /** Number of connections that are closed here, but still open in the operating system. */
+  /** Number of connections that were closed, but whose sockets are still open in the operating system. */
   get lingeringCount(): number {
     return this.#lingering.size;
   }
@@ -209,13 +212,17 @@ export class TcpTransport {
     if (this.#claims.isRejected) await new Promise(() => {});
   }
 
-  /** Queues a message, or drops it. Responses go to the peer's connection, others to the outgoing link. */
+  /**
+   * Queues a message, or drops it if it cannot be sent. Responses use the inbound connection from the peer,
+   * and other messages use the outgoing link.
+   */
   send(envelope: Envelope): void {
     const { message } = envelope;
     const encoded = encodeMessage(message);
     const { lineBytesMax } = this.#options.config.settings;
     if (!fitsLine(encoded, lineBytesMax)) {
-      // Usually `value_bytes_max` was greater when the value was written. Peers may reject such a line.
+      // The usual cause is that `value_bytes_max` was lowered after the value was written. Peers may reject
+      // such a line.
       this.counters.dropped += envelope.to.length;
       if (message.type === "forwarded") this.#sendShort(envelope.to, message, "it exceeds line_bytes_max");
       const text = "a message exceeds line_bytes_max; raise value_bytes_max again";
@@ -236,7 +243,10 @@ export class TcpTransport {
     }
   }
 
-  /** Sends the failure of `shortForwarded`, if any. Why: otherwise the peer would wait until the deadline. */
+  /**
+   * Sends a short failure in place of a reply to a forwarded read that cannot be sent. Why: otherwise the
+   * peer would wait until the deadline.
+   */
   #sendShort(to: readonly ReplicaId[], message: ForwardedMessage, why: string): void {
     const short = shortForwarded(
       message,
@@ -260,7 +270,7 @@ export class TcpTransport {
     this.#unflushed.clear();
   }
 
-  /** Applies changed network faults. */
+  /** Applies changes to the injected network faults. */
   onFaults(): void {
     for (const link of this.#links.values()) link.obstruct();
     for (const connection of this.#connections) connection.obstruct();
@@ -281,7 +291,7 @@ export class TcpTransport {
     for (const link of this.#links.values()) link.stop();
     this.#dials.abort();
     for (const connection of this.#connections) connection.close("stopped");
-    // HTTP requests may share the turns, and this transport sends no more answers.
+    // Removes the unanswered requests from the scheduler, which HTTP clients may still be using.
     for (const [, { expected }] of this.#requests) this.turns.end(expected, 0);
     this.#requests.clear();
     await Promise.all(this.#tasks);
@@ -306,8 +316,8 @@ export class TcpTransport {
         continue;
       }
       const isFull = this.#connections.size - this.#beyond.size >= this.#room.max && !this.#room.makeRoom();
-      // Closes the oldest connection. Why: a peer identifies itself immediately, while idle connections of a
-      // flood stay silent.
+      // Closes the oldest connection beyond the limit. Why: a peer identifies itself immediately, so the
+      // oldest connection is probably an idle client.
       const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
       oldest?.close("closed to accept a connection that may be from a peer");
       const connection = new InboundConnection(socket, context);

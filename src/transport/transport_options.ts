@@ -9,7 +9,7 @@ import type { RequestId } from "../replica/core/event.ts";
 import type { AnswerTurns } from "./connection/answer_turns.ts";
 import type { LineFaults } from "./connection/obstruction.ts";
 
-/** The options of a transport, and its calls to the host. */
+/** The options of a transport, including its callbacks to the host. */
 export interface TransportOptions {
   readonly config: ClusterConfig;
   readonly selfId: ReplicaId;
@@ -24,23 +24,26 @@ export interface TransportOptions {
   readonly peerRefusal?: Failure;
   /** Injected faults, if the configuration allows them. Requires: `onFaults` is called after each change. */
   readonly faults?: LineFaults;
-  /** Decides which client's request is next; by default the transport creates its own. */
+  /** The scheduler that decides which client's request starts next. By default the transport creates one. */
   readonly turns?: AnswerTurns;
   /** Limit on served connections: at most `CONNECTIONS_MAX`, and less if the process may open fewer files. */
   readonly connectionsMax?: number;
-  /** Limit on connections, including those that are closed here but still open in the operating system. */
+  /** Limit on sockets, including those that were closed but are still open in the operating system. */
   readonly socketsMax?: number;
   /** Limit on memory held for clients; by default and at most `CLIENTS_HELD_BYTES_MAX`. */
   readonly heldBytesMax?: number;
   /** Handles the messages of one line from a peer. */
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   /**
-   * Reports a change of a link. `up` and `down` concern the outgoing link. `heard` usually means that bytes
-   * arrived on any connection with the peer, and is reported at most every 20 ms. With `up`, `version` is the
-   * newest protocol version of the peer.
+   * Reports a change in the state of a link. `up` and `down` refer to the outgoing link. `heard` usually
+   * means that bytes arrived on any connection with the peer, and is reported at most every 20 ms. With `up`,
+   * `version` is the newest protocol version that the peer supports.
    */
   onLink(peer: ReplicaId, state: "up" | "down" | "heard", version?: number): void;
-  /** Called once if a peer accepts another process as this replica, after all peers are disconnected. */
+  /**
+   * Called once if a peer rejects this process in favour of another process with the same id. All peers are
+   * disconnected before the call.
+   */
   onRejected?(reason: string): void;
   /** Handles a request. Requires: the host calls `reply` once with the same id. */
   onRequest(id: RequestId, request: Request): void;
@@ -50,12 +53,12 @@ export interface TransportOptions {
   halt(cause: unknown): void;
 }
 
-/** The log for operators. The log of the host has this shape. */
+/** The part of the host's log that the transport uses. */
 export interface TransportLog {
   write(level: "info" | "warn", text: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
-/** Events since the start, for the replica's status. */
+/** Event counters since startup, which the replica's status reports. */
 export interface TransportCounters {
   /** Messages not sent because the peer was down or too slow, or because they exceeded `line_bytes_max`. */
   dropped: number;

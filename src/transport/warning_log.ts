@@ -4,12 +4,12 @@ import type { TransportLog } from "./transport_options.ts";
 /** Minimum time before the same warning is logged again. */
 const REPEAT_MS = 60_000;
 /**
- * Limit on the number of different warnings within `REPEAT_MS`. Why: warnings contain text from clients,
- * which must not fill the disk.
+ * Limit on the number of different warnings within `REPEAT_MS`. Why: warnings contain text from clients, and
+ * a client must not be able to fill the disk.
  */
 const WARNINGS_MAX = 64;
 
-/** The warnings of one transport. */
+/** A rate-limited log for the warnings of one transport. */
 export class WarningLog {
   readonly #log: TransportLog;
   readonly #nowMs: () => number;

@@ -1,11 +1,11 @@
 /**
- * The names of the entries in a session's vector. In eventual keyspaces, the writes of the session store the
- * same vector (`deps`).
+ * Builds and parses the entry names in a session's vector clock. In eventual keyspaces, each write of the
+ * session stores the same vector in `deps`.
  *
  * An entry `origin` covers all writes of an origin up to the entry's stamp. An entry `origin@after` covers
  * only those with a stamp greater than `after`, which is written in base 36. Why: when a replica restarts,
- * the others may lack some of its last writes before the restart. A session that has seen only the replica's
- * later writes does not depend on the missing writes.
+ * the other replicas may lack some of its last writes before the restart. A session that has seen only the
+ * replica's later writes does not depend on the missing writes.
  * @module
  */
 import type { Stamp } from "./stamp.ts";
@@ -14,18 +14,18 @@ import type { Origin, Vector } from "./version.ts";
 /** Maximum number of `origin@after` entries for one origin. */
 const NAMED_MAX = 4;
 
-/** The writes of an origin with greater stamps than `after`. */
+/** Identifies the writes of an origin whose stamps are greater than `after`. */
 export interface Dependence {
   readonly origin: Origin;
   readonly after: Stamp;
 }
 
-/** The name of an entry. */
+/** Formats the name of a vector entry. */
 export function nameOf({ origin, after }: Dependence): string {
   return after === 0 ? origin : `${origin}@${after.toString(36)}`;
 }
 
-/** The parts of a name. Requires: a valid name. */
+/** Splits the name of a vector entry into `origin` and `after`. Requires: the name is valid. */
 export function partsOf(name: string): Dependence {
   const at = name.indexOf("@");
   if (at < 0) return { origin: name, after: 0 };

@@ -14,12 +14,14 @@ export function hasExpiredValue({ value, expires }: Version, nowMs: number): boo
   return value !== undefined && expires !== undefined && expires <= nowMs;
 }
 
-/** The version without its value. A replica that receives both forms keeps the form without the value. */
+/**
+ * Returns the version without its value. A replica that receives both forms keeps the one without a value.
+ */
 export function asDelete({ value: _, ...version }: Version): Version {
   return version;
 }
 
-/** The versions at the clock's time: those that have expired are deletes. Returns `held` if none has. */
+/** Replaces each expired version with a delete. Returns `held` itself if no version has expired. */
 export function withoutExpired(held: Held, clock: WallClock): Held {
   for (let i = 0; i < held.length; i++) {
     if (held[i]!.expires === undefined) continue;

@@ -9,7 +9,7 @@ export function mergeRecords(held: Uint8Array, incoming: Uint8Array): Uint8Array
   return encodeRecord(resolve(decodeRecord(held), decodeRecord(incoming), { siblings: false }));
 }
 
-/** Merges two records and keeps siblings. Returns `held` or `incoming` itself if the result equals it. */
+/** Merges two records and keeps siblings. If the result equals an argument, returns that argument. */
 export function mergeSiblings(held: Uint8Array, incoming: Uint8Array): Uint8Array {
   // Compares the bytes first. Why: hints, repairs and repeated messages often contain the stored record.
   if (equalBytes(held, incoming)) return held;

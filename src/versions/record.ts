@@ -7,7 +7,7 @@
  * flags    1 = tombstone, 2 = extra is present
  * extra    u16 length | expires? | fields of newer versions of quartet, which older versions keep unchanged
  * expires  u8 1 | u8 8 | f64 wall time in ms
- * vector   u16 count | (text8 origin | f64 stamp)*; in deps with the names of dependence.ts
+ * vector   u16 count | (text8 origin | f64 stamp)*; for the names in deps, see dependence.ts
  * text8    u8 length | ASCII
  * ```
  * Numbers are big-endian.
@@ -78,16 +78,16 @@ export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuff
   return smallCopy(bytes, 0, at);
 }
 
-/** Decodes a record. Requires: bytes of `encodeRecord`, guaranteed by the engine's checksums. */
+/** Decodes a record. Requires: the bytes come from `encodeRecord`, which the engine's checksums ensure. */
 export function decodeRecord(bytes: Uint8Array): Version[] {
-  assert(bytes[0] === FORMAT, () => `record format ${bytes[0]}`);
+  assert(bytes[0] === FORMAT, () => `unknown record format ${bytes[0]}`);
   const single = bytes[1] === 1 ? decodePlain(bytes) : undefined;
   return single === undefined ? decodeVersions(bytes, { isOutline: false }) : [single];
 }
 
 /** Decodes a record without `deps`, and with "" in place of each value. Faster for large values. */
 export function decodeOutline(bytes: Uint8Array): Version[] {
-  assert(bytes[0] === FORMAT, () => `record format ${bytes[0]}`);
+  assert(bytes[0] === FORMAT, () => `unknown record format ${bytes[0]}`);
   return decodeVersions(bytes, { isOutline: true });
 }
 
@@ -98,7 +98,7 @@ function decodeVersions(bytes: Uint8Array, { isOutline }: { readonly isOutline: 
   const count = bytes[1]!;
   for (let i = 0; count === 0 ? at < bytes.length : i < count; i++) {
     const flags = bytes[at++]!;
-    assert(flags <= (TOMBSTONE | EXTRA), () => `record flags ${flags}`);
+    assert(flags <= (TOMBSTONE | EXTRA), () => `unknown record flags ${flags}`);
     const stamp = view.getFloat64(at);
     const origin = originAt(bytes, at + 8);
     const seen = vector(bytes, view, at + 9 + origin.length);
@@ -124,8 +124,8 @@ function decodeVersions(bytes: Uint8Array, { isOutline }: { readonly isOutline: 
 }
 
 /**
- * Decodes the most common record: one version without vectors or extra fields; undefined for others. Creates
- * no `DataView`, which would be slow.
+ * Decodes the most common kind of record: one version without vectors or extra fields. Returns undefined for
+ * any other record. Avoids creating a `DataView`, which would be slow.
  */
 function decodePlain(bytes: Uint8Array): Version | undefined {
   const flags = bytes[HEADER_BYTES]!;
@@ -215,21 +215,24 @@ export function isSameFirst(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** Whether the records have different versions with the same dot, because a disk lost data (HAZARD H6). */
+/**
+ * Whether the records have different versions with the same origin and stamp, which can happen after a disk
+ * loses data (HAZARD H6).
+ */
 export function hasOtherTwin(a: Uint8Array, b: Uint8Array): boolean {
   if (areSingles(a, b) && (!isSameFirst(a, b) || equalBytes(a, b))) return false;
   const others = decodeRecord(b);
   return decodeRecord(a).some((version) => {
     const twin = others.find((other) => compareVersions(version, other) === 0);
     if (twin === undefined || equalBytes(encodeRecord([version]), encodeRecord([twin]))) return false;
-    // The value of one copy has expired, and was removed.
+    // The versions may differ only because one replica has already removed the expired value.
     const isExpiry = version.expires !== undefined && version.expires === twin.expires &&
       (version.value === undefined || twin.value === undefined);
     return !isExpiry;
   });
 }
 
-/** The dot of the first version of a record. */
+/** The dot (stamp and origin) of the first version of a record. */
 export function firstDot(record: Uint8Array): { readonly stamp: number; readonly origin: Origin } {
   return { stamp: firstStamp(record), origin: originAt(record, FIRST_ORIGIN) };
 }

@@ -12,7 +12,7 @@ export type Held = readonly Version[];
 
 /** The rule for concurrent versions. */
 export interface Resolution {
-  /** True: keep all concurrent versions. False: keep only the greatest (the last write wins). */
+  /** Whether to keep all concurrent versions. If false, only the greatest is kept (the last write wins). */
   readonly siblings: boolean;
 }
 
@@ -37,11 +37,12 @@ export function winner(held: Held): Version | undefined {
 }
 
 /**
- * Chooses between two versions with the same dot: the version with the greater bytes wins on every replica.
+ * Chooses between two versions with the same origin and stamp: the version whose encoding sorts last wins on
+ * every replica.
  *
- * Such versions differ if the value has expired on one replica and was removed there. The version without
- * the value has the greater bytes. The versions also differ if a disk lost data and the replica used the dot
- * again (HAZARD H6). Then a replica that receives both usually logs an error.
+ * Such versions differ if one replica has removed the expired value; the version without the value sorts
+ * last. They also differ if a disk lost data and the replica reused a stamp (HAZARD H6). In that case, a
+ * replica that receives both usually logs an error.
  */
 function settleEqualDots(a: Version, b: Version): Version {
   // Compares the values before encoding. Why: the values are almost always equal, and encoding a large value

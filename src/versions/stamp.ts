@@ -1,6 +1,6 @@
 /**
- * Stamps: times of a hybrid logical clock, each stored as one safe integer (Kulkarni et al., "Logical
- * Physical Clocks", 2014).
+ * Stamps are the timestamps of a hybrid logical clock, each stored as one safe integer (Kulkarni et al.,
+ * "Logical Physical Clocks", 2014).
  * @module
  */
 
@@ -20,10 +20,13 @@ export function wallMsOf(stamp: Stamp): number {
   return Math.floor(stamp / LOGICAL_STEPS);
 }
 
-/** Stamps from outside must be below this (the year 2105), so that a clock can always advance past them. */
+/**
+ * Stamps in untrusted input must be below this limit (the year 2105), so that a clock can always advance past
+ * them.
+ */
 export const STAMP_MAX = Number.MAX_SAFE_INTEGER - 2 ** 48;
 
-/** Whether a value from outside is a valid stamp. */
+/** Whether an untrusted value is a valid stamp. */
 export function isStamp(value: unknown): value is Stamp {
   return typeof value === "number" && Number.isSafeInteger(value) && value > 0 && value < STAMP_MAX;
 }

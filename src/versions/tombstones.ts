@@ -4,17 +4,19 @@ import { type Stamp, stampOf } from "./stamp.ts";
 import type { Version } from "./version.ts";
 
 /**
- * The least `stamp` with which `withoutTombstones` removes a tombstone. For an expired value the result is at
- * least the expiry time. Why: the version's stamp may be old, and replicas whose clocks are behind would
- * still show the value.
+ * The smallest `stamp` at which `withoutTombstones` removes this tombstone. For an expired value, the result
+ * is at least the expiry time. Why: the version's stamp may be old, and replicas whose clocks are behind
+ * would still show the value.
  */
 function removableFrom({ stamp, expires }: Version): Stamp {
   return expires === undefined ? stamp : Math.max(stamp, stampOf(expires));
 }
 
-/** The stamp at which the first tombstone of a record becomes removable; undefined if it has none. */
+/**
+ * The earliest stamp at which a tombstone in the record can be removed; undefined if it has no tombstones.
+ */
 export function oldestTombstone(record: Uint8Array): Stamp | undefined {
-  // A fast path: most records have one version, and this runs for each write.
+  // A fast path: most records have one version, and this function runs for every write.
   if (record[1] === 1 && hasValue(record)) return undefined;
   if (!mayExpire(record)) return firstDot(record).stamp;
   const tombstones = decodeOutline(record).filter(({ value }) => value === undefined);

@@ -18,15 +18,15 @@ export type Vector = Readonly<Record<Origin, Stamp>>;
 
 /** One write. Wire format: only append. */
 export interface Version {
-  /** Origin and stamp are the dot, which identifies this write of the key. */
+  /** The origin and the stamp form the dot, which uniquely identifies this write of the key. */
   readonly stamp: Stamp;
   readonly origin: Origin;
   /** The value; absent in a tombstone. */
   readonly value?: string;
   /**
-   * The dots of this key that the writer had seen. Only this field decides whether a version descends from
-   * another. Unless entries were dropped (`clockEntriesMax`), the vector also covers the `seen` of each
-   * version that it covers.
+   * The earlier writes of this key that the writer had seen. Only this field decides whether a version
+   * descends from another. The vector is transitive unless entries were dropped (`clockEntriesMax`): if it
+   * covers a version, it also covers that version's `seen`.
    */
   readonly seen?: Vector;
   /**
@@ -36,10 +36,10 @@ export interface Version {
   readonly deps?: Vector;
   /**
    * The wall-clock time in milliseconds at which the value expires; absent if it never does. In eventual
-   * keyspaces the version is a delete from then on, and keeps the field when its value is removed.
+   * keyspaces, an expired version counts as a delete, and keeps this field after its value is removed.
    */
   readonly expires?: number;
-  /** Fields of the stored record that this version of the program does not know and keeps unchanged. */
+  /** Fields of the stored record that this build does not recognise. They are preserved unchanged. */
   readonly extra?: ByteString;
 }
 
@@ -53,12 +53,12 @@ export function originOf(replicaId: string, epoch: string): Origin {
   return origin;
 }
 
-/** Whether a value from outside is a valid origin. */
+/** Whether an untrusted value is a valid origin. */
 export function isOrigin(value: unknown): value is Origin {
   return typeof value === "string" && ORIGIN.test(value);
 }
 
-/** Whether a value from outside is a valid name in the vector of a session. */
+/** Whether an untrusted value is a valid entry name in a session's vector clock. */
 export function isDependence(value: unknown): value is string {
   return typeof value === "string" && DEPENDENCE.test(value);
 }
@@ -108,7 +108,7 @@ export function contextOf(versions: readonly Version[]): Vector {
   return context;
 }
 
-/** Maximum number of entries in a vector from outside. */
+/** Maximum number of entries in a vector from untrusted input. */
 const VECTOR_ENTRIES_MAX = 1024;
 
 /**
@@ -124,7 +124,7 @@ export function parseVector(value: unknown, isName: (name: unknown) => boolean):
   return value as Vector;
 }
 
-/** Whether a value from outside is a valid expiry time. */
+/** Whether an untrusted value is a valid expiry time. */
 export function isExpiryTime(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) > 0;
 }

@@ -1,25 +1,27 @@
 /**
- * Requests that wait while one replica replaces another in the same process. Clients stay connected, and
- * usually notice only a delay.
+ * Holds client requests while the process replaces its replica with a new instance. Clients stay connected,
+ * and usually notice only a delay.
  * @module
  */
 import { REQUEST_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
 import { isAboutConfig, type Request } from "../../protocol/request.ts";
 
-/** Requests that a replica answers even while others wait, because operators need them. */
+/**
+ * Operations that a running replica answers even while other requests are held, because operators need them.
+ */
 const URGENT: readonly string[] = ["status", "fault"];
 
 /** The waiting requests of all clients. */
 export class HeldRequests {
   /**
-   * `held`: a replica runs, but most new requests wait. `none`: no replica runs. Then only requests about the
-   * configuration are answered, by the process itself.
+   * In state `held`, a replica is running, but most new requests wait. In state `none`, no replica is
+   * running, and the process itself answers only requests about the configuration.
    */
   #state: "serving" | "held" | "none" = "serving";
   readonly #waiting: (() => void)[] = [];
   /** The approximate size of the waiting requests. */
   #chars = 0;
-  /** The time at which requests stop waiting for `release`, if a replica runs then. */
+  /** The time at which held requests start even without `release`, provided that a replica is running. */
   #endMs = Infinity;
 
   /** Whether a request must wait. If so, `start` runs later, or `refuse` runs now if the queue is full. */
@@ -35,24 +37,24 @@ export class HeldRequests {
     return true;
   }
 
-  /** Makes most new requests wait until `release`, or until `endMs` if a replica runs then. */
+  /** Holds most new requests until `release`, or until `endMs` has passed and a replica is running. */
   hold(endMs: number): void {
     this.#endMs = endMs;
     if (this.#state === "serving") this.#state = "held";
   }
 
-  /** Called when the replica ends. */
+  /** Called when the replica stops. */
   onLeft(): void {
     this.#state = "none";
   }
 
-  /** Called when another replica has started. Requests still wait until `release`, or until `endMs`. */
+  /** Called when the new replica instance has started. Requests still wait until `release` or `endMs`. */
   onBegun(endMs: number): void {
     this.#state = "held";
     this.#endMs = endMs;
   }
 
-  /** Starts the waiting requests when their time limit has passed, if a replica runs. */
+  /** Starts the held requests if their time limit has passed and a replica is running. */
   sweep(nowMs: number): void {
     if (this.#state === "held" && nowMs >= this.#endMs) this.release();
   }
@@ -66,7 +68,7 @@ export class HeldRequests {
   }
 }
 
-/** The memory of a request, in addition to its values. */
+/** The estimated memory overhead of a request, excluding its values. */
 const REQUEST_CHARS = 1024;
 
 function charsOf(request: Request): number {

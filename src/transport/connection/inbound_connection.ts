@@ -61,7 +61,7 @@ export interface InboundContext {
 
 /** Timeout for the hello if the cluster has a secret, and for a peer that an injected fault cuts off. */
 const HELLO_TIMEOUT_MS = 10_000;
-/** Timeout for a connection beyond the limit. A peer must send its hello in this time. */
+/** Timeout for a connection beyond the connection limit. A peer must send its hello within this time. */
 const PEER_HELLO_TIMEOUT_MS = 1000;
 /** Timeout for the other side to read output, or to continue an incomplete line. */
 const STALL_MS = 30_000;
@@ -70,7 +70,7 @@ const FINISH_TIMEOUT_MS = 2_000;
 /** Timeout for the other side to close the connection while the replica is stopping. */
 const DRAIN_TIMEOUT_MS = 100;
 const READ_BYTES_MAX = 64 * 1024;
-/** A paused replica reads no more from a client whose waiting lines have more characters than this. */
+/** A paused replica stops reading from a client once more than this many characters are queued. */
 const PARKED_CHARS_MAX = 64 * 1024;
 
 /** One accepted connection. */
@@ -81,7 +81,7 @@ export class InboundConnection {
   /** The identity of the replica that accepted the connection. */
   readonly #self: Self;
   readonly #from: string;
-  /** The other side: `unknown` until its first line, `unheard` for a peer that an injected fault cuts off. */
+  /** The remote side's role: `unknown` before its first line, `unheard` if an injected fault blocks it. */
   #role: "unknown" | "client" | "peer" | "unheard" = "unknown";
   #peerId: ReplicaId = "";
   /** Length of a line that was read but must wait, in characters. */
@@ -89,17 +89,17 @@ export class InboundConnection {
   /** Invariant: the sum of all `onHeld` calls; 0 for a peer, and after the connection is closed. */
   #heldBytes = 0;
   /**
-   * The length of the incomplete line when a sweep last checked it, and the start of its timeout: the last
-   * change of the length, or the last sweep while reading was blocked.
+   * The length of the incomplete line at the last sweep, and the start of its timeout. The timeout restarts
+   * when the length changes, and at each sweep while reading is blocked.
    */
   #begunBytes = 0;
   #begunMs = 0;
   #deadlineMs = Infinity;
   #hasAsked = false;
-  /** The failure for clients that request more than the status. Set only beyond the connection limit. */
+  /** The failure for any client request except `status`. Set only beyond the connection limit. */
   #refusal: Failure | undefined;
   #waiters: (() => void)[] = [];
-  /** Lines of a client that wait until the pause of the replica ends, and their length in characters. */
+  /** Client lines that are queued while the replica is paused, and their total length in characters. */
   #parked: Line[] = [];
   #parkedChars = 0;
   readonly #requests: RequestQueue;
@@ -159,7 +159,7 @@ export class InboundConnection {
     return !this.#hasAsked && (this.#role === "unknown" || this.#role === "client");
   }
 
-  /** Whether the connection is closed here, but still open in the operating system. */
+  /** Whether the connection was closed, but the operating system still holds its socket. */
   get isLingering(): boolean {
     return this.#channel.isLingering;
   }
@@ -172,7 +172,7 @@ export class InboundConnection {
       const { lines, state } = await this.#channel.read();
       if (state === "lost") return;
       if (this.#role !== "peer") this.#account();
-      // The end of input is no sign of life. Why: the kernel also closes the sockets of a crashed peer.
+      // EOF does not show that the peer is alive. Why: the kernel also closes a crashed peer's sockets.
       else if (state === "open" || lines.length > 0) this.#context.onHeard(this.#peerId);
       for (let i = 0; i < lines.length; i++) {
         const line = lines[i]!;
@@ -201,7 +201,7 @@ export class InboundConnection {
     await this.run();
   }
 
-  /** Queues the answer to a request of `onRequest`. Returns its length, or 0 if the connection is closed. */
+  /** Queues the answer to a request. Returns the answer's length, or 0 if the connection is closed. */
   reply(id: WireId, result: Result<Reply, Failure>, share: Share = { isWatch: false, weight: 1 }): number {
     const { outbox, isClosed } = this.#channel;
     const line = isClosed ? "" : encodeReply(id, isTooMuch(result, outbox.chars) ? OVERLOADED : result);
@@ -228,8 +228,8 @@ export class InboundConnection {
   }
 
   /**
-   * Prepares for a stop: answers requests in flight, ends the output, and waits for the client to close. The
-   * last line tells a client that its later requests had no effect.
+   * Prepares for shutdown: answers requests in flight, ends the output, and waits for the client to close.
+   * The last line tells a client that its later requests had no effect.
    */
   async drain(): Promise<void> {
     for (const { id } of this.#requests.clear()) this.#answerNow(id, STOPPING);
@@ -242,7 +242,7 @@ export class InboundConnection {
     while (!this.#channel.isClosed) await this.#changed();
   }
 
-  /** Applies changed faults, and handles the lines that arrived during a pause if the pause has ended. */
+  /** Applies changes to injected faults. If a pause has ended, handles the lines that were queued. */
   obstruct(): void {
     const { faults } = this.#context;
     if (faults === undefined) return;
@@ -259,8 +259,8 @@ export class InboundConnection {
   }
 
   /**
-   * Closes the connection immediately. The failure may not arrive, and is not definite if requests are in
-   * flight.
+   * Closes the connection immediately. `failure` may not reach the client, and is marked as not definite if
+   * requests are in flight.
    */
   evict(failure: Failure): void {
     const isDefinite = this.#requests.inFlightCount === 0;
@@ -282,7 +282,7 @@ export class InboundConnection {
       if (this.#refusal !== undefined && this.#peerId === "") this.#answerNow(null, this.#refusal);
       this.#channel.close("timeout");
     }
-    if (this.#channel.stalledMs(nowMs) >= STALL_MS) this.#channel.close("the other side reads no output");
+    if (this.#channel.stalledMs(nowMs) >= STALL_MS) this.#channel.close("the other side stopped reading");
     if (this.#isBlocked) this.#begunMs = nowMs;
     else this.#watchBegunLine(nowMs);
   }
@@ -292,8 +292,8 @@ export class InboundConnection {
     if (begunBytes === 0 || begunBytes !== this.#begunBytes) {
       this.#begunBytes = begunBytes;
       this.#begunMs = nowMs;
-      // Sends an empty line to show the peer that its bytes arrive. Why: a long line may take longer than the
-      // peer waits for a response.
+      // Sends an empty line to tell the peer that its bytes are arriving. Why: receiving a long line may take
+      // longer than the peer's response timeout.
       if (this.#role === "peer" && begunBytes > 0 && isDrained) {
         this.#channel.outbox.pushLine("");
         this.#channel.flush();
@@ -310,7 +310,7 @@ export class InboundConnection {
     return this.#requests.isWaiting || this.#parkedChars > PARKED_CHARS_MAX || this.#requests.isFull;
   }
 
-  /** Waits until `next` may be handled. Only this line counts as held; the read buffer limits the rest. */
+  /** Waits until `next` may be handled. Only `next` counts as held memory; the read buffer caps the rest. */
   async #unblocked(next: Line): Promise<void> {
     this.#unseenChars = next?.length ?? 0;
     this.#account();
@@ -319,7 +319,7 @@ export class InboundConnection {
     this.#account();
   }
 
-  /** Reports changes to the memory held. A peer counts as 0, because `PEER_QUEUE_BYTES_MAX` limits it. */
+  /** Reports changes in held memory. Peers count as 0, because `PEER_QUEUE_BYTES_MAX` bounds their queues. */
   #account(): void {
     const isCounted = this.#role !== "peer" && !this.#channel.isClosed;
     const heldBytes = isCounted ? this.#channel.heldBytes + this.#waitingChars : 0;
@@ -329,7 +329,7 @@ export class InboundConnection {
     this.#context.onHeld(grownBytes);
   }
 
-  /** Length of all lines that may have requests that have not started, in characters. */
+  /** The total length in characters of the lines whose requests may not have started yet. */
   get #waitingChars(): number {
     return this.#unseenChars + this.#parkedChars + this.#requests.chars;
   }
@@ -374,8 +374,8 @@ export class InboundConnection {
       };
     }
     const requests = parseRequestLine(line);
-    // A malformed first line closes the connection. Why: a web page can make a browser send any second line
-    // here, but never a first line that is JSON.
+    // A malformed first line closes the connection. Why: a web page can make a browser send arbitrary lines
+    // to this port, but the first line of an HTTP request is never JSON.
     if (!requests.ok) return requests.failure;
     this.#role = "client";
     this.#onRequestLine(line);
@@ -389,7 +389,7 @@ export class InboundConnection {
     if (!welcome.ok) return this.#refused(welcome.failure);
     if (hello.value.role === "peer" && this.#context.peerRefusal) return this.#context.peerRefusal;
     if (hello.value.role === "peer" && isSilent(this.#context.faults?.obstacleTo(hello.value.id))) {
-      // Sends no reply. Why: a real fault would prevent the connection. The peer will dial again.
+      // Sends no reply. Why: a real network fault would have blocked the connection. The peer will redial.
       this.#role = "unheard";
       this.#deadlineMs = this.#context.nowMs() + HELLO_TIMEOUT_MS;
       return undefined;

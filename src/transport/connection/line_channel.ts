@@ -25,9 +25,9 @@ export interface ChannelOptions {
   readonly lineBytesMax: number;
   /** Size limit of the read buffer. The buffer starts small and grows when reads fill it. */
   readonly readBytesMax: number;
-  /** Shares the turns for long output with other connections. If absent, output never waits for others. */
+  /** Schedules large writes fairly among connections. If absent, writes never wait for other connections. */
   readonly outputTurns?: OutputTurns;
-  /** Called when output was written or obstructed, or when the connection was closed. */
+  /** Called when output was written, when an injected fault held or dropped output, or on close. */
   onChange(): void;
   /** Stops the replica after a bug. */
   halt(cause: unknown): void;
@@ -37,13 +37,13 @@ const encoder = new TextEncoder();
 const READ_BYTES_MIN = 2 * 1024;
 const WRITE_BYTES_MIN = 2 * 1024;
 /**
- * Longer output is encoded and written in pieces, so that long texts need no large buffers. A piece has room
- * for hundreds of small answers, because each write costs as much as several requests.
+ * Longer output is encoded and written in chunks, so that it needs no large buffer. A chunk has room for
+ * hundreds of small answers, because each write costs as much as several requests.
  */
 const WRITE_BYTES_MAX = 128 * 1024;
 /** Limit on the input that is discarded after the last answer. More input closes the connection. */
 const DISCARD_BYTES_MAX = 16 * 1024 * 1024;
-/** Limit on the input that an injected fault holds. The rest stays in the socket buffer. */
+/** Limit on the input that an injected fault can hold back. The rest stays in the socket buffer. */
 const OBSTRUCTED_CHARS_MAX = 4 * 1024 * 1024;
 const NOTHING = new Uint8Array(0);
 const LOST: Input = { lines: [], state: "lost" };
@@ -69,7 +69,7 @@ export class LineChannel {
   #hasProgress = true;
   #progressMs = 0;
   #lossReason = "";
-  /** The reason for the loss of the connection, while an injected fault hides the loss. */
+  /** Why the connection was lost, if an injected fault currently hides the loss. */
   #hiddenLoss = "";
   /** Whether input is discarded, and the number of bytes discarded. */
   #isDiscarding = false;
@@ -77,8 +77,8 @@ export class LineChannel {
   /** Injected faults. Undefined if there are none, so that normal connections have no extra cost. */
   #obstruction: Obstruction | undefined;
   /**
-   * Whether a call of `read` is waiting. Used only with injected faults, because input is then read even
-   * without such a call.
+   * Whether a call to `read` is waiting. Used only with injected faults, because the socket is then read even
+   * if no call is waiting.
    */
   #isAwaited = false;
   /** Resolves the waiting call of `read`. */
@@ -118,7 +118,7 @@ export class LineChannel {
     this.outbox = new Outbox(options.lineBytesMax);
   }
 
-  /** Changes the limit on input lines. */
+  /** Changes the maximum length of an input line. */
   limitInput(lineBytesMax: number): void {
     this.#splitter.limit(lineBytesMax);
   }
@@ -139,7 +139,7 @@ export class LineChannel {
   }
 
   /**
-   * Whether the socket is closed here, but still open in the operating system.
+   * Whether the socket was closed by this process, but is still open in the operating system.
    *
    * Why: in Deno 2.8 a pending read or write keeps the socket open until the other side reads, sends or
    * closes.
@@ -196,8 +196,8 @@ export class LineChannel {
   }
 
   /**
-   * The time for which the other side has read no output, accurate only to the interval between calls. Why:
-   * reading the clock for every write would cost too much.
+   * How long the other side has read no output, accurate only to the interval between calls. Why: reading the
+   * clock for every write would cost too much.
    */
   stalledMs(nowMs: number): number {
     if (this.#hasProgress || this.#writing === undefined) this.#progressMs = nowMs;
@@ -208,7 +208,8 @@ export class LineChannel {
   }
 
   /**
-   * Ends the output. The other side sees the end after all output. Requires: all output is written.
+   * Half-closes the connection, so that the other side reads EOF after all output. Requires: all output is
+   * written.
    *
    * Call this method before `close`, and continue to read until the other side closes too. Why: closing a
    * socket with unread input resets the connection, and the last answers can be lost.
@@ -222,8 +223,8 @@ export class LineChannel {
   }
 
   /**
-   * Ends the output and discards input until the other side closes, or has sent too much. Requires: all
-   * output is written, and no `read` is waiting.
+   * Half-closes the connection, and discards input until the other side closes or `DISCARD_BYTES_MAX` is
+   * reached. Requires: all output is written, and no `read` is waiting.
    */
   async finish(): Promise<void> {
     await this.endOutput();
@@ -310,8 +311,8 @@ export class LineChannel {
     const hasRoom = obstruction.takesInput && obstruction.inputChars < OBSTRUCTED_CHARS_MAX;
     if (!this.#isReading && this.#hiddenLoss === "" && hasRoom) this.#startRead();
     obstruction.arm();
-    // The obstruction stays while a socket read is pending and no `read` call waits. Why: the input of that
-    // socket read would be lost.
+    // The obstruction is kept while a socket read is pending and no `read` call is waiting. Why: otherwise
+    // the input of that socket read would be lost.
     if (obstruction.isOver && (this.#isAwaited || !this.#isReading)) this.#obstruction = undefined;
   }
 
@@ -320,7 +321,7 @@ export class LineChannel {
     this.#socket.write(bytes).then(this.#onWritten, this.#onWriteLost);
   }
 
-  /** Writes the rest of the text, and then the output queued since. */
+  /** Writes the rest of the text, and then any output that was queued in the meantime. */
   #afterWrite(count: number): void {
     try {
       this.#hasProgress = true;
@@ -337,7 +338,7 @@ export class LineChannel {
     }
   }
 
-  /** Writes the next piece of the text when it is this connection's turn. */
+  /** Writes the next chunk of the text when `outputTurns` schedules this connection. */
   #continue(): void {
     const { outputTurns } = this.#options;
     if (outputTurns === undefined) return this.#write(this.#encodeMore());
@@ -346,7 +347,7 @@ export class LineChannel {
     outputTurns.next(WRITE_BYTES_MAX, () => this.#isClosed || this.#write(this.#encodeMore()));
   }
 
-  /** Encodes as much of the text as the buffer can take. The encoder never divides a surrogate pair. */
+  /** Encodes as much of the text as fits in the buffer. The encoder never splits a surrogate pair. */
   #encodeMore(): Uint8Array {
     const piece = this.#text.slice(0, WRITE_BYTES_MAX);
     const bytesMax = Math.min(WRITE_BYTES_MAX, BYTES_PER_UNIT_MAX * piece.length);

@@ -54,7 +54,7 @@ export class Obstruction {
   #outputChars = 0;
   #cancelTimer: () => void = () => {};
 
-  /** Calls `onDue` when lines are due. With `hidesEnd`, faults that stop input also hide the end of input. */
+  /** Calls `onDue` when delayed lines are due. With `hidesEnd`, faults that block input also hide EOF. */
   constructor(
     faults: Pick<LineFaults, "nowMs" | "after">,
     { hidesEnd, onDue }: { readonly hidesEnd: boolean; readonly onDue: () => void },
@@ -64,7 +64,9 @@ export class Obstruction {
     this.#onDue = onDue;
   }
 
-  /** Replaces the fault. Cuts and delays also apply to the waiting lines, but random losses do not. */
+  /**
+   * Replaces the fault. A cut or a delay also applies to lines that are already queued; random loss does not.
+   */
   change(obstacle: Obstacle | undefined): void {
     this.#obstacle = obstacle;
     if (obstacle?.cutsIn) this.#input = this.#input.filter(({ what }) => what.state !== "open");
@@ -114,7 +116,7 @@ export class Obstruction {
     this.#inputChars += charsOf(input);
   }
 
-  /** The next input that is due. */
+  /** Removes and returns the next input whose delay has passed, if any. */
   takeInput(): Input | undefined {
     const first = this.#input[0];
     if (first === undefined || this.#inputDueMs(first) > this.#faults.nowMs()) return undefined;
@@ -136,7 +138,7 @@ export class Obstruction {
     this.#outputChars += kept.length;
   }
 
-  /** All output that is due, as one text. */
+  /** Removes and returns all output whose delay has passed, as one string. */
   takeOutput(): string {
     let text = "";
     const nowMs = this.#faults.nowMs();

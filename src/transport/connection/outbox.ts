@@ -1,4 +1,7 @@
-/** The output queue of one connection: whole lines, and messages that share lines. @module */
+/**
+ * The output queue of one connection. Holds complete lines, and messages that are batched into lines.
+ * @module
+ */
 import { PEER_QUEUE_BYTES_MAX, PEER_QUEUE_BYTES_SMALL, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import { joinMessages } from "../codec/message.ts";
 
@@ -14,12 +17,14 @@ export class Outbox {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Number of characters that are queued or being written. Text that is not ASCII has more bytes. */
+  /**
+   * Number of characters that are queued or being written. Non-ASCII text takes more bytes than characters.
+   */
   get chars(): number {
     return this.#waitingChars + this.#takenChars;
   }
 
-  /** Whether the queue has no room for a message. An empty queue has room for the largest value. */
+  /** Whether the queue has no room for a message. An empty queue accepts a message of any size. */
   isTooFull(encoded: string): boolean {
     const chars = this.chars;
     if (chars === 0) return false;
@@ -41,7 +46,8 @@ export class Outbox {
   }
 
   /**
-   * Takes the whole queue as text to write, which may be empty. The text counts in `chars` until `onWritten`.
+   * Empties the queue and returns its content, which may be an empty string. The text still counts towards
+   * `chars` until `onWritten` is called.
    */
   take(): string {
     if (this.#waitingChars === 0) return "";
@@ -67,12 +73,12 @@ export class Outbox {
     this.#takenChars = 0;
   }
 
-  /** Records that `chars` characters of the taken text are not written yet. */
+  /** Records that `chars` characters of the text that `take` returned are not written yet. */
   onHeld(chars: number): void {
     this.#takenChars = chars;
   }
 
-  /** Records that the taken text is written. */
+  /** Records that the text that `take` returned has been written. */
   onWritten(): void {
     this.#takenChars = 0;
   }

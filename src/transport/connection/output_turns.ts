@@ -1,16 +1,16 @@
 /**
- * Spreads large output over several turns of the event loop. The output is written in pieces, and each turn
- * has a limit.
+ * Spreads large output over several turns of the event loop. The output is written in chunks, with a limit on
+ * the bytes per turn.
  *
  * Why: Deno seldom polls for new input while sockets accept output. With 40 clients that read large answers,
  * other clients would wait for seconds.
  * @module
  */
 
-/** Limit on the bytes of one turn. Writing them takes a few milliseconds. */
+/** Maximum bytes written per turn of the event loop. Writing them takes a few milliseconds. */
 const TURN_BYTES_MAX = 512 * 1024;
 
-/** Decides when each connection sends its next piece of output. */
+/** Decides when each connection sends its next chunk of output. */
 export class OutputTurns {
   readonly #nextTurn: (wake: () => void) => void;
   /** Invariant: if this queue is not empty, another turn is scheduled. */
@@ -22,7 +22,9 @@ export class OutputTurns {
     this.#nextTurn = nextTurn;
   }
 
-  /** Calls `send` when a piece of this size may be sent: now, or in a later turn. */
+  /**
+   * Calls `send` when a chunk of this size may be sent: immediately, or in a later turn of the event loop.
+   */
   next(bytes: number, send: () => void): void {
     if (this.#waiting.length === 0 && this.#turnBytes < TURN_BYTES_MAX) {
       this.#turnBytes += bytes;

@@ -6,8 +6,8 @@ import type { Reply } from "../../protocol/reply.ts";
 import { isRead } from "../codec/forward.ts";
 
 /**
- * The answer to a client that does not read its answers. The failure is definite, because only reads receive
- * it.
+ * The answer to a client that does not read its answers. The failure is definite, because it replaces only
+ * the answers to read requests.
  */
 export const OVERLOADED: Result<Reply, Failure> = fail({
   code: "overloaded",
@@ -15,14 +15,14 @@ export const OVERLOADED: Result<Reply, Failure> = fail({
     "read them, and request fewer large values at a time",
 });
 
-/** The failure for requests that are not started because the replica stops. */
+/** The failure for requests that are not started because the replica is shutting down. */
 export const STOPPING: Failure = {
   code: "unavailable",
   message: "this replica is stopping; use another replica",
   elsewhere: true,
 };
 
-/** The failure for peers whose connection is older than the running replica. */
+/** The failure for a peer whose connection was accepted before the replica was reconfigured. */
 export const CHANGED: Failure = {
   code: "unavailable",
   message: "this replica has just changed its configuration; connect again",
@@ -31,7 +31,7 @@ export const CHANGED: Failure = {
 /** The failure for requests that do not fit in the queue while a replica is replaced. */
 export const HELD_TOO_MANY: Failure = {
   code: "overloaded",
-  message: "this replica is changing its configuration, and too many requests already wait; try again",
+  message: "this replica is changing its configuration, and too many requests are already waiting; try again",
 };
 
 /** Whether an answer with values must be replaced by `OVERLOADED`, because the client reads too slowly. */

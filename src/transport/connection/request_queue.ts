@@ -1,5 +1,6 @@
 /**
- * Holds the requests of one client until the client's turn comes, and until the client reads its answers.
+ * Queues the requests of one client. A request waits while other clients are served, and while the client has
+ * too many unread answers.
  * @module
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
@@ -8,10 +9,10 @@ import type { Request } from "../../protocol/request.ts";
 import type { ParsedRequest } from "../codec/request.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "./answer_turns.ts";
 
-/** Limit on the requests in flight, at most until the first answer shows how large the answers are. */
+/** Limit on a new client's requests in flight. It is lifted by the first answer or by `sweep`. */
 const FIRST_REQUESTS_MAX = 16;
 
-/** The share of a request in the limits of its connection. */
+/** How a request counts towards the limits of its connection. */
 export interface Share {
   readonly isWatch: boolean;
   /** The result of `weightOf`. */
@@ -44,7 +45,7 @@ export class RequestQueue {
   #weight = 0;
   /** The number of watches in flight. Their answers are usually small and come much later. */
   #watchCount = 0;
-  /** Whether this client waits for its turn. */
+  /** Whether this client is queued in the scheduler (`AnswerTurns`). */
   #isInLine = false;
   #expected: Expected;
   readonly #onTurn = (expected: Expected): boolean => {
@@ -69,14 +70,14 @@ export class RequestQueue {
     return this.#inFlightCount;
   }
 
-  /** Whether requests wait. */
+  /** Whether any requests are waiting. */
   get isWaiting(): boolean {
     return this.#waiting.length > 0;
   }
 
   /**
-   * Whether this client has reached its limits, counting expected answers too. Why: the client may not read
-   * those answers.
+   * Whether this client has reached its limits. The expected answers to requests in flight count too. Why:
+   * the client may never read those answers.
    */
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
@@ -111,9 +112,9 @@ export class RequestQueue {
   }
 
   /**
-   * Lifts the limit on the first requests if none is answered yet, and returns whether the limit was lifted.
-   * Called at intervals. Why: requests that are still in flight wait for other replicas, and cost little
-   * here.
+   * Called periodically. Lifts `FIRST_REQUESTS_MAX` if no request has been answered yet, and returns whether
+   * it did so. Why: requests that are still in flight are waiting for other replicas, and cost this replica
+   * little.
    */
   sweep(): boolean {
     if (this.#inFlightCount === 0 || this.#expected !== undefined) return false;
@@ -138,7 +139,7 @@ export class RequestQueue {
       this.#weight += weight;
       if (weight > 1) this.#options.turns.charge(weight - 1);
     }
-    // A watch waits for changes, and must not take the turn of other clients meanwhile.
+    // A watch waits for changes, and must not hold up other clients in the meantime.
     const isWatch = parsed.isRequest && parsed.request.op === "watch";
     if (isWatch) {
       this.#watchCount++;
