@@ -1,11 +1,11 @@
 /**
- * Interfaces to the outside world, which `host/` and `sim/` implement, and `Store`, the storage engine as a
- * replica sees it.
+ * The interfaces to the outside world, which `host/` and `sim/` implement. Also defines `Store`, the
+ * replica's interface to the storage engine.
  * @module
  */
 import type { ByteString } from "./base/bytes.ts";
 
-/** The time of one turn: monotonic for deadlines, wall clock (since 1970) for stamps. */
+/** The current time: monotonic time for deadlines, and Unix wall-clock time for stamps. */
 export interface Now {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -26,7 +26,7 @@ export interface Log {
 /** Severity, lowest first. */
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
-/** The disk has no room for an operation, which may be retried. */
+/** Thrown when the disk is full. The operation may be retried. */
 export class DiskFullError extends Error {
   override readonly name = "DiskFullError";
 }
@@ -43,7 +43,10 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /** Makes creations, removals and renames durable. */
   syncDirectory(): Promise<void>;
-  /** Locks this directory for this process, with the file `name`. False if another process has the lock. */
+  /**
+   * Locks the directory for this process, using the lock file `name`. False if another process holds the
+   * lock.
+   */
   lock(name: string): Promise<boolean>;
   /**
    * Waits for `ms` milliseconds (default 0), so that other events can be handled. Long tasks call this method
@@ -85,7 +88,7 @@ export interface StoreChange {
   readonly new: Uint8Array | undefined;
 }
 
-/** The result of some writes. */
+/** The result of one call to `Store.apply`. */
 export type StoreResult =
   /** The writes are durable. One change for each write, in the same order. */
   | { readonly kind: "applied"; readonly changes: readonly StoreChange[] }
@@ -93,8 +96,8 @@ export type StoreResult =
   | { readonly kind: "disk_full" };
 
 /**
- * Combines the stored value with a new one; `undefined` removes the key. `store` has all earlier writes. The
- * function must be pure, because log replay repeats the call.
+ * Combines the stored value with a new value. Returning `undefined` removes the key. `store` reflects all
+ * earlier writes. The function must be pure, because WAL replay repeats the call.
  */
 export type Merge = (
   key: ByteString,
@@ -111,14 +114,14 @@ export interface EntryRange extends KeyRange {
   readonly countMax: number;
   readonly bytesMax: number;
   /**
-   * A page also ends after this many deleted keys, even if it is empty, so that the read does not take long.
+   * A page also ends after skipping this many deleted keys, even if it is empty. This limit bounds read time.
    */
   readonly passedMax?: number;
 }
 
 /**
- * Some entries of a store. `more`: the range may have further entries, from `next` on, or after the last
- * entry of this page if `next` is absent.
+ * A page of store entries. If `more` is true, the range may have further entries. They start at `next`, or
+ * after the last entry of this page if `next` is absent.
  */
 export interface EntryPage {
   readonly entries: readonly StoreWrite[];
@@ -145,19 +148,19 @@ export interface StoreView extends StoreReader {
   snapshot(): StoreSnapshot;
 }
 
-/** Changes a derived entry; undefined removes it. */
+/** Writes a derived entry, or removes it if `value` is undefined. */
 export type PutDerived = (key: ByteString, value: Uint8Array | undefined) => void;
 
 /**
- * Data that is derived from the entries of a store, such as a Merkle tree or an index, and stored as further
- * entries. The log does not contain these entries, because replay derives them again.
+ * Data that is derived from the entries of a store, such as a Merkle tree or an index, and stored as
+ * additional entries. The WAL does not contain these entries, because replay recomputes them.
  */
 export interface Derivation {
   /** Whether an entry with this key is derived data. An empty store may have such entries too. */
   isOwn(key: ByteString): boolean;
   /**
-   * Loads derived data. Called during the start, after the tables are opened and before log replay. `store`
-   * stays usable. `isWhole` is false if entries were lost, so that all data must be derived again.
+   * Loads derived data. Called at startup, after the tables are opened and before WAL replay. `store` remains
+   * valid after the call. `isWhole` is false if entries were lost; all derived data must then be rebuilt.
    */
   onOpened(store: StoreReader, state: { readonly isWhole: boolean }): void;
   /** Called when a write changes an entry; `undefined` means that the key has no entry. */
@@ -167,7 +170,7 @@ export interface Derivation {
     held: Uint8Array | undefined,
     put: PutDerived,
   ): void;
-  /** Called after log replay. Derives missing and outdated data again, and yields the changes. */
+  /** Called after WAL replay. Rebuilds missing and outdated derived data, and yields the changes. */
   rebuild(): Iterable<Parameters<PutDerived>>;
   /**
    * Called before a memtable is written to a table. Returns the derived data that is kept in memory, which
@@ -182,7 +185,7 @@ export interface KeyRange {
   readonly end: ByteString;
 }
 
-/** The storage engine, as a runner uses it. */
+/** The write interface of the storage engine. */
 export interface Store {
   /** Queues writes that are stored atomically. Writes apply in the order of the calls. */
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void;
@@ -190,6 +193,6 @@ export interface Store {
   flush(): void;
   /** Whether a commit is running, so that queued writes wait for it. False while `done` callbacks run. */
   readonly isCommitting: boolean;
-  /** Called periodically: seals an idle log, retries after a full disk, checks tables for damage. */
+  /** Called periodically to seal an idle WAL, retry after a full disk, and check tables for corruption. */
   tick(): void;
 }

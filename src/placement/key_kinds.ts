@@ -1,6 +1,6 @@
 /**
- * The kind of each keyspace in a data directory. A replica does not start if the configuration declares
- * another kind, because it could misread the stored data: for example, byte key 7 is not text key "7".
+ * Records the kind of each keyspace in a data directory. A replica refuses to start if the configuration
+ * declares a different kind, because it could misread the stored data: byte key 7 is not text key "7".
  * @module
  */
 import { decodeText, encodeText } from "../base/bytes.ts";
@@ -10,16 +10,17 @@ import type { StoreWrite } from "../ports.ts";
 import { KEYS_KEY } from "./store_keys.ts";
 
 /**
- * The kind of each keyspace, by name. Strong keyspaces have `strong byte` or `strong text`. Eventual
- * keyspaces have `byte` or `text`, with `single` or `siblings`.
+ * The kind of each keyspace, by name. A strong keyspace is `strong byte` or `strong text`. An eventual
+ * keyspace is `byte` or `text`, followed by `single` or `siblings`. Old directories store only `byte` or
+ * `text`, which matches either.
  *
- * The setting `siblings` must not change. Why: with siblings a delete removes only the versions that its
- * writer had read, and without siblings it removes all older versions. After a change deleted values could
- * reappear. Old directories have only `byte` or `text`, which allows both.
+ * The setting `siblings` must not change. Why: with siblings, a delete removes only the versions that its
+ * client had read; without siblings, it removes all older versions. Changing the setting could bring back
+ * deleted values.
  */
 type Kinds = Readonly<Record<string, string>>;
 
-/** The problem if the directory does not match the configuration; otherwise undefined. */
+/** Returns an error message if the stored kinds do not match the configuration; otherwise undefined. */
 export function keysProblem(stored: Uint8Array | undefined, config: ClusterConfig): string | undefined {
   const held = decodeKinds(stored);
   for (const keyspace of config.keyspaces.values()) {
@@ -36,9 +37,9 @@ export function keysProblem(stored: Uint8Array | undefined, config: ClusterConfi
 }
 
 /**
- * The write that records new keyspaces and updates records in the old form; undefined if nothing changes.
- * Keyspaces that the configuration does not declare stay in the record. Requires: the write precedes the data
- * of the new keyspaces.
+ * The write that records the kinds of new keyspaces and upgrades entries in the old format; undefined if
+ * nothing changes. Entries of keyspaces that are no longer configured are kept. Requires: this write is
+ * applied before any data of the new keyspaces.
  */
 export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig): StoreWrite | undefined {
   const held = decodeKinds(stored);
@@ -57,8 +58,8 @@ export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig)
 export type Merged = Pick<KeyspaceConfig, "name" | "mode" | "siblings">;
 
 /**
- * The keyspaces of a data directory, and new ones in `declared`. The stored kind takes precedence. Why: the
- * directory's log may have writes from before a change of the configuration.
+ * The keyspaces recorded in a data directory, plus any new keyspaces in `declared`. The stored kind takes
+ * precedence. Why: the WAL may contain writes from before a configuration change.
  */
 export function keyspacesIn(
   stored: Uint8Array | undefined,
@@ -66,7 +67,7 @@ export function keyspacesIn(
 ): ReadonlyMap<string, Merged> {
   const known = Object.entries(decodeKinds(stored)).map(([name, kind]): [string, Merged] => {
     const words = kind.split(" ");
-    // An old record does not say whether there are siblings.
+    // The old format does not record whether the keyspace has siblings.
     const siblings = words.length === 1 ? declared.get(name)?.siblings === true : words.includes("siblings");
     return [name, { name, mode: words.includes("strong") ? "strong" : "eventual", siblings }];
   });
@@ -83,7 +84,7 @@ function hasOldKind(held: string, { mode, keys }: KeyspaceConfig): boolean {
   return mode === "eventual" && held === keys;
 }
 
-/** The settings of a kind in `cluster.toml`. */
+/** Formats a kind as the corresponding settings in `cluster.toml`. */
 export function settingsOf(kind: string): string {
   const words = kind.split(" ");
   const keys = `keys = "${words.includes("byte") ? "byte" : "text"}"`;

@@ -39,27 +39,27 @@ export interface Quorum {
 export class Keyspace {
   readonly config: KeyspaceConfig;
   /**
-   * Number of cells of the keyspace, whatever its members are. While byte keys move between partitioners with
-   * different cells, each key has its own cell.
+   * Number of cells in the keyspace, independent of its members. While byte keys move between partitioners
+   * with different cell counts, each key has its own cell.
    */
   readonly cellCount: number;
-  /** The number of places for `replicasOfPlace`. Depends only on the kind of the keys. */
+  /** The number of positions that `replicasOfPlace` accepts. Depends only on the key type. */
   readonly placeCount: number;
-  /** The replicas that count towards levels. */
+  /** The replicas that count towards consistency levels. */
   readonly #placement: Placement;
-  /** The replicas that store copies. During a move these include replicas that do not count. */
+  /** The replicas that store data. During a move, some of them do not count towards consistency levels. */
   readonly #stored: Placement;
   /** The former replicas of an eventual keyspace, while they hand over their writes. */
   readonly #former: Placement | undefined;
   readonly #memberIds: readonly ReplicaId[];
   /**
-   * The replicas that a strong keyspace had before the current move, without those that never return; empty
-   * if the keyspace does not move. These replicas may still be members of its Raft group.
+   * The replicas that a strong keyspace had before the current move, excluding permanently lost replicas;
+   * empty if the keyspace is not moving. These replicas may still be members of its Raft group.
    */
   readonly formerReplicas: readonly ReplicaId[];
   /** Cache of `othersThan`, by list and replica. */
   readonly #others = new Map<readonly ReplicaId[], Map<ReplicaId, readonly ReplicaId[]>>();
-  /** Cache of the store keys of byte keys, by number. Why: `Map` must hash each new string again. */
+  /** Precomputed store keys for all byte keys. Why: `Map` would have to hash each newly built string. */
   readonly #byteStoreKeys: readonly ByteString[];
 
   /** `placements` is a cache that keyspaces may share. */
@@ -104,7 +104,7 @@ export class Keyspace {
     return this.config.name;
   }
 
-  /** N: the number of copies of each key that count towards levels. */
+  /** The replication factor N: the number of replicas of each key that count towards consistency levels. */
   get copies(): number {
     return this.config.replication;
   }
@@ -124,7 +124,7 @@ export class Keyspace {
 
   /** The replicas of a key, in id order. Keys with the same preference list share one list. */
   replicasOf(key: ByteString): readonly ReplicaId[] {
-    // A fast path for keyspaces with a single list, such as those with `all`.
+    // Fast path for keyspaces with a single preference list, for example with the partitioner `all`.
     return this.#placement.replicas.length === 1
       ? this.#placement.replicas[0]!
       : this.replicasOfCell(this.cellOf(key));
@@ -136,8 +136,8 @@ export class Keyspace {
   }
 
   /**
-   * The replicas of a place, in id order. A place is a byte key, or a cell of text keys. Unlike the cells,
-   * the places of a keyspace are the same with every partitioner.
+   * The replicas of a position, in id order. `place` is a byte key, or the hash cell of a text key. Unlike
+   * cells, these positions are the same for every partitioner.
    */
   replicasOfPlace(place: number): readonly ReplicaId[] {
     return this.cellCount === this.placeCount
@@ -151,8 +151,8 @@ export class Keyspace {
   }
 
   /**
-   * The lists of replicas of all keys after `after`, each in id order. Some may be equal. For text keys, and
-   * if there is only one list, `after` is ignored.
+   * The replica lists of all keys greater than `after`, each in id order. The result may contain duplicates.
+   * `after` is ignored for text keys, and if there is only one list.
    */
   replicasAfter(after: ByteString | undefined): readonly (readonly ReplicaId[])[] {
     return this.#listsAfter(this.#placement, after);
@@ -172,39 +172,43 @@ export class Keyspace {
   }
 
   /**
-   * The former replicas of a key that a read at this level needs besides the current ones; undefined if it
-   * needs none (HAZARD H26).
+   * The quorum of former replicas that a read of `key` at `level` needs in addition to the current replicas;
+   * undefined if none is needed (HAZARD H26).
    */
   formerQuorumOf(key: ByteString, level: Level): Quorum | undefined {
     return this.#former && this.#formerQuorum(this.#listIn(this.#former, key), level);
   }
 
-  /** The results of `formerQuorumOf` for all keys after `after`; see `replicasAfter`. */
+  /** The results of `formerQuorumOf` for all keys greater than `after`; see `replicasAfter`. */
   formerQuorumsAfter(after: ByteString | undefined, level: Level): readonly Quorum[] {
     if (this.#former === undefined) return [];
     return this.#listsAfter(this.#former, after).flatMap((list) => this.#formerQuorum(list, level) ?? []);
   }
 
   /**
-   * Only a read that must overlap with writes below `QUORUM` needs the former replicas. Why: the current
-   * replicas count only when they have each write of a former quorum (`layout.ts`).
+   * A read needs the former replicas only if it must overlap with writes at levels below `QUORUM`. Why: the
+   * current replicas count towards consistency levels only once they have every write that a quorum of former
+   * replicas acknowledged (`layout.ts`).
    */
   #formerQuorum(list: readonly ReplicaId[], level: Level): Quorum | undefined {
     const copies = this.config.also!.replication;
     const required = requiredCount(level, copies);
     const belowQuorum = requiredCount("QUORUM", copies) - 1;
     if (belowQuorum === 0 || required + belowQuorum <= copies) return undefined;
-    // Replicas that never return are not members.
+    // Skip permanently lost replicas, which are no longer members.
     const replicas = list.filter((id) => this.#memberIds.includes(id));
     return { replicas, required: Math.min(required, replicas.length) };
   }
 
-  /** The replicas that store a key, in id order. During a move, some of them do not count. */
+  /**
+   * The replicas that store a key, in id order. During a move, some of them do not count towards consistency
+   * levels.
+   */
   holdersOf(key: ByteString): readonly ReplicaId[] {
     return this.#listIn(this.#stored, key);
   }
 
-  /** Whether the replica is one of `holdersOf`. */
+  /** Whether the replica stores the key; see `holdersOf`. */
   isStoredBy(id: ReplicaId, key: ByteString): boolean {
     return this.holdersOf(key).includes(id);
   }
@@ -214,17 +218,20 @@ export class Keyspace {
     return this.#stored.replicas.some((list) => list.includes(id));
   }
 
-  /** Whether the copies of any keys on this replica count towards levels. */
+  /** Whether the replica counts towards consistency levels for any key of this keyspace. */
   isCountedOn(id: ReplicaId): boolean {
     return this.#placement.replicas.some((list) => list.includes(id));
   }
 
-  /** The cells whose copies on this replica count towards levels, ascending. */
+  /** The cells for which the replica counts towards consistency levels, in ascending order. */
   cellsCountedOn(id: ReplicaId): Uint32Array {
     return this.#placement.cellsSharedBy(id, id);
   }
 
-  /** Whether the replica stores copies that do not count, because keys are moving to it or away from it. */
+  /**
+   * Whether the replica stores keys for which it does not count towards consistency levels, because the keys
+   * are moving to it or away from it.
+   */
   gainsKeys(id: ReplicaId): boolean {
     return this.cellsCountedOn(id).length < this.cellsSharedBy(id, id).length;
   }
@@ -244,9 +251,9 @@ export class Keyspace {
     return this.#stored.foreignCellsOf(id);
   }
 
-  /** Identifies the cells that the replica stores. */
+  /** A string that identifies the set of cells that the replica stores. */
   holdingOf(id: ReplicaId): string {
-    // Disk format: with the partitioner `all`, a replica that has all keys stores only the name.
+    // Disk format: with the partitioner `all`, the keyspace name alone means that the replica has all keys.
     const hasAll = this.#stored.replicas.every((list) => list.includes(id));
     if (this.config.partitioner === "all" && hasAll) return this.name;
     return `${this.name} ${this.#stored.holdingOf(id)}`;
@@ -257,7 +264,7 @@ export class Keyspace {
     return this.#stored.cellsSharedBy(a, b);
   }
 
-  /** The replicas in a list from `replicasOf` without `selfId`, in id order. */
+  /** Returns a list from `replicasOf` without `selfId`, in id order. */
   othersThan(replicas: readonly ReplicaId[], selfId: ReplicaId): readonly ReplicaId[] {
     let byReplica = this.#others.get(replicas);
     if (byReplica === undefined) this.#others.set(replicas, byReplica = new Map());
@@ -286,7 +293,7 @@ function cellCountOf({ keys, partitioner }: Pick<KeyspaceConfig, "keys" | "parti
   return keys === "byte" && partitioner !== "consistent-hash" ? BYTE_CELLS : HASH_CELLS;
 }
 
-/** The placement of byte keys on a ring, with a cell for each key. */
+/** Converts a ring placement of byte keys to a placement with one cell per key. */
 function byteCellsOf(ring: Placement, members: readonly ReplicaId[]): Placement {
   const spans = Array.from({ length: BYTE_CELLS }, (_, byte) => ({
     end: byte + 1,

@@ -1,6 +1,6 @@
 /**
- * The layout (members and keyspaces) for which a data directory is complete, and the data that the replica
- * must fetch for another layout.
+ * Describes the layout (members and keyspace placements) for which a data directory has all its data, and
+ * computes what the replica must fetch when the layout changes.
  *
  * A new configuration may place keys on other replicas. A new replica of a key lacks the earlier writes. If
  * replicas of a key are removed without a replacement, the removed replicas may have been the only ones with
@@ -17,31 +17,33 @@ import { Keyspace } from "./keyspace.ts";
 /** The placement of all keys. Disk format: only append. */
 export interface Layout {
   readonly members: readonly ReplicaId[];
-  /** The placement of each keyspace. A `replication` of 0 means that the directory's copies are outdated. */
+  /**
+   * The placement of each keyspace. A `replication` of 0 marks the local data of the keyspace as outdated.
+   */
   readonly keyspaces: Readonly<Record<string, Placed>>;
-  /** Set on the first layout of the cluster. */
+  /** Set on the layout with which the cluster was bootstrapped. */
   readonly founding?: true;
 }
 
 /** The change of one keyspace's placement since an earlier layout, for one current member. */
 export interface Move {
   /**
-   * The data that the member must fetch. `first`: keys, or writes that a quorum has acknowledged, may be
-   * missing, so the member does not count towards any level until it has them. `later`: only writes that no
-   * quorum has acknowledged may be missing. `new`: the earlier layout did not have the keyspace, which may be
-   * new on all members.
+   * When the member must fetch data. `first`: keys or quorum-acknowledged writes may be missing, so the
+   * member does not count towards any consistency level until it has fetched them. `later`: only writes that
+   * no quorum has acknowledged may be missing. `new`: the earlier layout did not have the keyspace, which may
+   * be new on all members.
    */
   readonly fetches: "nothing" | "first" | "later" | "new";
-  /** The members that may have the missing writes; undefined: all. */
+  /** The members that may have the missing writes. Undefined means all members. */
   readonly holders?: readonly ReplicaId[];
-  /** The former lists of replicas of the keys that must be fetched first. */
+  /** The former replica lists of the keys that the member must fetch before it counts towards any level. */
   readonly former?: ReadonlySet<readonly ReplicaId[]>;
   /**
-   * Whether the member would still be complete if the old layout were restored: the member keeps its keys,
-   * and the number of copies does not grow.
+   * Whether the member would still have all its data if the old layout were restored. True if the member
+   * keeps its keys and the replication factor does not increase.
    */
   readonly isHeldOn: boolean;
-  /** Whether former replicas may have writes that only their replacements fetch. */
+  /** Whether former replicas may have writes that their replacements fetch but this member does not. */
   readonly isPartial?: boolean;
 }
 
@@ -59,8 +61,9 @@ export function layoutOf(members: readonly ReplicaId[], keyspaces: readonly Keys
 }
 
 /**
- * An earlier layout, as it is stored after a change of the configuration. Removed keyspaces keep their
- * placement, because they may be declared again. Keyspaces with a changed placement are marked as outdated.
+ * The layout to store in place of `before` after a configuration change. Removed keyspaces keep their
+ * placement, because they may be declared again. Keyspaces whose placement has changed are marked as
+ * outdated.
  */
 export function leftOf(before: Layout, now: Layout): Layout {
   const entries = Object.entries(before.keyspaces).map(([name, placed]) => {
@@ -72,7 +75,7 @@ export function leftOf(before: Layout, now: Layout): Layout {
   return { members: now.members, keyspaces: Object.fromEntries(entries) };
 }
 
-/** Whether the current layout has the same members, and places all of its keys as before. */
+/** Whether `now` has the same members as `before`, and each of its keyspaces has the same placement. */
 export function isLaidOutSo(before: Layout, now: Layout): boolean {
   return before.members.join() === now.members.join() &&
     Object.entries(now.keyspaces).every(([name, placed]) =>
@@ -155,8 +158,8 @@ export function moveOf(
 }
 
 /**
- * Whether a replica that has the writes of all former replicas except `missing` has every write that a former
- * quorum has acknowledged.
+ * Whether fetching from all former replicas except `missing` yields every write that a quorum of former
+ * replicas has acknowledged.
  */
 export function coversQuorums({ former }: Move, missing: readonly ReplicaId[]): boolean {
   return former !== undefined &&

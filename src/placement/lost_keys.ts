@@ -1,4 +1,7 @@
-/** Decides whether peers can replace the store keys that a replica lost with damaged tables. @module */
+/**
+ * Decides whether a replica can recover from its peers the store keys that it lost to table corruption.
+ * @module
+ */
 import { type ByteString, decodeText, encodeText } from "../base/bytes.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -17,11 +20,12 @@ import {
 } from "./store_keys.ts";
 
 /**
- * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces the replica
- * fetches them as after a change of placement, in strong keyspaces as a new member of the Raft group.
+ * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces, the replica
+ * fetches them as it would after a placement change. In strong keyspaces, it rejoins the Raft group as a new
+ * member.
  *
- * Undefined if the directory is from an old version, or if the peers may not have the lost data: the
- * replica's votes and promises, its Raft logs, its hints and owed records, or keys without other copies.
+ * Returns undefined if the directory is from an old version, or if the peers may not have the lost data: the
+ * replica's votes and promises, its Raft logs, its hints and pending-hint records, or unreplicated keys.
  */
 export function writesForLost(
   lost: readonly KeyRange[],
@@ -33,7 +37,7 @@ export function writesForLost(
   const outdated = new Set<string>();
   const writes = new Map<ByteString, Uint8Array>();
   for (const range of lost) {
-    // Merkle leaves and indexes are derived again.
+    // Merkle leaves and indexes can be rebuilt locally.
     if (isDerived(range.begin) && range.end[0] === range.begin[0]) continue;
     // A lost range may have keys of several keyspaces.
     const names = namesIn(range, store, [...keyspaces.keys()]);
@@ -61,9 +65,9 @@ export function writesForLost(
 }
 
 /**
- * Excludes the local member of a strong keyspace until the group has replaced it. Fetching a snapshot is not
- * enough. Why: the snapshot would replace this member's log, and a quorum may need the acknowledged entries
- * in that log.
+ * Marks the local Raft member as damaged, which excludes it until the group has replaced it. Fetching a
+ * snapshot is not enough. Why: the snapshot would replace this member's log, and a quorum may need the
+ * acknowledged entries in that log.
  */
 function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   const key = groupKey(keyspace, "m");
@@ -73,7 +77,7 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   return [{ key, value: encodeText(JSON.stringify({ ...member, isDamaged: true })) }];
 }
 
-/** Marks the copies of these keyspaces as outdated in the layout. */
+/** Marks the local data of the given keyspaces as outdated in the layout. */
 function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
   const placed = Object.entries(layout.keyspaces).map(([name, placement]) =>
     [name, outdated.has(name) ? { ...placement, replication: 0 } : placement] as const
@@ -82,8 +86,8 @@ function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
 }
 
 /**
- * The stored promise without the floors of outdated keyspaces. Why: a replica rejects versions up to its
- * floor as already known, so lost versions could not be fetched again.
+ * Resets the tombstone collection floors of outdated keyspaces in the record at `PROMISE_KEY`. Why: a replica
+ * rejects versions at or below its floor as already known, so it could not fetch the lost versions again.
  */
 function withoutFloors(promise: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
   const { keyspaces, ...kept } = JSON.parse(decodeText(promise));
@@ -97,7 +101,10 @@ function isDerived(key: ByteString): boolean {
   return key[0] === LEAF_STATE_KEY || isIndexKey(key);
 }
 
-/** The current or former keyspaces that may have keys in a range; none if the range has other entries. */
+/**
+ * The current or former keyspaces that may have keys in a range. Empty if the range extends beyond
+ * `DATA_RANGE`.
+ */
 function namesIn(range: KeyRange, store: StoreReader, configured: readonly string[]): string[] {
   if (range.begin < DATA_RANGE.begin || range.end > DATA_RANGE.end) return [];
   const stored = store.get(KEYS_KEY);

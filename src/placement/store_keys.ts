@@ -4,7 +4,7 @@
  * ```
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
  * "h" target 00 keyspace 00 key  a hint: `target` may lack a write of the key (replica/hints/hint_record.ts)
- * "o" stamp as 8 bytes           an owed record: replicas that may lack writes (replica/hints/owed_record.ts)
+ * "o" stamp as 8 bytes           replicas that may lack recent writes (replica/hints/owed_record.ts)
  * "c" name                       state of this replica; see CEILING_KEY and the keys after it
  * "p"                            never stored; see PROBE_KEY
  * "m" replica id                 the known epochs of a member (JSON)
@@ -12,7 +12,7 @@
  * "t" keyspace 00 number         256 leaves of a Merkle tree, number as one byte (replica/merkle/)
  * "t"                            the state of these leaves (JSON)
  * "i" keyspace 00 cell key       an index: the keys of a cell, with the cell as two bytes
- * "g" keyspace 00 stamp key      an index: the keys with tombstones, by the stamp at which one is removable
+ * "g" keyspace 00 stamp key      an index: the keys with tombstones, by the stamp of the earliest removal
  * "e" keyspace 00 time key       an index: the keys that expire, by the earliest time (8 bytes, in ms)
  * ```
  * @module
@@ -25,16 +25,18 @@ import type { Stamp } from "../versions/stamp.ts";
 /** The clock's ceiling: all stamps created so far are below it (HAZARD H6). */
 export const CEILING_KEY = "cceiling" as ByteString;
 
-/** The layout for which this directory has complete copies (`layout.ts`); absent if it was never complete. */
+/** The layout for which this directory has all its data (`layout.ts`); absent until it first has all data. */
 export const FILLED_KEY = "cfilled" as ByteString;
 
 /** The kind of each keyspace that this directory has or had (JSON; `key_kinds.ts`). */
 export const KEYS_KEY = "ckeys" as ByteString;
 
-/** The replica's promise and its progress in collecting tombstones (JSON; `promise_record.ts`). */
+/**
+ * The replica's tombstone collection state: its promised stamp and its progress (JSON; `promise_record.ts`).
+ */
 export const PROMISE_KEY = "cpromise" as ByteString;
 
-/** By origin: the spans in which the local copies have every write (JSON; `replica/sessions/spans.ts`). */
+/** By origin: the stamp ranges for which this replica has every write (JSON; `replica/sessions/spans.ts`). */
 export const SPANS_KEY = "cspans" as ByteString;
 
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */
@@ -43,13 +45,13 @@ export const COPIED_KEY = "ccopied" as ByteString;
 /** A write to this key stores nothing, and only tests whether a full disk has room again. */
 export const PROBE_KEY = "p" as ByteString;
 
-/** Describes the Merkle leaves. */
+/** The store key of the metadata for the Merkle leaves. */
 export const LEAF_STATE_KEY = "t" as ByteString;
 
 /** The range of all Merkle leaves and of `LEAF_STATE_KEY`. */
 export const LEAF_RANGE: KeyRange = rangeOf("t");
 
-/** The key of 256 leaves, starting with leaf 256 · `index`. */
+/** The store key of a block of 256 Merkle leaves that starts at leaf 256 · `index`. */
 export function leafKey(keyspace: string, index: number): ByteString {
   return `t${keyspace}\0${String.fromCharCode(index)}` as ByteString;
 }
@@ -59,7 +61,7 @@ export function partsOfLeafKey(storeKey: ByteString): { readonly keyspace: strin
   return { keyspace: storeKey.slice(1, -2), index: storeKey.charCodeAt(storeKey.length - 1) };
 }
 
-/** The index entry for a key in its cell. */
+/** The store key of a key's entry in the cell index. */
 export function cellKey(keyspace: string, cell: number, key: ByteString): ByteString {
   return `i${keyspace}\0${String.fromCharCode(cell >>> 8, cell & 255)}${key}` as ByteString;
 }
@@ -80,7 +82,9 @@ export function keyOfCellKey(storeKey: ByteString): ByteString {
   return storeKey.slice(storeKey.indexOf("\0") + 3) as ByteString;
 }
 
-/** The index entry for a key with tombstones, the first of which becomes removable at this stamp. */
+/**
+ * The store key of a key's entry in the tombstone index. Its first tombstone becomes removable at `stamp`.
+ */
 export function tombstoneKey(keyspace: string, stamp: Stamp, key: ByteString): ByteString {
   return `g${keyspace}\0${stampText(stamp)}${key}` as ByteString;
 }
@@ -103,17 +107,19 @@ export function keyOfTombstoneKey(storeKey: ByteString): ByteString {
   return storeKey.slice(storeKey.indexOf("\0") + 9) as ByteString;
 }
 
-/** The index entry for a key that expires. `wallMs`: the earliest expiry time of its versions. */
+/**
+ * The store key of a key's entry in the expiry index. `wallMs` is the earliest expiry time of its versions.
+ */
 export function expiryKey(keyspace: string, wallMs: number, key: ByteString): ByteString {
   return `e${keyspace}\0${stampText(wallMs)}${key}` as ByteString;
 }
 
-/** The range of the index entries for the keys of a keyspace that expire. */
+/** The range of the expiry index for one keyspace. */
 export function expiryRange(keyspace: string): KeyRange {
   return rangeOf(`e${keyspace}\0`);
 }
 
-/** The range of the index entries for keys that expire, in all keyspaces. */
+/** The range of the expiry index for all keyspaces. */
 export const EXPIRY_RANGE: KeyRange = rangeOf("e");
 
 /** The parts of a store key made by `expiryKey`. */
@@ -139,7 +145,7 @@ export function indexRange(keyspace: string): readonly KeyRange[] {
   return [rangeOf(`i${keyspace}\0`), rangeOf(`g${keyspace}\0`)];
 }
 
-/** The key of an entry of Raft state. `name` starts with the letter of its kind. */
+/** The store key of a Raft state entry. The first letter of `name` identifies the kind of entry. */
 export function groupKey(keyspace: string, name: string): ByteString {
   return `r${keyspace}\0${name}` as ByteString;
 }
@@ -199,8 +205,8 @@ export function partsOfHintKey(
 }
 
 /**
- * The store key of an owed record. `stamp` is that of its first write. Requires: this replica created the
- * stamp, so that it is unique.
+ * The store key of a record that lists replicas that may lack some writes. `stamp` is the stamp of the first
+ * of these writes. Requires: this replica created the stamp, so that it is unique.
  */
 export function owedKey(stamp: Stamp): ByteString {
   return `o${stampText(stamp)}` as ByteString;
@@ -215,7 +221,7 @@ const CELL = 0x69; // "i"
 const TOMBSTONE = 0x67; // "g"
 const EXPIRY = 0x65; // "e"
 
-/** Reused for each stamp, because most writes encode one. */
+/** A scratch buffer, reused because most writes encode a stamp. */
 const STAMP_BYTES = new Uint8Array(8);
 const STAMP_VIEW = new DataView(STAMP_BYTES.buffer);
 
@@ -231,7 +237,7 @@ function stampAt(text: ByteString, begin: number): Stamp {
   return STAMP_VIEW.getFloat64(0);
 }
 
-/** The range of all owed records. */
+/** The range of all store keys made by `owedKey`. */
 export const OWED_RANGE: KeyRange = rangeOf("o");
 
 /** The store key of a member's known epochs. */
@@ -242,12 +248,12 @@ export function memberKey(id: ReplicaId): ByteString {
 /** The range of the known epochs of all members. */
 export const MEMBER_RANGE: KeyRange = rangeOf("m");
 
-/** Encodes a stamp in the stored form of the clock's ceiling. */
+/** Encodes a stamp in the format that is stored at `CEILING_KEY`. */
 export function encodeStamp(stamp: Stamp): Uint8Array {
   return bytesOf(utf8ByteString(String(stamp)));
 }
 
-/** Decodes the bytes of `encodeStamp`. */
+/** Decodes a stamp that `encodeStamp` encoded. */
 export function decodeStamp(bytes: Uint8Array): Stamp {
   return Number(byteString(bytes));
 }

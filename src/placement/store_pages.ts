@@ -1,11 +1,11 @@
-/** Reads ranges of a store that may not fit into one page. @module */
+/** Reads key ranges from a store, page by page. @module */
 import type { ByteString } from "../base/bytes.ts";
 import type { EntryPage, KeyRange, StoreReader, StoreWrite } from "../ports.ts";
 
 /** The limits of a page. */
 const PAGE = { countMax: 1024, bytesMax: 1024 * 1024 };
 
-/** The store key at which the next page begins; `end`, the end of the range, after the last page. */
+/** The store key at which the next page begins, or `end` if this page is the last. */
 export function endOf({ entries, more, next }: EntryPage, end: ByteString): ByteString {
   if (!more) return end;
   return next ?? `${entries.at(-1)!.key}\0` as ByteString;

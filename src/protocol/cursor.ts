@@ -1,13 +1,12 @@
 /**
- * The cursor of a watch: an opaque text that says after which change a watch continues. Wire format: only
- * append.
+ * The cursor of a watch: an opaque string that marks where the watch resumes. Wire format: only append.
  *
  * ```
  * cursor   revision "." history [ "~" ]   "~": the watcher knows that changes may be late
  *        | "0"                            begins with the current state
  * history  16 hex digits                  identifies the numbering of the revisions
  * ```
- * In a strong keyspace a revision is the index of a log entry, so a cursor is usually valid on each replica.
+ * In a strong keyspace a revision is the index of a log entry, so a cursor is usually valid on any replica.
  * In an eventual keyspace each replica counts its own changes, and begins a new history when it restarts or
  * may have missed changes.
  * @module
@@ -16,12 +15,12 @@
 /** A parsed cursor. */
 export interface Cursor {
   readonly revision: number;
-  /** The name of the history that numbers the revisions. */
+  /** Identifies the history to which the revision number belongs. */
   readonly history: string;
   readonly isStale: boolean;
 }
 
-/** A watch after this cursor fails with `compacted`, so that its client begins with the current state. */
+/** A watch from this cursor fails with `compacted`, which makes the client start from the current state. */
 export const FIRST_CURSOR = "0";
 
 /** Encodes a cursor. */

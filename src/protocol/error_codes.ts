@@ -1,8 +1,9 @@
 /** The error codes that clients see. @module */
 
 /**
- * All error codes. `definite`: the operation did not happen and will not, unless `Failure.definite` differs.
- * `exit`: the usual exit code of the command line. `status`: the usual HTTP status. Wire format: only append.
+ * All error codes. `definite` means that the operation did not and will not take effect; `Failure.definite`
+ * can override it. `exit` is the default CLI exit code, and `status` is the default HTTP status. Wire format:
+ * only append.
  */
 export const ERRORS = {
   malformed_request: { definite: true, exit: 2, status: 400 },
@@ -31,7 +32,7 @@ export const ERRORS = {
 /** One of the codes in `ERRORS`. */
 export type ErrorCode = keyof typeof ERRORS;
 
-/** Whether a value from outside is an error code. */
+/** Whether an untrusted value is an error code. */
 export function isErrorCode(value: unknown): value is ErrorCode {
   return typeof value === "string" && Object.hasOwn(ERRORS, value);
 }

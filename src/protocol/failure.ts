@@ -6,14 +6,16 @@ import type { VersionName } from "./version_name.ts";
 /** The reason why a request failed. Programs use the fields, people read the message. */
 export interface Failure {
   readonly code: ErrorCode;
-  /** The problem, and usually the remedy, for people. */
+  /** A human-readable description of the problem and, usually, the remedy. */
   readonly message: string;
-  /** Copies that the level needs, and live replicas that count towards it. */
+  /**
+   * The number of replicas that the consistency level requires, and the number of live replicas that count.
+   */
   readonly required?: number;
   readonly live?: number;
   /** Replicas that counted towards the level when the request failed. */
   readonly acked?: readonly string[];
-  /** The coordinator; absent in many refusals. */
+  /** The coordinator. Often absent if the request was rejected before it ran. */
   readonly coordinator?: string;
   /** With `no_leader`: the leader, if the replica that refused the request knows it. */
   readonly leader?: string;
@@ -33,22 +35,20 @@ export interface Failure {
   readonly definite?: boolean;
   /** The trace, if the request asked for one. */
   readonly trace?: readonly TraceStep[];
-  /** With `not_found`: the context, as in a receipt. */
+  /** With `not_found`: the context token; see `Receipt.context`. */
   readonly context?: string;
   readonly session?: string;
   readonly maybe_stale?: true;
-  /**
-   * With `compacted`, in strong keyspaces: the oldest cursor that the replica can continue, if there is one.
-   */
+  /** With `compacted` in a strong keyspace: the oldest cursor from which the replica can resume, if any. */
   readonly next?: string;
 }
 
-/** Whether the operation did not happen and will not. */
+/** Whether the operation is certain not to take effect, now or later. */
 export function isDefinite(failure: Failure): boolean {
   return failure.definite ?? ERRORS[failure.code].definite;
 }
 
-/** The failure of a request with a binary value. With `too_large`, the message explains the value's size. */
+/** Adapts a failure for a request with a binary value: `too_large` gets a note on the base64 overhead. */
 export function binaryFailure(failure: Failure): Failure {
   if (failure.code !== "too_large") return failure;
   const message = `${failure.message}; a binary value is stored as base64, which takes 4 bytes for 3`;

@@ -1,4 +1,4 @@
-/** Consistency levels: the number of a key's N copies that must answer. @module */
+/** Consistency levels: how many of a key's N replicas must answer. @module */
 
 /** All consistency levels. Wire format: only append. */
 export const LEVELS = ["ONE", "TWO", "THREE", "QUORUM", "ALL", "LINEARIZABLE"] as const;
@@ -12,13 +12,15 @@ export const EVENTUAL_LEVELS: readonly Level[] = ["ONE", "TWO", "THREE", "QUORUM
 /** One of `LEVELS`. */
 export type Level = typeof LEVELS[number];
 
-/** Parses a level in upper or lower case, or a number of copies from 1 to 3; undefined if it is invalid. */
+/** Parses a case-insensitive level name, or a replica count from 1 to 3; undefined if the text is invalid. */
 export function parseLevel(text: string): Level | undefined {
   const word = text.trim().toUpperCase();
   return /^[123]$/.test(word) ? LEVELS[Number(word) - 1] : LEVELS.find((level) => level === word);
 }
 
-/** Number of copies that `level` needs. May exceed `copyCount`; then the level cannot be used. */
+/**
+ * The number of replicas that `level` requires. If the result exceeds `copyCount`, the level cannot be met.
+ */
 export function requiredCount(level: Level, copyCount: number): number {
   switch (level) {
     case "ONE":

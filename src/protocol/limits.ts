@@ -4,15 +4,15 @@ import { assert } from "../base/assert.ts";
 /** The protocol version in `hello`. Wire format: raise it for an incompatible change. */
 export const PROTOCOL_VERSION = 1;
 
-/** The newest version of the protocol between replicas that this replica supports. */
+/** The newest version of the peer protocol that this replica supports. */
 export const REPLICA_PROTOCOL_VERSION = 4;
 
-/** The first version of the protocol between replicas with transactions, watches and expiring values. */
+/** The first version of the peer protocol that supports transactions, watches and expiring values. */
 export const TRANSACTIONS_VERSION = 4;
 
 /**
- * The oldest version of the protocol between replicas that this replica supports. Raise it only some releases
- * after `REPLICA_PROTOCOL_VERSION`, because a cluster is upgraded one replica at a time.
+ * The oldest version of the peer protocol that this replica supports. Raise it only several releases after
+ * raising `REPLICA_PROTOCOL_VERSION`, because a cluster is upgraded one replica at a time.
  */
 export const REPLICA_PROTOCOL_VERSION_MIN = 3;
 
@@ -28,15 +28,15 @@ export const VALUE_BYTES_DEFAULT = 1024 * 1024;
 /** Largest value size that the configuration may allow. */
 export const VALUE_BYTES_CEILING = 16 * 1024 * 1024;
 
-/** The smallest `line_bytes_max` for values of this size. In JSON, one byte may take six. */
+/** The smallest `line_bytes_max` that fits values of this size. JSON escaping can turn one byte into six. */
 export function lineBytesMin(valueBytesMax: number): number {
   return 6 * valueBytesMax + 64 * 1024;
 }
 
-/** Longest time after which a value can expire: ten years. */
+/** Maximum TTL of a value: ten years. */
 export const TTL_MS_MAX = 10 * 365 * 24 * 3600 * 1000;
 
-/** Maximum number of expired keys that are removed together. */
+/** Maximum number of expired keys removed in one batch. */
 export const EXPIRED_KEYS_MAX = 512;
 
 /** Maximum number of requests in one line (a batch). */
@@ -49,7 +49,7 @@ export const BATCH_COUNT_MAX = 1024;
 export const CONNECTION_REQUESTS_MAX = 1024;
 
 /**
- * Maximum number of requests for keys that a replica coordinates or forwards at a time. Further ones get
+ * Maximum number of key requests that a replica coordinates or forwards at a time. Further requests get
  * `overloaded`.
  */
 export const REQUESTS_IN_FLIGHT_MAX = 16 * 1024;
@@ -58,8 +58,8 @@ export const REQUESTS_IN_FLIGHT_MAX = 16 * 1024;
 export const TRACES_MAX = 1024;
 
 /**
- * Maximum length of a trace as JSON, without its last steps. Even with three bytes for each character, the
- * trace fits into the extra space of `lineBytesMin`.
+ * Maximum length of a trace as JSON, excluding its final steps. Even at three bytes per character, the trace
+ * fits into the 64 KiB that `lineBytesMin` adds.
  */
 export const TRACE_CHARS_MAX = 16 * 1024;
 
@@ -67,14 +67,14 @@ export const TRACE_CHARS_MAX = 16 * 1024;
 export const TRACE_MESSAGE_CHARS_MAX = 200;
 
 /**
- * Size up to which a value is small. Most limits in bytes do not apply to small values, so that large ones
- * cannot block them; the limits on the number of requests still do.
+ * Values up to this size count as small. Most byte limits exempt small values, so that large values cannot
+ * block them. Limits on the number of requests still apply.
  */
 export const SMALL_VALUE_BYTES = 16 * 1024;
 
 /**
- * Limit on the size of all values in unanswered puts. At the limit, which is lower after timeouts, large
- * values are refused.
+ * Limit on the total size of the values in unanswered puts. At the limit, large values are rejected. The
+ * effective limit is lowered after timeouts.
  */
 export const REQUEST_BYTES_IN_FLIGHT_MAX = 24 * 1024 * 1024;
 
@@ -85,8 +85,8 @@ export const REQUEST_BYTES_IN_FLIGHT_MAX = 24 * 1024 * 1024;
 export const READ_BYTES_IN_FLIGHT_MAX = 24 * 1024 * 1024;
 
 /**
- * Extra time that a replica waits for the coordinator to which it forwarded a request, beyond
- * `request_timeout_ms`. Less than the extra time of clients, so that the client gets the most specific error.
+ * How long beyond `request_timeout_ms` a replica waits for the coordinator of a forwarded request. Clients
+ * wait longer still, so that they receive the most specific error.
  */
 export const FORWARD_ROOM_MS = 250;
 
@@ -108,7 +108,7 @@ export const STORE_BYTES_WAITING_MAX = 256 * 1024 * 1024;
  */
 export const PEER_QUEUE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The part of a peer's queue for small messages only, so that large values do not block heartbeats. */
+/** The part of a peer's queue reserved for small messages, so that large values do not block heartbeats. */
 export const PEER_QUEUE_BYTES_SMALL = 4 * 1024 * 1024;
 
 /**
@@ -132,7 +132,10 @@ export const CLIENTS_HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** Maximum size of the first line if it must be a hello. Limits the memory for unauthenticated clients. */
 export const HELLO_BYTES_MAX = 256 * 1024;
 
-/** Limit on incoming connections, excluding HTTP. `CONNECTIONS_BEYOND_MAX` more may be open. */
+/**
+ * Limit on incoming connections, excluding HTTP. Up to `CONNECTIONS_BEYOND_MAX` extra connections are
+ * allowed.
+ */
 export const CONNECTIONS_MAX = 4096;
 
 /**
@@ -141,7 +144,7 @@ export const CONNECTIONS_MAX = 4096;
  */
 export const HTTP_CONNECTIONS_MAX = 1024;
 
-/** Maximum number of event streams of a replica, so that they leave connections for other requests. */
+/** Maximum number of event streams on a replica, so that connections remain available for other requests. */
 export const HTTP_STREAMS_MAX = 512;
 
 /** Maximum size of an HTTP request's head, with room for a percent-encoded key, a context and a session. */
@@ -162,14 +165,15 @@ export const HTTP_HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** Maximum number of requests in flight from HTTP, including batches. Further requests get `overloaded`. */
 export const HTTP_REQUESTS_MAX = 4096;
 
-/** Maximum number of requests in flight for all HTTP batches together. Each batch may always have one. */
+/** Maximum number of requests in flight across all HTTP batches. Each batch may always run one request. */
 export const HTTP_BATCHED_MAX = 2048;
 
-/** Limit on the length of all answers to the gets of an HTTP batch. Further gets are `overloaded`. */
+/** Limit on the total length of the get results in one HTTP batch. Further gets fail with `overloaded`. */
 export const HTTP_BATCH_CHARS_MAX = 4 * 1024 * 1024;
 
 /**
- * The limit for the answers of all running HTTP batches. The first get of a batch is exempt from both limits.
+ * Limit on the total length of the get results in all running HTTP batches. The first get of a batch is
+ * exempt from this limit and from `HTTP_BATCH_CHARS_MAX`.
  */
 export const HTTP_BATCHES_CHARS_MAX = 64 * 1024 * 1024;
 
@@ -198,23 +202,23 @@ export const SCANS_WAITING_MAX = 1024;
  */
 export const WATCHES_MAX = 4096;
 
-/** The time for which a `watch` waits for changes: by default, and at most. */
+/** The default and the maximum time that a `watch` waits for changes. */
 export const WATCH_MS_DEFAULT = 10_000;
 export const WATCH_MS_MAX = 60_000;
 
 /** Maximum number of changes that a replica keeps for the watches of one keyspace. */
 export const WATCH_CHANGES_MAX = 16 * 1024;
 
-/** Limit on the bytes of the changes that a replica keeps for watches. All keyspaces have equal shares. */
+/** Limit on the bytes of changes that a replica keeps for watches, divided equally among the keyspaces. */
 export const WATCH_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Anti-entropy: maximum number of ranges that one message splits into parts. */
+/** Anti-entropy: maximum number of ranges that one message splits into subranges. */
 export const REPAIR_RANGES_MAX = 256;
 
-/** Anti-entropy: maximum number of parts whose hashes or indexes are in one message. */
+/** Anti-entropy: maximum number of subranges whose hashes or indexes are in one message. */
 export const REPAIR_COMPARISONS_MAX = 4096;
 
-/** Anti-entropy: maximum number of spans of cells in one message. */
+/** Anti-entropy: maximum number of cell ranges in one message. */
 export const REPAIR_SPANS_MAX = 512;
 
 /** Anti-entropy: maximum number of keys in one message, with or without their values. */
@@ -226,13 +230,15 @@ export const REPAIR_PAGE_BYTES_MAX = 48 * 1024;
 /** Anti-entropy: maximum size of an encoded list of keys and digests. */
 export const REPAIR_LIST_BYTES_MAX = 30_000;
 
-/** Maximum number of keys that the reply to `repair` lists for each peer. The reply may count more. */
+/**
+ * Maximum number of keys that the reply to `repair` lists for each peer. The reported count may be higher.
+ */
 export const REPAIR_NAMED_MAX = 100;
 
 /** Maximum number of running and queued `repair` requests of a replica. Further requests get `overloaded`. */
 export const REPAIR_REQUESTS_MAX = 16;
 
-/** Time limit of a `repair`. At the limit the reply has the results so far. */
+/** Time limit for a `repair`. When it expires, the reply contains the results so far. */
 export const REPAIR_MS_MAX = 600_000;
 
 /**
@@ -251,8 +257,8 @@ export const PUT_MANY_MAX = 128;
 export const TRANSACTION_PARTS_MAX = 128;
 
 /**
- * Maximum length of all results of transactions that one strong keyspace keeps until their clients confirm
- * them. At the limit the oldest results of the least recently active clients are removed.
+ * Maximum total length of the transaction results that a strong keyspace keeps until clients acknowledge
+ * them. At the limit, the oldest results of the least recently active clients are removed.
  */
 export const ONCE_RESULTS_CHARS_MAX = 32 * 1024 * 1024;
 
@@ -264,7 +270,7 @@ export const ENTRIES_BYTES_MAX = 256 * 1024;
 
 /**
  * Maximum number of applied log entries that a replica keeps for lagging followers. Their total size is
- * limited to that of a segment. A follower that lags further gets a snapshot.
+ * limited to the size of one WAL segment. A follower that lags further gets a snapshot.
  */
 export const ENTRIES_KEPT_MAX = 10_000;
 
@@ -274,13 +280,15 @@ export const ENTRIES_KEPT_MAX = 10_000;
  */
 export const KEPT_FOR_LEARNERS_TIMES = 16;
 
-/** Maximum number of values of a snapshot in one message. */
+/** Maximum number of values in one snapshot message. */
 export const SNAPSHOT_COUNT_MAX = 512;
 
 /** Maximum number of members of a cluster. */
 export const MEMBERS_MAX = 64;
 
-/** Maximum number of keyspaces. Each takes space in every hello, and most add comparisons with peers. */
+/**
+ * Maximum number of keyspaces. Each keyspace enlarges the `hello` message, and most add anti-entropy work.
+ */
 export const KEYSPACES_MAX = 1000;
 
 /** Largest allowed `siblings_max`. */
@@ -308,7 +316,8 @@ export const FAULT_DELAY_MS_MAX = 60_000;
 export const FAULT_SKEW_MS_MAX = 86_400_000;
 
 /**
- * Maximum number of connections above the limit, for peers, status requests and errors for refused clients.
+ * Maximum number of extra connections beyond the connection limit. They serve peers and status requests, and
+ * deliver errors to rejected clients.
  */
 export const CONNECTIONS_BEYOND_MAX = 64;
 
@@ -318,37 +327,37 @@ export const CONNECTIONS_BEYOND_MAX = 64;
  */
 export const FILES_RESERVED = 48;
 
-// A line counts twice. Why: an incomplete line is in a buffer that doubles as it grows.
+// The line size is doubled. Why: an incomplete line is held in a buffer that grows by doubling.
 assert(
   2 * lineBytesMin(VALUE_BYTES_CEILING) < CLIENTS_HELD_BYTES_MAX,
-  "one line exceeds the buffers of all clients",
+  "the longest line exceeds the total client buffer limit",
 );
 assert(
   2 * CLIENT_ANSWER_BYTES_MAX < CLIENTS_HELD_BYTES_MAX,
-  "one slow client exceeds the buffers of all clients",
+  "one slow client can exceed the total client buffer limit",
 );
 assert(
   CLIENT_QUEUE_BYTES_MAX < CLIENT_ANSWER_BYTES_MAX,
   "a client gets overloaded before its requests are delayed",
 );
-assert(BATCH_COUNT_MAX <= CONNECTION_REQUESTS_MAX, "a batch exceeds the requests of its connection");
-assert(CONNECTION_REQUESTS_MAX < REQUESTS_IN_FLIGHT_MAX, "one connection can take all requests");
+assert(BATCH_COUNT_MAX <= CONNECTION_REQUESTS_MAX, "a batch exceeds the request limit of a connection");
+assert(CONNECTION_REQUESTS_MAX < REQUESTS_IN_FLIGHT_MAX, "one connection can use all request slots");
 assert(VALUE_BYTES_CEILING < REQUEST_BYTES_IN_FLIGHT_MAX, "the largest value blocks all other puts");
 assert(VALUE_BYTES_CEILING < READ_BYTES_IN_FLIGHT_MAX, "the largest value blocks all other gets");
-assert(REQUEST_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "accepted puts exceed the queue of a peer");
-assert(READ_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "accepted gets exceed the queue of a peer");
+assert(REQUEST_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "puts in flight can overflow a peer queue");
+assert(READ_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "gets in flight can overflow a peer queue");
 assert(
   2 * lineBytesMin(VALUE_BYTES_CEILING) < HTTP_HELD_BYTES_MAX,
-  "one request exceeds the buffers of all HTTP clients",
+  "the largest request exceeds the total HTTP buffer limit",
 );
 assert(
   9 * TEXT_KEY_BYTES_MAX + 2 * TOKEN_CHARS_MAX < HTTP_HEAD_BYTES_MAX,
-  "a head cannot hold the longest key and tokens",
+  "an HTTP request head cannot hold the longest key and tokens",
 );
-assert(HTTP_REQUESTS_MAX < REQUESTS_IN_FLIGHT_MAX, "HTTP can take all requests");
+assert(HTTP_REQUESTS_MAX < REQUESTS_IN_FLIGHT_MAX, "HTTP clients can use all request slots");
 assert(HTTP_STREAMS_MAX < HTTP_CONNECTIONS_MAX, "event streams can take all HTTP connections");
-assert(HTTP_BATCHED_MAX + HTTP_CONNECTIONS_MAX < HTTP_REQUESTS_MAX, "batches can take all HTTP requests");
-assert(FAULT_MS_DEFAULT < FAULT_MS_MAX, "the default duration of a fault exceeds the longest one");
+assert(HTTP_BATCHED_MAX + HTTP_CONNECTIONS_MAX < HTTP_REQUESTS_MAX, "batches can use all HTTP request slots");
+assert(FAULT_MS_DEFAULT < FAULT_MS_MAX, "the default fault duration is not below the maximum");
 assert(
   2 * VALUE_BYTES_CEILING <= ONCE_RESULTS_CHARS_MAX,
   "the results of one transaction exceed the limit for all transactions",

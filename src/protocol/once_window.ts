@@ -1,4 +1,7 @@
-/** The identities of a client's writes to one strong keyspace. @module */
+/**
+ * Assigns sequence numbers to a client's writes to one strong keyspace, so that retries apply only once.
+ * @module
+ */
 import type { Once } from "./request.ts";
 
 /** Numbers the writes of one client. */
@@ -6,17 +9,17 @@ export class OnceWindow {
   /** The name under which the client is registered. */
   readonly client: string;
   /**
-   * Only replicas set these two fields: whether the keyspace knows this client, and whether it is being
-   * registered.
+   * Whether the client is registered in the keyspace, and whether registration is in progress. Only replicas
+   * set these two fields.
    */
   isRegistered = false;
   isRegistering = false;
   /**
-   * Whether a write is open, indexed by its number modulo the array's length. A `Set` is not used. Why: V8
-   * would keep the set's old tables in memory.
+   * Whether each write is in flight, indexed by sequence number modulo the array length. A `Set` is not used.
+   * Why: V8 would keep the set's old hash tables in memory.
    */
   readonly #open: boolean[];
-  /** The number of the oldest open write; `#next` if there is none. */
+  /** The sequence number of the oldest write in flight; `#next` if there is none. */
   #first = 0;
   #next = 0;
 
@@ -25,7 +28,7 @@ export class OnceWindow {
     this.#open = Array.from({ length: countMax }, () => false);
   }
 
-  /** Whether new writes must wait until the oldest open write has ended. */
+  /** Whether new writes must wait until the oldest write in flight has ended. */
   get isFull(): boolean {
     return this.#next - this.#first === this.#open.length;
   }
@@ -37,7 +40,7 @@ export class OnceWindow {
     return this.#next++;
   }
 
-  /** Ends a write that was answered or given up. */
+  /** Ends a write that was answered or abandoned. */
   end(sequence: number): void {
     if (sequence < this.#first) return;
     const { length } = this.#open;
@@ -45,7 +48,7 @@ export class OnceWindow {
     while (this.#first < this.#next && !this.#open[this.#first % length]) this.#first++;
   }
 
-  /** The identity that a write carries. */
+  /** The `once` field to send with a write. */
   once(sequence: number): Once {
     return { client: this.client, sequence, acked_below: this.#first };
   }

@@ -12,7 +12,7 @@ export interface Receipt {
   readonly coordinator: string;
   readonly keyspace: string;
   readonly level: Level;
-  /** Copies that the level needed, and copies that the keyspace has of each key. */
+  /** The number of replicas that the consistency level required, and the replication factor. */
   readonly required: number;
   readonly copies: number;
   /**
@@ -29,7 +29,7 @@ export interface Receipt {
   readonly created?: true;
   /** In keyspaces with siblings: the number of other versions that the coordinator has after the write. */
   readonly beside?: number;
-  /** For a put or delete: a replica already had this later write, which wins. */
+  /** For a put or delete: a newer version that a replica already had, which wins over this write. */
   readonly superseded_by?: VersionName;
   /** The trace, if the request asked for one. */
   readonly trace?: readonly TraceStep[];
@@ -70,7 +70,7 @@ export interface Page {
   readonly coordinator: string;
   readonly keyspace: string;
   readonly level: Level;
-  /** Copies of each key that the level needed, and copies that the keyspace has of each key. */
+  /** The number of replicas per key that the consistency level required, and the replication factor. */
   readonly required: number;
   readonly copies: number;
   readonly entries: readonly PageEntry[];
@@ -87,7 +87,7 @@ export interface Change {
   readonly value?: string;
   /** All concurrent versions, greatest first, if there are several. */
   readonly siblings?: readonly Sibling[];
-  /** The new version; absent if the replica has forgotten the delete. */
+  /** The new version; absent if the replica has already removed the tombstone. */
   readonly version?: VersionName;
 }
 
@@ -100,7 +100,8 @@ export interface Changes {
   /** The cursor after these changes. */
   readonly next: string;
   /**
-   * The replica may lack the latest changes: the leader of a strong keyspace is lost, or the disk is full.
+   * The replica may lack the latest changes, because it has lost contact with the leader of a strong keyspace
+   * or its disk is full.
    */
   readonly maybe_stale?: true;
 }
@@ -113,8 +114,8 @@ export interface PeerStatus {
   /** Milliseconds since `alive` last changed; if it never did, since this replica started. */
   readonly changed_ms_ago?: number;
   /**
-   * The replicas that can reach the peer although this replica cannot. Then the peer probably runs, and the
-   * connection from this replica is broken. Absent if none are known.
+   * The replicas that can reach the peer although this replica cannot. If there are any, the peer is probably
+   * running and only the link from this replica is broken. Absent if none are known.
    */
   readonly reached_by?: readonly string[];
   /** Milliseconds since the last bytes arrived from the peer; absent if none have arrived. */
@@ -122,31 +123,32 @@ export interface PeerStatus {
   /** The peer's wall clock minus this replica's, in milliseconds; absent while unknown. */
   readonly clock_offset_ms?: number;
   readonly recovering: boolean;
-  /** Hints stored here for the peer. */
+  /** The number of hints that this replica stores for the peer. */
   readonly hints: number;
   readonly hint_bytes: number;
   /**
-   * Milliseconds since the start of the last anti-entropy pass that found or made the common copies equal;
-   * absent if there was none.
+   * Milliseconds since the start of the last anti-entropy pass that left the shared keys equal on both
+   * replicas; absent if there was no such pass.
    */
   readonly agreed_ms_ago?: number;
   /** Number of keys that differed in the last comparison, which may have ended early. */
   readonly differed?: number;
-  /** The common keyspaces that anti-entropy compares: `some` or `none`; absent for all. */
+  /**
+   * Whether anti-entropy compares only `some` or `none` of the shared keyspaces. Absent if it compares all.
+   */
   readonly compared?: "some" | "none";
   /**
-   * The end of a span of stamps. The peer has all writes to its keys that this replica coordinated in that
-   * span, but may lack earlier writes. Absent if there is no span.
+   * The end of a stamp range for which the peer has every write to its keys that this replica coordinated.
+   * The peer may lack earlier writes. Absent if there is no such range.
    */
   readonly complete_told?: number;
   /**
-   * The end of such a span in the other direction: this replica has all writes to its keys that the peer
-   * coordinated in that span.
+   * The end of a stamp range for which this replica has every write to its keys that the peer coordinated.
    */
   readonly complete_heard?: number;
   /**
-   * The anti-entropy pass that this replica is running with the peer: the keyspace, the keys exchanged, and
-   * the spans and keys left.
+   * The running anti-entropy pass with the peer: its keyspace, the number of keys exchanged, and the number
+   * of ranges and keys left.
    */
   readonly repair?: { readonly keyspace: string; readonly moved: number; readonly left: number };
 }
@@ -161,7 +163,7 @@ export interface RepairedPeer {
    */
   readonly end: "agreed" | "compared" | "unmended" | "failed" | "busy";
   readonly reason?: string;
-  /** Number of keys that differed; `keys` has the first of them. */
+  /** Number of keys that differed. `keys` lists the first ones, up to a limit. */
   readonly differing: number;
   readonly keys: readonly { readonly keyspace: string; readonly key: WireKey }[];
   /** Keys sent to the peer, and local keys that changed because of versions from the peer. */
@@ -189,25 +191,25 @@ export interface MachineStatus {
 
 /** The storage engine of a replica. */
 export interface StorageStatus {
-  /** The tables of each level, and the size of their files. Level 0 has the newest. */
+  /** The number of tables in each LSM level, and their total file size. Level 0 has the newest tables. */
   readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
-  /** Memory of the newest entries, of caches and of snapshots. */
+  /** Memory used by memtables, caches and snapshots. */
   readonly memory_bytes: number;
-  /** Approximate number of bytes that compactions have to write until none is due. */
+  /** Estimated number of bytes that pending compactions must write. */
   readonly debt_bytes: number;
   /** Whether writes wait for a memtable to be written, or for a compaction. */
   readonly stalled: boolean;
-  /** Since the start: memtables written to tables, compactions, and times that writes waited for either. */
+  /** Counts since startup: memtable flushes, compactions, and write stalls caused by either. */
   readonly flushes: number;
   readonly compactions: number;
   readonly stalls: number;
-  /** Bytes written since the start: to the log, from memory to tables, and by compactions. */
+  /** Bytes written since startup by WAL appends, memtable flushes and compactions. */
   readonly written_bytes: number;
-  /** `written_bytes` for each byte written to the log; absent before the first write. */
+  /** `written_bytes` divided by the bytes written to the WAL; absent before the first write. */
   readonly write_amplification?: number;
   /**
-   * Size of all tables divided by that of the last level: an estimate of the space for each byte of current
-   * data. Absent while no level except 0 has tables.
+   * The size of all tables divided by the size of the last level, which estimates the disk space used per
+   * byte of live data. Absent while only level 0 has tables.
    */
   readonly space_amplification?: number;
 }
@@ -219,9 +221,13 @@ export interface TombstoneStatus {
   readonly held: number;
   /** Tombstones removed since the replica started. */
   readonly collected: number;
-  /** All copies have all writes from before this wall-clock time; absent while nothing is proved. */
+  /**
+   * All replicas are known to have all writes from before this wall-clock time; absent until that is proven.
+   */
   readonly proven_wall_ms?: number;
-  /** Replicas that must be live, complete and comparable before more tombstones can be removed. */
+  /**
+   * Replicas that block tombstone removal until they are live, have all their data, and can run anti-entropy.
+   */
   readonly held_back_by: readonly string[];
 }
 
@@ -236,8 +242,8 @@ export interface GroupStatus {
   readonly leader?: string;
   readonly term: number;
   /**
-   * Indexes of the last entry that is committed, applied here, and in the log here; and the number of entries
-   * in the log.
+   * The commit index, the applied index and the last log index of this replica, and the number of entries in
+   * its log.
    */
   readonly commit: number;
   readonly applied: number;
@@ -263,7 +269,10 @@ export interface GroupStatus {
   readonly waits_for?: readonly string[];
 }
 
-/** Answered requests with a level, such as puts and gets, from clients to one keyspace since the start. */
+/**
+ * Statistics since startup for answered client requests to one keyspace. Covers only requests with a
+ * consistency level, such as puts and gets.
+ */
 export interface RequestStatus {
   readonly keyspace: string;
   /**
@@ -292,10 +301,12 @@ export interface Status {
   readonly uptime_ms: number;
   /** The replica's wall clock. */
   readonly wall_ms?: number;
-  /** The part of the configuration that all members must share, as in the hello of a peer. */
+  /**
+   * The part of the configuration that all members must share, as sent in the `hello` message between peers.
+   */
   readonly digest?: Readonly<Record<string, string>>;
   readonly machine?: MachineStatus;
-  /** Absent in earlier versions. */
+  /** Absent if the replica runs an older version of quartet. */
   readonly storage?: StorageStatus;
   /** Current warnings for the operator; absent if there are none. */
   readonly warnings?: readonly { readonly name: string; readonly text: string }[];
@@ -304,14 +315,14 @@ export interface Status {
   readonly peers: readonly PeerStatus[];
   /** The collection of tombstones, by keyspace; absent if no keyspace collects tombstones. */
   readonly tombstones?: readonly TombstoneStatus[];
-  /** The Raft group of each strong keyspace of which the replica has a copy; absent if there are none. */
+  /** The Raft group of each strong keyspace that the replica stores; absent if there are none. */
   readonly groups?: readonly GroupStatus[];
   /** Requests from clients, by keyspace; absent in earlier versions. */
   readonly requests?: readonly RequestStatus[];
   /**
-   * Named counters since the start: `puts`, `gets`, `syncs`, `hints_delivered`, … Exceptions:
-   * `held_keys_NAME` and `held_bytes_NAME` estimate the size of the replica's part of a keyspace, and
-   * `copied_keys`, `copied_bytes` and `copied_ms` describe the copies that it made in the last move of keys.
+   * Named counters since startup, such as `puts`, `gets`, `syncs` and `hints_delivered`. Some entries are
+   * gauges: `held_keys_NAME` and `held_bytes_NAME` estimate the replica's share of a keyspace, and
+   * `copied_keys`, `copied_bytes` and `copied_ms` describe the data that the replica copied in the last move.
    */
   readonly counters: Readonly<Record<string, number>>;
 }
@@ -337,16 +348,19 @@ export interface ConfigStatus {
   readonly running: number;
   /** The content of a cluster file as JSON, without the secret. */
   readonly content: Readonly<Record<string, unknown>>;
-  /** While keys move: the content before the change, and the step. */
+  /** During a move: the configuration before the change, and the current step. */
   readonly former?: Readonly<Record<string, unknown>>;
   readonly step?: "copy" | "hand over";
-  /** Former replicas that never return. */
+  /** Former replicas that are permanently lost. */
   readonly gone?: readonly string[];
   /** The keyspaces whose move has ended. */
   readonly moved?: readonly string[];
   /** The dropped keyspaces whose data is still on disk, by name. */
   readonly dropped?: Readonly<Record<string, Dropped>>;
-  /** The reason why the step has not ended; absent on replicas that do not check it. */
+  /**
+   * The reason why the current step of the move is not finished; absent on replicas that do not check the
+   * step.
+   */
   readonly waits_for?: string;
 }
 

@@ -40,7 +40,7 @@ export type Operation =
     readonly op: "put";
     readonly key: WireKey;
     readonly value: string;
-    /** The value expires after this time. In the log, `expires` takes its place. */
+    /** The time to live of the value. In the Raft log, `expires` replaces this field. */
     readonly ttl_ms?: number;
     readonly expires?: number;
   }
@@ -48,7 +48,7 @@ export type Operation =
   /** Adds `by` to a decimal integer. A key that does not exist counts as 0. */
   | { readonly op: "increment"; readonly key: WireKey; readonly by: number };
 
-/** If all conditions of `if` hold, the operations of `then` are carried out, otherwise those of `else`. */
+/** Runs the operations in `then` if all conditions in `if` hold, and the operations in `else` otherwise. */
 export interface Transaction {
   readonly if: readonly Condition[];
   readonly then: readonly Operation[];
@@ -86,9 +86,11 @@ export type Request =
      * does not need it.
      */
     readonly context?: string;
-    /** A session token, or "" to start a session. A successful reply has the next token. */
+    /** A session token, or "" to start a session. A successful reply contains the next token. */
     readonly session?: string;
-    /** Include a trace in the reply, which then waits for the last step, up to a deadline. */
+    /**
+     * Include a trace in the reply. The reply is delayed until the trace is complete or a deadline passes.
+     */
     readonly trace?: true;
     /** The condition of a compare-and-set. Only for deletes in strong keyspaces. */
     readonly expect?: Expectation;
@@ -97,7 +99,7 @@ export type Request =
   | PutManyRequest
   | IncrementRequest
   | TransactionRequest
-  /** Reads the receiving replica's own copies: those of `keys`, or a page after `after` in key order. */
+  /** Reads the local data of the receiving replica: the given `keys`, or the page that follows `after`. */
   | {
     readonly op: "inspect";
     readonly keyspace?: string;
@@ -134,13 +136,13 @@ export type Request =
     readonly keyspace?: string;
     /** Compare without repairing. */
     readonly dry_run?: true;
-    /** With `dry_run`: stop after the keys that the reply can name, and do not wait for busy peers. */
+    /** With `dry_run`: stop once the reply's list of keys is full, and do not wait for busy peers. */
     readonly brief?: true;
   }
   | ConfigRequest
   | FaultRequest;
 
-/** Several puts, which begin in this order. Each succeeds or fails on its own. */
+/** Several puts, started in the order of `entries`. Each put succeeds or fails independently. */
 export interface PutManyRequest {
   readonly op: "put_many";
   readonly keyspace?: string;
@@ -156,11 +158,13 @@ export interface WatchRequest {
   readonly prefix?: string;
   /** Only changes after this cursor. Without a cursor, the reply has the current cursor and no changes. */
   readonly after?: string;
-  /** The longest wait for changes. */
+  /** The maximum time to wait for changes. */
   readonly wait_ms?: number;
 }
 
-/** Adds `by` to the decimal integer of a key, in strong keyspaces. The reply has the new value. */
+/**
+ * Adds `by` to the decimal integer stored at a key in a strong keyspace. The reply contains the new value.
+ */
 export interface IncrementRequest {
   readonly op: "increment";
   readonly keyspace?: string;
@@ -188,17 +192,17 @@ export interface TransactionRequest extends Transaction {
  * JSON.
  */
 export type ConfigRequest =
-  /** Requests the agreed configuration. A replica that asks adds its id as `from`. */
+  /** Requests the agreed configuration. If the sender is a replica, `from` is its id. */
   | { readonly op: "config"; readonly from?: string }
   | {
     readonly op: "configure";
-    /** The number of the configuration that the client has changed. */
+    /** The number of the configuration on which the change is based. */
     readonly number: number;
     readonly content: Readonly<Record<string, unknown>>;
-    /** Former replicas that never return. */
+    /** Former replicas that are permanently lost. */
     readonly gone?: readonly string[];
   }
-  /** A question from another replica about a change (`consensus/register.ts`). */
+  /** A consensus request from another replica about a configuration change (`consensus/register.ts`). */
   | { readonly op: "vote"; readonly question: Readonly<Record<string, unknown>>; readonly from?: string };
 
 /** Whether a request is about the agreed configuration. */
@@ -215,7 +219,7 @@ export type KeyRequest = Extract<Request, { op: "put" | "get" | "delete" }>;
  */
 export type StrongRequest = LoggedRequest | Extract<Request, { op: "scan" | "register" | "transfer" }>;
 
-/** A read or write of certain keys. In strong keyspaces, writes become commands in the log. */
+/** A read or write of specific keys. In strong keyspaces, writes become commands in the Raft log. */
 export type LoggedRequest = KeyRequest | IncrementRequest | TransactionRequest;
 
 /** Whether the request may change values or the configuration, so that its outcome matters. */
@@ -228,7 +232,9 @@ export function isWrite(request: Request): boolean {
 /** A request that one replica may forward to another. */
 export type ForwardedRequest = StrongRequest | WatchRequest;
 
-/** Sets, lists or heals the faults of the receiving replica. Requires `faults = true` there. */
+/**
+ * Sets, lists or heals the faults of the receiving replica, which must be configured with `faults = true`.
+ */
 export type FaultRequest =
   | {
     readonly op: "fault";

@@ -1,4 +1,4 @@
-/** Checks the text of a cluster's secret. Messages show no visible character of the secret. @module */
+/** Validates the cluster secret. Error messages never reveal a printable character of the secret. @module */
 import { fail, ok, type Result } from "../base/failure.ts";
 import { invisibleName } from "../base/typed_text.ts";
 

@@ -6,7 +6,7 @@
  * context  hash of the key as 16 hex digits "-" vector     versions of one key that the client read or wrote
  * vector   origin ":" stamp in base 36, joined by ","; for sessions, names as in versions/dependence.ts
  * logs     strong keyspace ":" index in base 36, joined by ","
- * time     the latest expiry time that the session has seen pass, in ms in base 36
+ * time     the latest expiry time of a key that the session saw expire, in ms, base 36
  * ```
  * A session token starts with its stamp, so that later tokens of a session are greater as strings.
  * @module
@@ -25,16 +25,16 @@ export const TOKEN_ORIGINS_MAX = 128;
 export const TOKEN_NAMES_MAX = TOKEN_ORIGINS_MAX * 49;
 
 /**
- * The entry of a session's vector for writes of origins that the token had no room for. No replica has this
- * origin, since epochs are longer. So a get is then only certain to be fresh if all replicas of the key
- * answer.
+ * The placeholder origin in a session vector for writes whose origins did not fit into the token. No replica
+ * has this origin, because real epochs are longer. With this entry, a get is guaranteed to be fresh only if
+ * all replicas of the key answer.
  */
 const UNNAMED = "unnamed.0";
 
-/** A token always has room for logs of this length. With a short vector it has room for more. */
+/** A token always has room for this many characters of `logs`, and for more if its vector is short. */
 const LOGS_CHARS_MIN = 8 * 1024;
 
-/** The length of the longest entry of the logs, with its comma. */
+/** The maximum length of one encoded entry of `logs`, including its comma. */
 const LOG_CHARS_MAX = 45;
 
 /** The writes that a client has made or read in a session. */
@@ -49,8 +49,8 @@ export interface Session {
    */
   readonly logs?: Readonly<Record<string, number>>;
   /**
-   * The latest expiry time of a key that the session has found expired. In eventual keyspaces, keys that
-   * expire up to this time have expired for the session's gets, whatever the clock of the next replica says.
+   * The latest expiry time of any key that the session has seen expire. In eventual keyspaces, the session's
+   * gets treat keys that expire at or before this time as expired, regardless of the replica's clock.
    */
   readonly expiredMs?: number;
 }
@@ -73,8 +73,8 @@ export function encodeSession({ stamp, vector, logs = {}, expiredMs }: Session):
 }
 
 /**
- * Whether the session may depend on entries of this strong keyspace that its token had no room for. Entries
- * are only left out of long logs, which then stay long.
+ * Whether the token may have dropped the session's log index for this strong keyspace for lack of space.
+ * Indexes are dropped only when the encoded `logs` is long, and it stays long afterwards.
  */
 export function mayLackLog({ logs = {} }: Session, keyspace: string): boolean {
   return !Object.hasOwn(logs, keyspace) && encodeVector(logs).length > LOGS_CHARS_MIN - LOG_CHARS_MAX;
@@ -99,7 +99,7 @@ export function parseSession(token: string): Session | undefined {
   };
 }
 
-/** The token of a session that has seen the writes of both sessions; undefined if one is invalid. */
+/** Merges two session tokens into a token that covers the writes of both; undefined if either is invalid. */
 export function joinSessions(a: string, b: string): string | undefined {
   const [first, second] = [parseSession(a), parseSession(b)];
   if (first === undefined || second === undefined) return undefined;

@@ -38,20 +38,20 @@ export type TraceWord =
 export interface TraceStep {
   /** Milliseconds since the client's request arrived at the first replica, to the microsecond. */
   readonly at_ms: number;
-  /** A `TraceWord`, or an event that only later versions of quartet know. */
+  /** A `TraceWord`, or an event name from a newer version of quartet. */
   readonly what: string;
-  /** The replica concerned, if there can be only one. */
+  /** The replica involved, for events that involve a single replica. */
   readonly replica?: string;
-  /** The replicas concerned, if there can be several; in id order. */
+  /** The replicas involved, in id order, for events that can involve several replicas. */
   readonly replicas?: readonly string[];
   readonly level?: Level;
-  /** Copies that the level needs. */
+  /** The number of replicas that the consistency level requires. */
   readonly required?: number;
   /** The version that was written or read; absent if an answer had none. */
   readonly version?: VersionName;
   /** Set if `version` is a delete. */
   readonly deleted?: true;
-  /** The later version that the replica already had in place of the write. */
+  /** A newer version that the replica already had, which wins over the write. */
   readonly superseded_by?: VersionName;
   /** The replica is recovering, so its answer does not count towards the level. */
   readonly recovering?: true;

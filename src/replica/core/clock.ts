@@ -1,7 +1,7 @@
 /**
- * The replica's hybrid logical clock: its stamps never repeat and never go back, even after a crash.
+ * The replica's hybrid logical clock: its stamps never repeat and never decrease, even after a crash.
  *
- * Every stamp is below a ceiling that is on disk (HAZARD H6); after a restart the clock starts at that
+ * Every stamp is below a ceiling that is stored on disk (HAZARD H6); after a restart the clock starts at that
  * ceiling. The clock requests a higher ceiling in advance. If the clock reaches the old ceiling first, it
  * issues no stamps until the new ceiling is on disk.
  * @module
@@ -12,21 +12,21 @@ import { type Stamp, STAMP_MAX, stampOf } from "../../versions/stamp.ts";
 
 /**
  * How far a new ceiling is above the stamps that it must cover. The ceiling is raised when half of this
- * distance is used. A restart skips the rest.
+ * headroom is used. A restart skips the unused stamps.
  */
 const LEAD = stampOf(1000);
 
 /**
- * The smaller distance that applies while stamps are more than `LEAD` ahead of the wall clock. Why: otherwise
- * each of many quick restarts would move the stamps of this replica and its peers another second into the
- * future.
+ * The smaller headroom that applies while stamps are more than `LEAD` ahead of the wall clock. Why:
+ * otherwise, in a series of quick restarts, each restart would push the stamps of this replica and its peers
+ * another second into the future.
  */
 const LEAD_AHEAD = stampOf(100);
 
 /**
- * The greatest advance of a replica's stamps since its last heartbeat that `furthest` allows for. The margin
- * is small. Why: tokens within this margin are accepted and advance the local clock, so forged tokens could
- * move all clocks forward by this margin with each heartbeat.
+ * How far `furthest` assumes a peer's stamps may have advanced since its last heartbeat. The margin is small.
+ * Why: tokens within this margin are accepted and advance the local clock, so forged tokens could move all
+ * clocks forward by this margin with each heartbeat.
  */
 const HEARTBEAT_MARGIN = stampOf(50);
 
@@ -65,8 +65,8 @@ export class Clock {
   }
 
   /**
-   * The last stamp, or the one just before the wall clock if that is greater, but at most the ceiling. From
-   * now on this replica issues only greater stamps, even after a restart.
+   * Returns the last stamp, or the stamp just below the wall clock if that stamp is greater, capped at the
+   * ceiling. From now on this replica issues only greater stamps, even after a restart.
    */
   latest(wallMs: number): Stamp {
     const latest = Math.min(Math.max(this.#last, stampOf(wallMs) - 1), this.#ceiling);
@@ -93,16 +93,16 @@ export class Clock {
   }
 
   /**
-   * Whether enough valid stamps are left for another ceiling. Stamps run out in the year 2105, or earlier
-   * after a wrong clock or stamp.
+   * Whether enough valid stamps are left for another ceiling. Stamps run out in the year 2105, or earlier if
+   * a faulty clock or stamp has pushed this clock ahead.
    */
   hasRoom(wallMs: number): boolean {
     return Math.max(this.#last, stampOf(wallMs)) + LEAD < STAMP_MAX;
   }
 
   /**
-   * A stamp greater than all that were issued, or observed since the start; undefined while the ceiling is
-   * too low.
+   * Issues a stamp greater than every stamp ever issued and every stamp observed since startup. Returns
+   * undefined while the ceiling is too low.
    */
   next(wallMs: number): Stamp | undefined {
     const stamp = Math.max(this.#last + 1, stampOf(wallMs));
@@ -133,7 +133,7 @@ export class Clock {
   onCeilingStored(ceiling: Stamp | undefined): void {
     this.#isRenewing = false;
     if (ceiling === undefined) return mark("clock: ceiling could not be written");
-    assert(ceiling >= this.#ceiling, () => `ceiling went back from ${this.#ceiling} to ${ceiling}`);
+    assert(ceiling >= this.#ceiling, () => `clock ceiling decreased from ${this.#ceiling} to ${ceiling}`);
     this.#ceiling = ceiling;
   }
 }

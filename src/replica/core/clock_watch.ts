@@ -1,5 +1,5 @@
 /**
- * Warns if this replica's clock differs too much from its peers' clocks, which their heartbeats report.
+ * Warns if this replica's clock differs too much from the clocks that its peers report in heartbeats.
  * @module
  */
 import { spanText } from "../../base/span_text.ts";
@@ -11,16 +11,17 @@ const CHECK_INTERVAL_MS = 1000;
 /** The smallest clock difference that causes a warning. */
 const DIFFERENCE_MS_MIN = 1000;
 /**
- * The number of checks in a row that must find a difference before a warning. Why: delayed heartbeats look
- * like a difference.
+ * The number of consecutive checks that must detect skew before a warning is raised. Why: delayed heartbeats
+ * look like clock skew.
  */
 const CHECKS_MIN = 5;
 const NAME = "clock";
 
 /**
- * The offset of the reference clock from the local clock: the median of the local clock and those with these
- * offsets, or the lower of the two middle clocks. With one offset the reference is that peer's clock, since
- * neither clock is known to be right. Requires: at least one offset.
+ * The offset of the reference clock from the local clock. The reference is the median of the local clock and
+ * the peer clocks given by `offsets`; with an even count, it is the lower middle clock. With a single peer,
+ * the reference is that peer's clock, since neither clock is known to be right. Requires: at least one
+ * offset.
  *
  * The median includes the local clock. Why: otherwise, if one of three clocks is wrong, the other two
  * replicas would each see one right and one wrong clock, and could warn about their own clocks.
@@ -38,7 +39,10 @@ export class ClockWatch {
   #checkedMs = -Infinity;
   /** The number of checks in a row that found a difference. */
   #differenceCount = 0;
-  /** The lead that the current warning reports; undefined without a warning. */
+  /**
+   * The clock skew that the current warning reports, positive if the local clock is ahead; undefined without
+   * a warning.
+   */
   #warnedLeadMs: number | undefined;
 
   constructor(selfId: ReplicaId, warnings: Warnings) {

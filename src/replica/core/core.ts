@@ -22,13 +22,13 @@ export interface Core {
   readonly warnings: Warnings;
   readonly questions: Questions;
   /**
-   * The next number for a request to peers. Each start begins at a random number, so that late answers to
-   * earlier requests match none.
+   * Returns the next id for a request to peers. The ids begin at a random number at startup, so that late
+   * answers to requests from before a restart match no current request.
    */
   readonly nextRound: () => number;
   /**
-   * Whether this replica's data may be incomplete or outdated, so that its answers do not count in eventual
-   * keyspaces.
+   * Whether this replica's data may be incomplete or outdated. If so, its answers do not count towards
+   * consistency levels in eventual keyspaces.
    */
   readonly isRecovering: () => boolean;
   /** The live replicas in `replicas` whose answers count towards levels, in the same order. */

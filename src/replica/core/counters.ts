@@ -1,4 +1,4 @@
-/** Counts events since the start, and keeps gauges, for `status`. @module */
+/** The counters and gauges that `status` reports. Counters begin at zero at startup. @module */
 import type { WriteMessage } from "../messages/copies.ts";
 import type { GroupMessage } from "../messages/group.ts";
 import type { Message } from "./envelope.ts";

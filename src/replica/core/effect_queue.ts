@@ -1,4 +1,8 @@
-/** Collects the effects of one step, and passes store results back to their callers. @module */
+/**
+ * Collects the effects that a replica requests while it handles one event (a step), and passes store results
+ * to their callbacks.
+ * @module
+ */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
@@ -46,11 +50,11 @@ export class EffectQueue {
   #waitingBytes = 0;
   #nextTicket: Ticket = 1;
   #nextInternalId: RequestId = INTERNAL_IDS_BEGIN;
-  /** The callers of internal requests. Invariant: one entry for each internal request without an answer. */
+  /** The callbacks of internal requests. Invariant: one entry for each unanswered internal request. */
   readonly #internal = new PassingMap<RequestId, (result: Result<Reply, Failure>) => void>();
-  /** The first ticket of this turn. The store was already told to commit writes with earlier tickets. */
+  /** The first ticket since the last `endTurn`. The store was already told to commit all earlier tickets. */
   #turnTicket: Ticket = 1;
-  /** The callers of `apply`. Invariant: one entry for each unfinished call, in order. */
+  /** The callbacks passed to `apply`. Invariant: one entry for each unfinished call, in order. */
   readonly #waiting = new PassingMap<Ticket, (result: StoreResult) => void>();
 
   /** Sends one message to each of `to`. */
@@ -91,7 +95,7 @@ export class EffectQueue {
     this.#effects.push({ kind: "store", ticket, writes });
   }
 
-  /** Stores copies from other replicas; refuses them at once if there is no memory for them. */
+  /** Stores records from other replicas. Fails at once with `disk_full` if there is no memory for them. */
   applyCopies(writes: readonly StoreWrite[], then: (result: StoreResult) => void): void {
     const need = writes.some(({ value }) => hasValue(value)) ? "copy" : "delete";
     if (this.memory.refuses(need)) then({ kind: "disk_full" });
@@ -108,13 +112,16 @@ export class EffectQueue {
     return this.#waitingBytes;
   }
 
-  /** Whether writes of earlier turns have no result yet. Then the next commit usually cannot start. */
+  /**
+   * Whether writes from before the last `endTurn` are still pending. If so, the next commit usually must
+   * wait.
+   */
   get isStoring(): boolean {
     const { firstKey } = this.#waiting;
     return firstKey !== undefined && firstKey < this.#turnTicket;
   }
 
-  /** Ends a turn: the host commits all writes so far, after the running commit if there is one. */
+  /** Ends a batch of events. The host then commits all queued writes, after any running commit. */
   endTurn(): void {
     this.#turnTicket = this.#nextTicket;
   }
@@ -129,14 +136,14 @@ export class EffectQueue {
     return this.#refusedBytes !== undefined;
   }
 
-  /** Tests with a write of the refused size whether a full disk has room again. */
+  /** Tests whether a full disk has space again, with a write as large as the largest rejected write. */
   probe(): void {
     // Subtracts the length of the key. Why: a refused probe must not make the next probe larger.
     const bytes = Math.max(0, (this.#refusedBytes ?? 0) - PROBE_KEY.length);
     this.apply([{ key: PROBE_KEY, value: new Uint8Array(bytes) }], () => {});
   }
 
-  /** Passes a store result to its caller. */
+  /** Passes a store result to its callback. */
   onStored(ticket: Ticket, result: StoreResult): void {
     const then = this.#waiting.get(ticket);
     this.#waiting.delete(ticket);

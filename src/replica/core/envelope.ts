@@ -34,16 +34,16 @@ export type Message =
   | AntiEntropyMessage
   | GroupMessage;
 
-/** One message, for each replica in `to`. */
+/** A message and its recipients. */
 export interface Envelope {
   readonly to: readonly ReplicaId[];
   readonly message: Message;
 }
 
 /**
- * Whether a message answers another. A replica sends answers on the connection that the peer opened, and all
- * other messages on the one that it opened itself. Why: two replicas may each have opened a connection to the
- * other, and need not agree on which connection to keep.
+ * Whether a message is an answer to another message. A replica sends answers on the connection that the peer
+ * opened, and all other messages on its own outgoing connection. Why: two replicas may each have opened a
+ * connection to the other, and this way they need not agree on which connection to keep.
  */
 export function isAnswer(message: Message): boolean {
   switch (message.type) {

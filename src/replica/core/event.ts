@@ -10,15 +10,15 @@ import type { Envelope, Message } from "./envelope.ts";
 /** Identifies a request in flight. The host chooses the ids of client requests, `EffectQueue` all others. */
 export type RequestId = number;
 
-/** Identifies writes to the store that are not finished. */
+/** Identifies a pending batch of writes to the store. */
 export type Ticket = number;
 
 /** One event for a replica. */
 export type Event =
   | { readonly kind: "tick" }
   /**
-   * The end of a turn: the replica has received all waiting events. The host sends the collected messages and
-   * stores the collected writes after this event.
+   * Marks the end of a batch of events (a turn). After this event, the host sends the collected messages and
+   * commits the collected writes.
    */
   | { readonly kind: "turn" }
   /** The replica is about to stop: a leader transfers its leadership if it can, and all watches end. */
@@ -33,8 +33,8 @@ export type Event =
   | { readonly kind: "request"; readonly id: RequestId; readonly request: Request }
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
   /**
-   * The connection that this replica opened to `peer` is up or down, or a sign of life arrived on any
-   * connection with `peer`. With `up`, `version` is the newest protocol version of the peer. If `version` is
+   * The outgoing connection to `peer` went up or down, or data arrived on any connection with `peer`
+   * (`heard`). With `up`, `version` is the newest protocol version that the peer supports. If `version` is
    * absent, the peer has the same version as this replica.
    */
   | {

@@ -28,7 +28,7 @@ export function unavailable(
   return tooFewLive(need, { copies, required, ...standing });
 }
 
-/** Some keys of a scan, those on `replicas`, have too few live replicas for the level; no replica was asked. */
+/** Some keys of a scan are stored on `replicas`, too few of which are live; no replica was asked. */
 export function keysUnavailable(
   keyspace: Keyspace,
   level: Level,
@@ -87,7 +87,7 @@ export function starting(selfId: ReplicaId): Failure {
   return { code: "unavailable", message: `${selfId} is starting; try again in a moment` };
 }
 
-/** A peer accepts another process with the id of this replica; `reason` begins with the peer's message. */
+/** A peer knows another process with this replica's id. `reason` begins with the peer's message. */
 export function rejected(reason: string): Failure {
   return { code: "unavailable", message: `this replica accepts no requests: ${reason}`, elsewhere: true };
 }
@@ -168,7 +168,7 @@ export function siblingsTooLarge(bytes: number, limit: number): Failure {
   return {
     code: "conflict",
     message:
-      `the siblings of the key would have ${bytes} bytes together; at most ${limit} are allowed; ${RESOLVE}`,
+      `the siblings of the key would have ${bytes} bytes in total; at most ${limit} are allowed; ${RESOLVE}`,
   };
 }
 
@@ -184,7 +184,7 @@ export function siblingTooLarge(bytes: number, limit: number): Failure {
 const RESOLVE =
   "get the key at ALL, then put or delete it with the context of that answer, which replaces the siblings";
 
-/** The disk is too slow for the writes that wait for it. */
+/** Too many writes are queued for a slow disk. */
 export function diskSlow(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
@@ -215,12 +215,12 @@ export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp
   const remedy = cause === "clock" ? "set the clock" : "refill it from the others with --rebuild";
   return {
     code: "clock_skew",
-    message: `the ${cause} of ${selfId} has reached the year 2105, when timestamps end; ` +
+    message: `the ${cause} of ${selfId} has reached the year 2105, the limit for timestamps; ` +
       `${remedy}, or use another coordinator`,
   };
 }
 
-/** A replica with a new data directory must first learn the promises of the others (HAZARD H14). */
+/** A replica with a new data directory must first learn which stamps its peers still accept (HAZARD H14). */
 export function promisesUnknown(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
@@ -229,7 +229,7 @@ export function promisesUnknown(selfId: ReplicaId): Failure {
   };
 }
 
-/** This replica accepts no more writes with this stamp, except perhaps from anti-entropy (HAZARD H14). */
+/** The write's stamp is too old. Only anti-entropy may still deliver such a write (HAZARD H14). */
 export function promised(selfId: ReplicaId, stamp: Stamp, promise: Stamp): Failure {
   return {
     code: "clock_skew",
@@ -260,7 +260,7 @@ export function overloaded(selfId: ReplicaId, what: string, limit: number): Fail
   };
 }
 
-/** Too many or too large entries wait for a majority, so this leader does not log the write. */
+/** The Raft log has too many uncommitted entries or bytes, so the leader does not append the write. */
 function logFull(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
@@ -271,8 +271,8 @@ function logFull(selfId: ReplicaId): Failure {
 }
 
 /**
- * A leader does not add an entry to its log. `isOpen`: another replica was asked before, and the write may
- * have been logged.
+ * The leader rejects a log entry because its log or memory is full. `isOpen` means that the write was sent to
+ * another replica earlier and may have been logged there.
  */
 export function notLogged(
   kind: "full" | "short",
@@ -317,8 +317,8 @@ export function writeTimeout(selfId: ReplicaId, outcome: {
 }
 
 /**
- * Too few replicas answered a read, or stored the repair that its answer waits for. A read writes no new
- * version, so the failure is definite.
+ * Too few replicas answered a read, or too few stored its blocking read repair. A read writes no new version,
+ * so the failure is definite.
  */
 export function readTimeout(selfId: ReplicaId, outcome: {
   readonly level: Level;
@@ -345,7 +345,7 @@ export function readTimeout(selfId: ReplicaId, outcome: {
   };
 }
 
-/** Another coordinator returned no result for a request. A write may have happened, and may still happen. */
+/** A forwarded request got no result from its coordinator. A write may have happened, or may still happen. */
 export function forwardTimeout(
   op: "put" | "get" | "delete",
   asked: readonly ReplicaId[],
@@ -363,7 +363,7 @@ export function forwardTimeout(
   };
 }
 
-/** The request needs a log, and an eventual keyspace has none. */
+/** The request needs a Raft log, which eventual keyspaces do not have. */
 export function notStrong(name: string): Failure {
   return {
     code: "malformed_request",
@@ -401,21 +401,21 @@ export function wrongLevel(name: string, level: Level, allowed: readonly Level[]
   };
 }
 
-/** A context names the versions that a client has seen. Strong keyspaces have no siblings. */
+/** A request to a strong keyspace has a context token, but strong keyspaces have no siblings. */
 export function contextInStrong(name: string): Failure {
   return {
     code: "malformed_request",
     message:
-      `"${name}" is a strong keyspace, which has no siblings and takes no context; leave it out. For a conditional ` +
+      `"${name}" is a strong keyspace, which has no siblings and takes no context; omit the context; for a conditional ` +
       'write use cas in the console, If-Match over HTTP or "expect" on the wire',
   };
 }
 
-/** A forwarded request reached a replica that does not serve as the leader; nothing happened. */
+/** A forwarded request reached a replica that is not the active leader. The request had no effect. */
 export function notLeading(selfId: ReplicaId, keyspace: Keyspace, leader: ReplicaId | undefined): Failure {
   return {
     code: "no_leader",
-    message: `${selfId} does not serve as the leader of "${keyspace.name}"` +
+    message: `${selfId} is not the active leader of "${keyspace.name}"` +
       (leader === undefined ? "" : `; the leader is ${leader}`),
     ...(leader === undefined ? {} : { leader }),
   };
@@ -453,8 +453,7 @@ export function noLeader(
 }
 
 /**
- * A request to a strong keyspace has no result. A write may have been logged; other requests change no
- * values.
+ * A request to a strong keyspace got no result. A write may have been logged; other requests have no effect.
  */
 export function strongTimeout(leader: ReplicaId, request: Request, why: string): Failure {
   const { op } = request;
@@ -484,7 +483,7 @@ export function noSuccessor(keyspace: Keyspace, to: ReplicaId | undefined): Fail
   return { code: "unavailable", message: `${reason}; quartet client status shows the group` };
 }
 
-/** This replica cannot take part in a comparison now. */
+/** This replica cannot take part in an anti-entropy pass now. */
 export function repairing(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
