@@ -1,6 +1,6 @@
 /**
- * Decides whether a replica has memory for new writes. The host reports the memory use of the process; writes
- * since the last report are added, so that a burst between two reports is noticed.
+ * Decides whether a replica has memory for new writes. The guard adds recent writes to the memory use that
+ * the host last reported, so that it notices a burst between two reports.
  * @module
  */
 import type { StoreWrite } from "../../ports.ts";
@@ -15,20 +15,20 @@ export interface MemoryUse {
 }
 
 /**
- * The share of the limit up to which each kind of write is accepted. The rest of the memory is for requests
- * in flight and for garbage.
+ * The fraction of the memory limit up to which each kind of write is accepted. The rest of the memory is for
+ * requests in flight and for uncollected garbage.
  *
- * Copies have a higher limit than puts. Why: replicas of equal size fill up together, and a put that one of
- * them accepts must fit on the others.
+ * Replicated writes (`copy`) have a higher threshold than puts. Why: replicas of equal size fill up together,
+ * and a put that one replica accepts must fit on the others.
  *
- * Deletes have the highest limit. Why: deletes are small.
+ * Deletes have the highest threshold. Why: deletes are small.
  */
 const SHARES = { put: 0.7, copy: 0.76, delete: 0.85 } as const;
 
 /** A kind of write. */
 export type MemoryNeed = keyof typeof SHARES;
 
-/** While a kind of write is refused, its threshold is lower by this share of the limit. */
+/** Hysteresis: while a kind of write is rejected, its threshold is lowered by this fraction of the limit. */
 const SLACK_SHARE = 0.04;
 
 /** Memory overhead of one write. */
@@ -38,19 +38,19 @@ const KEY_BYTES = 800;
 const COPIES_IN_FLIGHT = 3;
 
 /**
- * A leader transfers its leadership for lack of memory only after it has led for this time. Why: otherwise
- * replicas that are short of memory would constantly transfer the leadership to each other.
+ * A leader that is low on memory transfers leadership only after it has been leader for this long. Why:
+ * otherwise replicas that are low on memory would keep passing leadership to each other.
  */
 const LEAD_MS_MIN = 30_000;
 
 /**
- * Below this share of the limit the host is asked only once per `RELAXED_MS`, because the host reads the
- * memory use from files of the operating system.
+ * Below this fraction of the limit, memory use is polled only once per `RELAXED_MS`, because each poll reads
+ * operating system files.
  */
 const RELAXED_SHARE = 0.5;
 const RELAXED_MS = 1000;
 
-/** The memory of one replica. */
+/** Tracks the memory use of one replica, and decides which kinds of writes to reject. */
 export class MemoryGuard {
   #use: MemoryUse | undefined;
   #askedMs = -Infinity;

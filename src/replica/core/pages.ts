@@ -1,4 +1,7 @@
-/** The range of a scan, and pages of it from the local store or from another replica. @module */
+/**
+ * Parses the range of a scan, and reads or parses its pages, which come from the local store or from a peer.
+ * @module
+ */
 import { type ByteString, utf8ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -20,12 +23,12 @@ import type { Held } from "../../versions/resolve.ts";
 import type { Version } from "../../versions/version.ts";
 
 /**
- * The number of bytes by which the size limit of a page may exceed that of a value. As JSON such a page still
- * fits into a line.
+ * The number of bytes by which the page size limit may exceed the value size limit. Encoded as JSON, such a
+ * page still fits into one line of the wire protocol.
  */
 export const PAGE_SLACK_BYTES = 4096;
 
-/** A part of a keyspace, and the size of its pages. */
+/** The key range of a scan, and the options for its pages. */
 export interface ScanRange {
   /** The prefix of the keys; empty for all keys. */
   readonly prefix: ByteString;
@@ -63,7 +66,7 @@ function parsePrefix(keyspace: Keyspace, prefix: string): Result<ByteString, Fai
       message: `the keys of "${keyspace.name}" are numbers, which have no prefix; use "after" and "limit"`,
     });
   }
-  // H25: a lone surrogate has no UTF-8 form.
+  // HAZARD H25: a lone surrogate has no UTF-8 form.
   if (!prefix.isWellFormed()) {
     return fail({ code: "malformed_request", message: "the prefix contains a lone surrogate" });
   }
@@ -105,7 +108,7 @@ export function readPage(
   return { entries: entries.slice(0, count), more: found.more || count < entries.length };
 }
 
-/** The number of entries that fit into a page of keys; at least one, if there are any. */
+/** The number of entries that fit into a keys-only page; at least one, unless `entries` is empty. */
 function fittingCount(entries: readonly HeldEntry[], bytesMax: number): number {
   let bytes = 0;
   const beyond = entries.findIndex(({ key, held }) =>
@@ -123,8 +126,8 @@ function withoutSession({ deps: _, ...version }: Version): Version {
 }
 
 /**
- * Parses a page from another replica; undefined if its keys are invalid, outside the range or out of order,
- * or if it has no keys although more follow. Why: such a page could make the scan loop.
+ * Parses a page from another replica. Returns undefined if its keys are invalid, out of range or out of
+ * order, or if the page is empty but has `more` set. Why: such a page could make the scan loop forever.
  */
 export function parsePage(
   keyspace: Keyspace,
@@ -147,7 +150,7 @@ export function parsePage(
   return sent.more && entries.length === 0 ? undefined : { entries, more: sent.more, floor: sent.floor ?? 0 };
 }
 
-/** The page at the current time: expired versions become deletes. */
+/** Returns the page with the versions that have expired by now replaced by tombstones. */
 export function pageAt(page: HeldPage, clock: WallClock): HeldPage {
   if (!page.entries.some(({ held }) => held.some(({ expires }) => expires !== undefined))) return page;
   return {
@@ -156,7 +159,7 @@ export function pageAt(page: HeldPage, clock: WallClock): HeldPage {
   };
 }
 
-/** One key of a page, as clients see it. Requires: a version with a value. */
+/** Converts one entry of a page to the form that clients see. Requires: at least one version has a value. */
 export function pageEntry(
   keyspace: Keyspace,
   { key, held }: HeldEntry,

@@ -18,40 +18,39 @@ import { Reach } from "./reach.ts";
 /** The maximum number of epochs that are remembered for each member. */
 const EPOCHS_MAX = 8;
 
-/**
- * After this time since the start of the process, a replica that has received no peer's time trusts its own
- * clock.
- */
+/** A replica that has received no clock reading from a peer trusts its own clock after this much uptime. */
 const CLOCK_SET_MS = 10 * 60_000;
 
 const NONE: readonly ReplicaId[] = [];
 
 interface Peer {
   readonly member: Member;
-  /** The newest protocol version of the member at the last connection; undefined before the first one. */
+  /** The newest protocol version that the member supported when it last connected; undefined until then. */
   version: number | undefined;
-  /** The known epochs of the member, newest last. Invariant: on disk, since heartbeats report them. */
+  /** The member's known epochs, newest last. Invariant: stored on disk, because heartbeats report them. */
   epochs: readonly string[];
   /** The current epoch of the member; undefined before the first heartbeat since the start. */
   epoch: string | undefined;
   isRecovering: boolean;
   /**
    * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. The offset from
-   * the local wall clock is not stored. Why: after a jump of that clock, the offset would be wrong until the
-   * next heartbeat.
+   * the local wall clock is not stored. Why: if the local wall clock jumped, the offset would be wrong until
+   * the next heartbeat.
    */
   wallBeginMs: number | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
   wasToldRecovering: boolean;
   wasAlive: boolean;
-  /** The time when `wasAlive` last changed, or else of the first tick; undefined before that tick. */
+  /**
+   * The time when `wasAlive` last changed, initially the time of the first tick; undefined before that tick.
+   */
   changedMs: number | undefined;
 }
 
-/** The question to a peer about other peers, or the peer's answer. */
+/** The heartbeat fields that ask a peer which members it can reach, or that carry the answer. */
 type ReachFields = Pick<Heartbeat, "unreached" | "reached">;
 
-/** The other members. */
+/** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
@@ -68,8 +67,8 @@ export class Peers {
   readonly #reach = new Reach();
   readonly #peers: Map<ReplicaId, Peer>;
   /**
-   * Whether the known epochs have been read. Why: a heartbeat before that would tell a wiped peer that this
-   * replica never knew it.
+   * Whether the known epochs have been read from disk. Why: a heartbeat sent earlier would tell a wiped peer
+   * that this replica never knew its old directory.
    */
   #isRecovered = false;
   /** The smallest known `version` of all peers. */
@@ -86,7 +85,9 @@ export class Peers {
     readonly isRecovering: () => boolean;
     /** Whether the cluster may have changed since its bootstrap, so that a new member must be filled. */
     readonly isSettled: () => boolean;
-    /** Called when a peer has replaced its data directory, perhaps several times for one new directory. */
+    /**
+     * Called when a peer has replaced its data directory. May be called more than once for one replacement.
+     */
     readonly onReplaced: (id: ReplicaId) => void;
     /** The fields of a heartbeat that report which writes of this replica the peer has. */
     readonly reportFor: (id: ReplicaId) => CompleteFields;
@@ -94,7 +95,7 @@ export class Peers {
     readonly account: () => CollectionAccount | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
-    /** Whether the peer has yet to be told in a heartbeat that it has all writes of this replica. */
+    /** Whether the peer still needs a heartbeat confirming that it has all writes of this replica. */
     readonly isUninformed: (id: ReplicaId) => boolean;
     readonly entropy: Entropy;
     readonly warnings: Warnings;
@@ -166,8 +167,8 @@ export class Peers {
   /** The last known origin of a peer's writes; undefined if there is none. */
   originOf(id: ReplicaId): string | undefined {
     const peer = this.#peers.get(id);
-    // Prefers the current epoch to the newest epoch. Why: a replica may have run with a wrong directory for a
-    // while.
+    // Prefer the current epoch to the newest known epoch. Why: the peer may have run with the wrong directory
+    // for a while.
     const isKnown = peer?.epoch !== undefined && peer.epochs.includes(peer.epoch);
     const epoch = isKnown ? peer.epoch : peer?.epochs.at(-1);
     return epoch === undefined ? undefined : originOf(id, epoch);
@@ -186,7 +187,7 @@ export class Peers {
     return this.isAlive(id) && !this.#peers.get(id)!.isRecovering;
   }
 
-  /** Milliseconds since the last bytes from the peer; `Infinity` if there were none. */
+  /** Milliseconds since bytes last arrived from the peer; `Infinity` if none have arrived. */
   silentMs(id: ReplicaId): number {
     return this.#detector.heardMsAgo(id, this.#queue.now.monotonicMs) ?? Infinity;
   }
@@ -203,8 +204,8 @@ export class Peers {
   }
 
   /**
-   * Asks the live peers which peers they reach that this replica does not, for `status`. Calls `then` when
-   * they have answered or a short timeout has passed, or at once if no answer is awaited.
+   * For `status`, asks the live peers whether they can reach the peers that this replica cannot. Calls `then`
+   * when they have answered or a short timeout has passed, or at once if there is nothing to ask.
    */
   askReach(then: () => void): void {
     const ids = this.ids();
@@ -216,8 +217,8 @@ export class Peers {
   }
 
   /**
-   * The peers among `ids` that do not know this version of the protocol. A peer that has not been connected
-   * since the start is assumed to know the version. Why: otherwise a dead replica would block new features.
+   * The peers in `ids` that do not support this protocol version. A peer that has not connected since startup
+   * is assumed to support it. Why: otherwise a dead replica would block new features.
    */
   olderThan(version: number, ids: readonly ReplicaId[]): readonly ReplicaId[] {
     if (this.#oldestVersion >= version) return NONE;
@@ -247,7 +248,7 @@ export class Peers {
     peer.changedMs = nowMs;
   }
 
-  /** Handles a heartbeat or the answer to one. Only a heartbeat is answered. */
+  /** Handles a `heartbeat` or a `heartbeat_ack`, and acknowledges a `heartbeat`. */
   onHeartbeat(id: ReplicaId, heartbeat: Heartbeat): void {
     const peer = this.#peers.get(id);
     if (!peer) return;
@@ -303,11 +304,12 @@ export class Peers {
   }
 
   /**
-   * The wall-clock time that decides whether keys have expired. This time is the local clock, or the median
-   * of the live peers' clocks if most of them are behind, or ahead, by more than `clock_skew_max_ms`. If no
-   * peer is live, the clocks of dead peers are used. A single peer's clock is used only if it is behind.
+   * The wall-clock time that decides whether keys have expired. This time is normally the local clock. If
+   * most live peers are behind, or most are ahead, by more than `clock_skew_max_ms`, it is the median of
+   * their clocks. If no peer is live, the clocks of dead peers are used. A single peer's clock is used only
+   * if it is behind.
    *
-   * `agreedWallMs` is a field, not a method. Why: other functions get it as an argument.
+   * `agreedWallMs` is an arrow function, not a method. Why: it is passed to other functions as a callback.
    */
   readonly agreedWallMs = (): number => {
     const { wallMs, monotonicMs } = this.#queue.now;
@@ -316,8 +318,8 @@ export class Peers {
     for (const [id, { wallBeginMs }] of this.#peers) {
       if (wallBeginMs === undefined) continue;
       const isAlive = this.isAlive(id);
-      // Uses the clocks of dead peers if no peer is alive. Why: the local clock may be wrong, and their
-      // clocks can still be computed.
+      // Use the clocks of dead peers if no peer is alive. Why: the local clock may be wrong, and their clocks
+      // can be extrapolated from their last heartbeats.
       if (isAlive && !isAnyAlive) clocks.length = 0;
       isAnyAlive ||= isAlive;
       if (isAlive || !isAnyAlive) clocks.push(Math.floor(wallBeginMs + monotonicMs));
@@ -334,9 +336,9 @@ export class Peers {
   };
 
   /**
-   * Whether `agreedWallMs` is certain enough to remove values permanently. A machine may start with a wrong
-   * clock, so another replica must have sent its time, or there must have been time to set the local clock. A
-   * replica without peers always trusts its clock.
+   * Whether `agreedWallMs` is reliable enough to remove values permanently. A machine may boot with a wrong
+   * clock, so a peer must have reported its time, or the process must have run long enough for the clock to
+   * be synchronized. A replica without peers always trusts its clock.
    */
   get isTimeConfirmed(): boolean {
     if (this.#queue.now.monotonicMs >= CLOCK_SET_MS || this.#peers.size === 0) return true;
@@ -357,7 +359,7 @@ export class Peers {
     return -offsets[Math.floor(offsets.length / 2)]!;
   }
 
-  /** The clocks of live peers minus the local clock. */
+  /** The clock offset of each live peer: its clock minus the local clock. */
   #liveOffsets(): Map<ReplicaId, number> {
     const offsets = new Map<ReplicaId, number>();
     for (const [id, peer] of this.#peers) {
@@ -407,8 +409,8 @@ export class Peers {
     this.#queue.apply([write], (result) => {
       if (result.kind !== "applied") return mark("peers: epoch of a peer could not be stored");
       peer.epochs = epochs;
-      // Sends a heartbeat at once. Why: a replica with a new directory waits until the replicas that share
-      // its keys know this directory (HAZARD H14).
+      // Send a heartbeat at once. Why: a replica with a new directory waits until all replicas that share its
+      // keys have recorded its new epoch (HAZARD H14).
       if (epochs.length > 1 && this.#detector.isLinked(peer.member.id)) this.#sendHeartbeat(peer);
     });
   }

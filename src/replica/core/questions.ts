@@ -1,7 +1,7 @@
 /**
- * Unanswered requests to other replicas, in one table for most parts of a replica; `Frames` and `Filling`
- * keep their own. Unless the caller stops waiting, each replica that is asked either answers once or fails
- * once: the replica refuses or becomes unreachable, or the deadline passes.
+ * Tracks unanswered requests to other replicas, except those that `Frames` and `Filling` track themselves.
+ * Unless the caller stops waiting, each replica that is asked produces exactly one answer or one failure (a
+ * refusal, a lost connection or a timeout).
  * @module
  */
 import { PassingMap } from "../../base/passing_map.ts";
@@ -46,7 +46,7 @@ type Asked =
   | ListMessage
   | GiveMessage;
 
-/** A request without its number. */
+/** A request without its request number (`round`). */
 export type Unnumbered<Kind extends keyof Answers> = Omit<Extract<Asked, { type: Kind }>, "round">;
 
 const ANSWER_TYPES: { readonly [Kind in keyof Answers]: Answers[Kind]["type"] } = {
@@ -76,7 +76,7 @@ export interface Asker<Answer> {
   /** Whether the answer fits this request; other answers are ignored. */
   isAnswer?(answer: Answer): boolean;
   onFailure(from: ReplicaId, why: NoAnswer): void;
-  /** Called at the deadline. The waiting replicas then fail, unless this call sets a later `deadlineMs`. */
+  /** Called at the deadline. The requests to `waiting` then fail, unless this call extends `deadlineMs`. */
   onDeadline?(waiting: readonly ReplicaId[]): void;
 }
 
@@ -105,8 +105,8 @@ export class Questions {
   }
 
   /**
-   * Sends a request to these replicas and returns its number. The caller may supply the number as `round`.
-   * Why: forwarded requests have their own numbers.
+   * Sends a request to `replicas` and returns its number. The caller may supply the number as `round`. Why:
+   * forwarded requests are numbered separately.
    */
   ask<Kind extends keyof Answers>(
     replicas: readonly ReplicaId[],
@@ -120,8 +120,8 @@ export class Questions {
   }
 
   /**
-   * Waits for the answers to a request that the caller sends, or that this replica answers locally through
-   * `take`.
+   * Registers a request without sending it. The caller either sends the request, or answers it locally
+   * through `take`.
    */
   expect<Kind extends keyof Answers>(
     kind: Kind,
@@ -139,7 +139,7 @@ export class Questions {
     return round;
   }
 
-  /** Stops waiting for this replica. Returns the asker, or undefined if the replica was not awaited. */
+  /** Stops waiting for `replica`. Returns the request's `Asker`, or undefined if no answer was pending. */
   take(round: number, replica: ReplicaId): Asker<PeerAnswer> | undefined {
     const open = this.#open.get(round);
     if (!open?.waiting.includes(replica)) return undefined;
@@ -148,17 +148,17 @@ export class Questions {
     return open.asker;
   }
 
-  /** The replicas that have not answered, each once for every open request. */
+  /** The replicas that have not answered yet. A replica is listed once for each pending request. */
   *awaited(): Iterable<ReplicaId> {
     for (const { waiting } of this.#open.values()) yield* waiting;
   }
 
-  /** Closes a request: the asker needs no further answer. */
+  /** Closes a request whose remaining answers are no longer needed. */
   close(round: number): void {
     this.#open.delete(round);
   }
 
-  /** Passes an answer or a refusal to its asker. False if no request waits for it. */
+  /** Passes an answer or a refusal to the request's `Asker`. Returns false if no pending request matches. */
   onAnswer(from: ReplicaId, answer: PeerAnswer | RefusedMessage): boolean {
     const isRefusal = answer.type === "refused";
     const open = this.#open.get(answer.round);

@@ -1,18 +1,18 @@
 /**
- * For `status`, asks the live peers which peers they reach that this replica does not: a peer that others
- * reach is probably not down. No peer is asked if this replica reaches all of them.
+ * Collects, for `status`, the reports of live peers on whether they can reach the peers that this replica
+ * cannot. A peer that others can reach is probably not down.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 
-/** A `status` request waits for the answers at most until the first tick after this time. */
+/** How long a `status` request waits for the answers. The wait ends at the first tick after this time. */
 const WAIT_MS = 100;
 
-/** The answers of the live peers about the peers that this replica does not reach. */
+/** Collects the answers of the live peers about the peers that this replica cannot reach. */
 export class Reach {
   /**
-   * For each peer that has answered: the peers that it reaches, but this replica does not. Cleared after the
-   * waiting requests are answered.
+   * For each peer that has answered: the members that the peer can reach but this replica cannot. Cleared
+   * after the waiting requests are answered.
    */
   readonly #reached = new Map<ReplicaId, readonly ReplicaId[]>();
   /** The peers that have not answered yet. */
@@ -33,7 +33,7 @@ export class Reach {
     return true;
   }
 
-  /** A peer has answered. Replicas of older versions do not answer. */
+  /** Records the answer of a peer. Replicas that run an older version do not answer. */
   onAnswer(from: ReplicaId, reached: readonly ReplicaId[]): void {
     if (!this.#awaited.delete(from)) return;
     this.#reached.set(from, reached);

@@ -1,6 +1,6 @@
 /**
- * Counts requests by operation, level and outcome, and measures their duration. The meter runs twice for
- * every request, and so builds no strings.
+ * Counts requests by operation, level and outcome, and measures their duration. The meter is called twice for
+ * every request, so it avoids building strings.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -96,7 +96,7 @@ interface Begun {
   readonly atMs: number;
 }
 
-/** The meter of one replica. */
+/** Collects the request metrics of one replica. */
 export class RequestMeter {
   readonly #byOp = new Map<string, OpCounts>();
   readonly #byKeyspace = new Map<string, KeyspaceCounts>();
@@ -131,7 +131,7 @@ export class RequestMeter {
     return counts;
   }
 
-  /** Ends the measurement of a request, whose answer is sent now. */
+  /** Ends the measurement of a request. Called when its answer is sent. */
   end(id: RequestId, result: Result<unknown, MeteredFailure>, atMs: number): void {
     const begun = this.#begun.get(id);
     if (begun === undefined) return;
@@ -177,8 +177,9 @@ export class RequestMeter {
 }
 
 /**
- * Whether a failure counts as success: the key does not exist, or its value does not allow the write. A
- * conflict without a coordinator is a write that was refused because of the limits on siblings.
+ * Whether a failure counts as a success in `status`: the key does not exist, or its current value conflicts
+ * with the write. A conflict without a coordinator means that a sibling limit was hit, and counts as a
+ * failure.
  */
 function isAnswer({ code, coordinator }: MeteredFailure): boolean {
   return code === "not_found" || code === "conflict" && coordinator !== undefined;

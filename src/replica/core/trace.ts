@@ -1,5 +1,5 @@
 /**
- * The steps of one traced request. The request's answer waits for the last step, but not beyond a deadline.
+ * Records the steps of one traced request. The answer is delayed until the last step or until a deadline.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -11,7 +11,7 @@ import type { TraceStep, TraceWord } from "../../protocol/trace.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { type Held, winner } from "../../versions/resolve.ts";
 
-/** The fields of a step besides its word and its time. */
+/** The fields of a step, except its event name and its time. */
 export type StepFields = Omit<TraceStep, "at_ms" | "what">;
 
 /** Identifies a write. */
@@ -31,9 +31,9 @@ export class Trace {
   #hasLeft = false;
 
   constructor(options: {
-    /** The deadline of the answer: afterwards the answer waits for no further steps. */
+    /** The time after which the answer no longer waits for further steps. */
     readonly deadlineMs: number;
-    /** The monotonic time of the current step. */
+    /** Returns the current monotonic time. */
     readonly nowMs: () => number;
     /** Called once, with the answer that carries the trace. */
     readonly leave: (result: Result<Reply, Failure>) => void;
@@ -60,14 +60,14 @@ export class Trace {
     this.#steps.push(this.#chars > TRACE_CHARS_MAX ? { at_ms: step.at_ms, what: "cut" } : step);
   }
 
-  /** Adds the steps for a message that was meant for `replicas`, but sent only to `alive`, the live ones. */
+  /** Adds the steps for a message that was meant for `replicas` but sent only to those in `alive`. */
   asked(replicas: readonly ReplicaId[], alive: readonly ReplicaId[]): void {
     if (alive.length > 0) this.step("asked", { replicas: alive });
     const dead = replicas.filter((id) => !alive.includes(id));
     if (dead.length > 0) this.step("not_asked", { replicas: dead });
   }
 
-  /** Adds the step for a replica's answer, which contains its copy. */
+  /** Adds the step for a replica that answered a read with the versions in `held`. */
   answered(replica: ReplicaId, held: Held, { counts }: { counts: boolean }): void {
     this.step("answered", { replica, ...winnerOf(held), recovering: counts ? undefined : true });
   }
@@ -90,9 +90,7 @@ export class Trace {
     });
   }
 
-  /**
-   * Adds the steps for the hints for `targets`, which missed the write: hints are stored, waiting or dropped.
-   */
+  /** Records, for each of `targets` that missed the write, whether its hint is stored, pending or dropped. */
   hinted(
     targets: readonly ReplicaId[],
     { isStored, dropped }: { readonly isStored: boolean; readonly dropped: readonly ReplicaId[] },
@@ -113,7 +111,7 @@ export class Trace {
     if (this.#openCount === 0 && this.#result) this.end();
   }
 
-  /** Takes the final answer, and sends it if all parts have ended. Otherwise `release` or `end` sends it. */
+  /** Records the final answer, and sends it if no `hold` is active. Otherwise `release` or `end` sends it. */
   onResult(result: Result<Reply, Failure>): void {
     this.#result = result;
     if (result.ok) {
@@ -128,10 +126,7 @@ export class Trace {
     if (this.#openCount === 0) this.end();
   }
 
-  /**
-   * Takes the answer of a coordinator that was asked at `askedMs`. The coordinator's steps follow the earlier
-   * ones.
-   */
+  /** Records the answer to a request that was forwarded at `askedMs`, and appends the coordinator's steps. */
   onForwarded(result: Result<Reply, Failure>, askedMs: number): void {
     if (traceOf(result) === undefined) return this.onResult(result);
     this.#join(result, askedMs, { hasEnded: true });
@@ -139,7 +134,9 @@ export class Trace {
     this.end();
   }
 
-  /** Adds the steps of a coordinator whose answer is not final, without the last step. */
+  /**
+   * Appends the steps of a coordinator whose answer is not final, omitting its `level_met` or `failed` step.
+   */
   onSetAside(result: Result<Reply, Failure>, askedMs: number): void {
     this.#join(result, askedMs, { hasEnded: false });
   }
@@ -155,7 +152,7 @@ export class Trace {
     }
   }
 
-  /** Whether the answer is ready and only waits for late steps. */
+  /** Whether the answer is ready and is only waiting for the remaining steps. */
   get hasResult(): boolean {
     return this.#result !== undefined;
   }

@@ -26,7 +26,9 @@ export class Traces {
     return this.#traces.size;
   }
 
-  /** Begins the trace of a request. The answer is sent through the trace, which adds its steps. */
+  /**
+   * Begins the trace of a request. The answer passes through the trace, which attaches the recorded steps.
+   */
   begin(id: RequestId, timeoutMs: number): Trace {
     const trace = new Trace({
       deadlineMs: this.#nowMs() + timeoutMs,
@@ -40,7 +42,7 @@ export class Traces {
     return trace;
   }
 
-  /** Takes the answer of a traced request; false if the request is not traced. */
+  /** Passes the answer to the request's trace. Returns false if the request is not traced. */
   onResult(id: RequestId, result: Result<Reply, Failure>): boolean {
     const trace = this.#traces.size === 0 ? undefined : this.#traces.get(id);
     if (!trace) return false;
@@ -48,7 +50,7 @@ export class Traces {
     return true;
   }
 
-  /** Sends answers that have waited for late steps until their deadline. */
+  /** Sends the answers whose traces are still incomplete at their deadline. */
   tick(): void {
     const nowMs = this.#nowMs();
     for (const trace of this.#traces.values()) {

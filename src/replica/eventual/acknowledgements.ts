@@ -1,6 +1,6 @@
 /**
- * A frame is a batch of client writes with the same replicas, which are sent, stored and acknowledged
- * together. The frame only counts acknowledgements; `Frames` sends and stores it.
+ * A frame is a batch of client writes that go to the same replicas and are sent, stored and acknowledged
+ * together. `Frame` only counts acknowledgements; `Frames` sends and stores the writes.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -32,7 +32,7 @@ export interface WriteRequest {
   readonly keyspace: Keyspace;
   readonly key: ByteString;
   readonly value: string | undefined;
-  /** The time after which the value expires; absent if it never does. */
+  /** The time to live of the value; absent if the value never expires. */
   readonly ttlMs?: number | undefined;
   readonly level: Level;
   readonly trace: Trace | undefined;
@@ -50,10 +50,12 @@ export interface PendingWrite {
   isReplied: boolean;
   /** The siblings of the version in the local copy; empty until the version is stored. */
   beside: Held;
-  /** Whether the local store had no live value before; false until the version is stored. */
+  /**
+   * Whether the key had no live value in the local store before this write; false until the write is stored.
+   */
   isNew: boolean;
   supersededBy: { readonly stamp: number; readonly origin: string } | undefined;
-  /** Replicas that have stored the frame without this write. */
+  /** Replicas that stored the frame but rejected this write. */
   refusedBy: readonly ReplicaId[];
 }
 
@@ -73,7 +75,7 @@ export interface FrameOptions {
   readonly replicas: readonly ReplicaId[];
   /** The coordinator, one of `replicas`. A write is done only after the coordinator has stored the frame. */
   readonly self: ReplicaId;
-  /** Whether the frame is stored here before it is sent (HAZARD H10). */
+  /** Whether the frame is stored locally before it is sent (HAZARD H10). */
   readonly isStoredFirst: boolean;
   /** Whether replicas that miss the frame may get hints. */
   readonly hasHints: boolean;
@@ -98,15 +100,15 @@ export class Frame {
   /** Whether the frame was sent to any other replica. */
   isSent = false;
   /**
-   * The frame has all writes of this coordinator after this stamp and up to the last stamp of the frame;
-   * undefined: unknown.
+   * The frame contains every write of this coordinator with a stamp in (`after`, `lastStamp`]. Undefined if
+   * no such stamp is known.
    */
   after: Stamp | undefined;
   /** Whether the frame was passed to the local store. */
   isClosed = false;
   /** Whether the frame no longer waits for other replicas, because its deadline has passed. */
   isLate = false;
-  /** Whether the last steps of the frame have begun. Later acknowledgements do not begin them again. */
+  /** Whether `Frames` has begun to finish the frame, so that late acknowledgements do not finish it again. */
   isFinishing = false;
   /** Whether the traces of the writes have ended. */
   isTraced = false;
@@ -115,10 +117,11 @@ export class Frame {
   /** The last reason why a replica did not acknowledge, for error messages. */
   refusal: string | undefined;
   readonly #states: State[];
-  /** The replicas that have stored the frame without some of its writes. */
+  /** The replicas that stored the frame but rejected some of its writes. */
   readonly #refusing = new Set<ReplicaId>();
   /**
-   * Caches for `ackedFor` and `missing`; undefined after a change. Why: all receipts of a frame share them.
+   * Cached results of `ackedFor` and `missing`, reset on each state change. Why: all receipts of a frame
+   * share these lists.
    */
   #acked: readonly ReplicaId[] | undefined;
   #missing: readonly ReplicaId[] | undefined;
@@ -163,12 +166,12 @@ export class Frame {
     if (this.#stateOf(id) === "waiting") this.#set(id, "failed");
   }
 
-  /** Notes that a replica has lost its data directory with the frame (HAZARD H7). */
+  /** Notes that a replica has lost its data directory, and the frame with it (HAZARD H7). */
   onLost(id: ReplicaId): void {
     if (this.isOnDisk(id)) this.#set(id, "failed");
   }
 
-  /** Notes that a replica has stored the frame without some of its writes. */
+  /** Notes that a replica stored the frame but rejected some of its writes. */
   onRefused(id: ReplicaId, refused: readonly RefusedEntry[]): void {
     this.#refusing.add(id);
     for (const { index } of refused) {
@@ -197,7 +200,7 @@ export class Frame {
     return !this.#states.includes("waiting");
   }
 
-  /** The other replicas whose answers are awaited. */
+  /** The other replicas that were sent the frame and have not answered yet. */
   get awaited(): ReplicaId[] {
     return this.isSent ? this.others.filter((id) => this.isWaitingFor(id)) : [];
   }
@@ -207,7 +210,9 @@ export class Frame {
     return this.#stateOf(id) === "waiting";
   }
 
-  /** Whether a replica has the frame on disk, even if that does not count towards levels. */
+  /**
+   * Whether a replica has the frame on disk, even if its acknowledgement does not count towards any level.
+   */
   isOnDisk(id: ReplicaId): boolean {
     const state = this.#stateOf(id);
     return state === "acked" || state === "acked_uncounted";
@@ -248,20 +253,20 @@ export class Frame {
 }
 
 /**
- * An upper bound for the size of a write in a batch, with its part of the owed record, but without the names
- * of its replicas.
+ * An upper bound for the size of a write in a batch. Includes its entry in the pending-hint record
+ * (`owedWriteOf`), but not the ids of its replicas.
  */
 export function bytesOf({ request: { keyspace, key }, record }: PendingWrite): number {
-  // The name of the keyspace is in the store key and in the owed record.
+  // The keyspace name appears twice: in the store key and in the pending-hint record.
   return 2 * keyspace.name.length + (JSON_CHARS_MAX + 1) * key.length + record.length + WRITE_SLACK_BYTES;
 }
 
-/** Whether a frame may take another write of this size. */
+/** Whether a frame has room for another write of this size. */
 export function hasRoom(frame: Frame, bytes: number, bytesMax: number): boolean {
   return frame.bytes + bytes <= bytesMax && frame.writes.length < WRITE_ENTRIES_MAX;
 }
 
-/** The record that lists the writes of an unfinished frame (HAZARD H8). */
+/** The pending-hint record, which lists the writes of an unfinished frame and their replicas (HAZARD H8). */
 export function owedWriteOf(frame: Frame): StoreWrite {
   const writes = frame.writes.map(({ request: { keyspace, key } }) => ({ keyspace: keyspace.name, key }));
   return { key: owedKey(frame.firstStamp), value: encodeOwed({ writes, targets: frame.others }) };

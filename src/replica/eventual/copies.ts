@@ -1,5 +1,6 @@
 /**
- * Serves the local copies: answers reads, writes and fill requests of peers, and `inspect` requests.
+ * Serves the local data: answers read, write and fill requests from peers, and `inspect` requests from
+ * clients.
  * @module
  */
 import { type ByteString, equalBytes } from "../../base/bytes.ts";
@@ -45,10 +46,11 @@ interface Incoming {
 }
 
 /**
- * The bytes that the answers to one line from a peer may still contain. Small values are always sent.
+ * The remaining byte budget for the answers to one line of requests from a peer. Small values are always
+ * sent.
  *
- * Why: a coordinator without a copy does not know the size of the values that it reads. A few lines could
- * block this replica for so long that its peers consider it dead.
+ * Why: a coordinator that does not store a key does not know the size of its value. Without a budget, a few
+ * lines could block this replica for so long that its peers consider it dead.
  */
 export interface LineAllowance {
   bytes: number;
@@ -59,13 +61,13 @@ interface Entry {
   readonly versions: readonly Version[];
 }
 
-/** Some local copies. If `more` is true, another request is needed for the remaining ones. */
+/** A page of local entries. If `more` is true, another request is needed for the remaining entries. */
 interface LocalPage {
   readonly entries: readonly Entry[];
   readonly more: boolean;
 }
 
-/** The copies of one replica. */
+/** Serves reads and writes of the local data in eventual keyspaces. */
 export class Copies {
   readonly #core: CollectingCore;
   readonly #clock: Clock;
@@ -107,8 +109,8 @@ export class Copies {
       if ("code" in found) refused.push({ index, code: found.code, message: found.message });
       else incoming.push({ index, ...found });
     }
-    // A batch is no larger than the largest record. Why: a batch of this size fits into a log segment with
-    // any settings.
+    // A batch is no larger than the record size limit. Why: a batch of this size fits into a WAL segment,
+    // whatever the settings.
     const batches = batchesOf(incoming, Math.min(BATCH_BYTES_MAX, limit));
     if (batches.length > 1) mark("copies: writes of one message stored in several batches");
     if (batches.length === 0) return this.#acknowledge(from, message, [], refused);
@@ -197,7 +199,7 @@ export class Copies {
     });
   }
 
-  /** Sends the local copy of a key to a peer. `allowance` is shared by all reads of one line. */
+  /** Sends the local copy of a key to a peer. All reads that arrived in the same line share `allowance`. */
   onRead(from: ReplicaId, message: ReadMessage, allowance: LineAllowance): void {
     const target = this.#find(from, message);
     if (!target) return;
@@ -243,7 +245,7 @@ export class Copies {
     });
   }
 
-  /** Shows a client the local copies of these keys, or a page of all copies. */
+  /** Replies to `inspect` with the local versions of `keys`, or with a page of the keyspace. */
   inspect(id: RequestId, keyspace: Keyspace, range: {
     readonly keys?: readonly ByteString[];
     readonly after?: ByteString;
@@ -263,7 +265,7 @@ export class Copies {
     });
   }
 
-  /** The local copies of the first keys, as many as fit into a line. */
+  /** The local versions of as many of `keys`, in order, as fit into one reply. */
   #recordsOf(keyspace: Keyspace, keys: readonly ByteString[]): LocalPage {
     const entries: Entry[] = [];
     let bytes = 0;
@@ -313,7 +315,7 @@ export class Copies {
 
   /**
    * Logs that two different versions have the same stamp and origin, which happens after a disk has lost
-   * synced data. The version with the greater bytes wins on all replicas (HAZARD H6).
+   * synced data. The version that is greater in byte order wins on all replicas (HAZARD H6).
    */
   #alarm({ key, versions }: NamedEntry): void {
     const { stamp, origin } = versions[0]!;
@@ -323,7 +325,7 @@ export class Copies {
   }
 }
 
-/** Divides writes into batches of up to `bytesMax` bytes, or of one write. */
+/** Splits writes into batches of up to `bytesMax` bytes. A larger write gets its own batch. */
 function batchesOf(incoming: readonly Incoming[], bytesMax: number): readonly (readonly Incoming[])[] {
   const batches: Incoming[][] = [];
   let bytes = 0;

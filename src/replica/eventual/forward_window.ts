@@ -5,34 +5,37 @@
  */
 
 /**
- * The maximum number of `life` values that are remembered per peer. One is not enough. Why: each start of a
- * peer uses two values, and messages may arrive after their sender has restarted.
+ * The maximum number of `life` values (sender incarnations) remembered per peer. Why: a peer uses two values
+ * each time it starts, and messages may arrive after their sender has restarted.
  */
 const LIVES_MAX = 4;
 
 /** The request numbers (`round`) that a peer has sent under one value of `life`. */
 interface Life {
-  /** The rounds that have arrived, in order of arrival. */
+  /** The request numbers received so far, in order of arrival. */
   readonly seen: Set<number>;
-  /** Rounds up to this number have been forgotten and are treated as seen. */
+  /** Request numbers up to this value have been evicted and are treated as already seen. */
   below: number;
 }
 
-/** The forwarded requests that one replica has received. */
+/** Remembers the numbers of the forwarded requests that one replica has received. */
 export class ForwardWindow {
   readonly #roundsMax: number;
   /** By peer, then by `life`; the latest `life` comes last. */
   readonly #peers = new Map<string, Map<number, Life>>();
 
   /**
-   * `roundsMax`: the number of rounds that are remembered per `life`. A request is ignored if more than
+   * `roundsMax` is how many request numbers are remembered per `life`. A request is ignored if more than
    * `roundsMax` later requests have arrived before it.
    */
   constructor({ roundsMax }: { readonly roundsMax: number }) {
     this.#roundsMax = roundsMax;
   }
 
-  /** Whether a round is new; false if in doubt. A forgotten `life` counts as new. Marks the round as seen. */
+  /**
+   * Marks a request as seen, and returns whether it is new. Returns false if the request is too old to tell.
+   * A request whose `life` has been evicted counts as new.
+   */
   isFirst(peer: string, { life: number, round }: { readonly life: number; readonly round: number }): boolean {
     const life = this.#lifeOf(peer, number);
     if (round <= life.below || life.seen.has(round)) return false;

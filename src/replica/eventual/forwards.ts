@@ -1,16 +1,16 @@
 /**
  * Forwards requests to another coordinator and returns its answers to the clients.
  *
- * If a coordinator refuses a write before it has happened, another replica coordinates the write if possible,
- * preferably this replica. If a coordinator refuses a get, this replica coordinates it, provided that it
- * reaches enough replicas. If the coordinator of a get is silent or dies, the get is also sent to another
+ * If a coordinator rejects a write without applying it, another replica coordinates the write if possible,
+ * preferably this replica. If a coordinator rejects a get, this replica coordinates the get, provided that it
+ * can reach enough replicas. If the coordinator of a get is silent or dies, the get is also sent to another
  * coordinator, if possible.
  *
- * A write is not sent again after a timeout. Why: a silent coordinator may have performed the write (HAZARD
- * H15). A repetition would create a second version, which may replace a write that another client made after
- * reading the first. So a coordinator that has sent no message very recently must first answer a heartbeat,
- * and if it does not, another replica coordinates the write. If there is no other replica, the write is sent
- * anyway.
+ * A write is not retried after a timeout. Why: a silent coordinator may have performed the write (HAZARD
+ * H15). A retry would create a second version, which may overwrite a write that another client made after
+ * reading the first version. A coordinator that has not been heard from very recently must therefore answer a
+ * heartbeat before it is sent a write. If it does not answer, another replica coordinates the write. If there
+ * is no other replica, the write is sent anyway.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -31,17 +31,17 @@ import type { Trace } from "../core/trace.ts";
 import type { ForwardedMessage, ForwardMessage } from "../messages/copies.ts";
 import { ForwardWindow } from "./forward_window.ts";
 
-/** If a coordinator has sent a message within this time, a write is forwarded to it without a heartbeat. */
+/** A write is forwarded without a prior heartbeat if the coordinator was heard from within this time. */
 const HEARD_MS_MAX = 40;
 
 /**
- * A write stops waiting for a coordinator's heartbeat after this time and more than this number of ticks. The
- * time alone is not enough. Why: while this process was paused, no answer could arrive.
+ * A write stops waiting for a coordinator's heartbeat once both this time and this number of ticks have
+ * passed. Time alone is not enough. Why: no answer can arrive while this process is paused.
  */
 const HEARTBEAT_WAIT_MS = 250;
 const HEARTBEAT_WAIT_TICKS = 6;
 
-/** `Forwards` numbers its requests from this value on, far from the numbers of other requests to peers. */
+/** The base for the numbers of forwarded requests, far above the numbers of other requests to peers. */
 const ROUNDS_BEGIN = 2 ** 51;
 
 /** A client's request to forward, with its keyspace and level filled in. */
@@ -57,7 +57,7 @@ export interface Forward {
 interface Pending {
   readonly forward: Forward;
   readonly deadlineMs: number;
-  /** All coordinators so far, without `silent` ones; the current one is last. */
+  /** The coordinators asked so far, excluding those in `silent`. The current coordinator is last. */
   readonly asked: ReplicaId[];
   /** Replicas that did not answer the heartbeat for a write. */
   readonly silent: ReplicaId[];
@@ -65,16 +65,16 @@ interface Pending {
   askedMs: number;
   /** The number of ticks since the write began to wait for a heartbeat; undefined if it does not wait. */
   heldTicks: number | undefined;
-  /** The best answer to a get so far, if this replica may find a better one. */
+  /** The best answer to a get so far, kept while this replica looks for a better answer. */
   setAside: ForwardedAnswer | undefined;
   /** The length of the value; 0 once this replica coordinates the request. */
   bytes: number;
 }
 
 /**
- * Whether only a replica of the key may coordinate, which is true for all writes. Why: a coordinator
- * acknowledges a write only after storing it locally, so that the other replicas can get the write from there
- * (HAZARDS H8, H10).
+ * Whether only a replica of the key may coordinate the operation, which is true for all writes. Why: a
+ * coordinator acknowledges a write only after storing it locally, so that the other replicas can get the
+ * write from the coordinator (HAZARDS H8, H10).
  */
 export function mustForward(op: KeyRequest["op"]): boolean {
   return op !== "get";
@@ -100,7 +100,7 @@ export class Forwards {
   readonly #coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   readonly #window = new ForwardWindow({ roundsMax: FORWARDS_REMEMBERED });
   readonly #pending = new Set<Pending>();
-  /** The number of coordinators picked so far from each replica list, by keyspace. */
+  /** Round-robin counters for picking coordinators, by keyspace and replica list. */
   readonly #turns = new Map<Keyspace, Map<readonly ReplicaId[], number>>();
   /** Writes that wait for a heartbeat from their coordinator. */
   readonly #held = new Set<Pending>();
@@ -111,7 +111,7 @@ export class Forwards {
 
   constructor(options: {
     readonly core: Core;
-    /** Coordinates a request here without forwarding it. */
+    /** Coordinates a request locally, without forwarding it. */
     readonly coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
   }) {
     this.#core = options.core;
@@ -120,20 +120,21 @@ export class Forwards {
     this.#life = this.#lastRound = options.core.nextRound() + ROUNDS_BEGIN;
   }
 
-  /** The number of unanswered requests, and the length of the values that others coordinate. */
+  /** The number of unanswered requests, and the total length of the values forwarded to other replicas. */
   get load(): { readonly count: number; readonly bytes: number } {
     return { count: this.#pending.size, bytes: this.#bytes };
   }
 
   /**
-   * Picks the coordinator: this replica, or a live replica of the key. Undefined for a write if this replica
-   * may not coordinate it, and reaches no replica of the key whose answers count.
+   * Picks the coordinator: this replica, or a live replica of the key. Returns undefined for a write if this
+   * replica may not coordinate it and cannot reach any replica of the key that counts towards consistency
+   * levels.
    */
   pick(keyspace: Keyspace, key: ByteString, op: KeyRequest["op"]): ReplicaId | undefined {
     const { selfId, counted, queue } = this.#core;
     const isBound = mustForward(op);
     const isSpread = keyspace.config.coordination === "spread";
-    // Another replica may have memory for the value. If not, that replica refuses the put.
+    // If memory is low, forward the put. The other replica rejects it if it is also low on memory.
     const isShort = op === "put" && queue.memory.refuses("put");
     if (!isSpread && !isBound && !isShort) return selfId;
     const replicas = keyspace.replicasOf(key);
@@ -204,7 +205,7 @@ export class Forwards {
     this.#pass(pending, best);
   }
 
-  /** A heartbeat arrived: forwards the writes that waited for it. */
+  /** Called when a heartbeat arrives from `id`. Forwards the writes that were waiting for the heartbeat. */
   onHeard(id: ReplicaId): void {
     for (const pending of this.#held) {
       if (pending.asked.at(-1) === id) this.#send(pending, id);
@@ -242,7 +243,10 @@ export class Forwards {
     this.#refuse(pending, `did not answer within ${timeoutMs} ms`);
   }
 
-  /** Sends gets to other coordinators when the current one is silent, usually before it counts as dead. */
+  /**
+   * Retries gets on another coordinator when the current coordinator is silent, usually before it is declared
+   * dead.
+   */
   #leaveSilent(): void {
     const { queue, config, peers, counted } = this.#core;
     const passedMs = queue.now.monotonicMs - this.#tickedMs;
@@ -261,7 +265,7 @@ export class Forwards {
     }
   }
 
-  /** A coordinator has answered a put or delete. */
+  /** Handles a coordinator's answer to a put or delete. */
   #onWriteAnswered(from: ReplicaId, pending: Pending, reply: ForwardedAnswer): void {
     const { forward: { trace }, askedMs } = pending;
     // Ignore refusals of earlier coordinators.
@@ -297,8 +301,9 @@ export class Forwards {
   }
 
   /**
-   * Whether this replica may find a better answer to a get: this replica reaches enough replicas for a get
-   * that failed, or a replica that is missing from an answer that may be stale.
+   * Whether this replica may get a better answer by coordinating the get itself. After a failure, this
+   * replica must reach enough replicas for the level. After a possibly stale answer, it must reach a replica
+   * that did not contribute to that answer.
    */
   #reachesMore(forward: Forward, reply: ForwardedAnswer): boolean {
     const found = foundIn(reply);
@@ -323,7 +328,7 @@ export class Forwards {
       return peers.ping(target);
     }
     mark("forwards: request coordinated here after all");
-    // From here on, the load of `Writes` includes the value.
+    // From now on, `Writes` counts the value in its own load.
     this.#bytes -= pending.bytes;
     pending.bytes = 0;
     const { questions } = this.#core;
@@ -373,7 +378,10 @@ export class Forwards {
     this.#send(pending, last);
   }
 
-  /** Refuses a write that no live replica can coordinate. The write has certainly not happened. */
+  /**
+   * Rejects a write that no live replica can coordinate. The write was never sent, so the failure is
+   * definite.
+   */
   #refuseUnsent(pending: Pending): void {
     mark("forwards: all coordinators died before a write was sent");
     const { id, keyspace, replicas, request: { level } } = pending.forward;
@@ -386,7 +394,7 @@ export class Forwards {
     );
   }
 
-  /** Another coordinator for a write that has certainly not happened; this replica is preferred. */
+  /** Picks another coordinator, preferably this replica, for a write that has definitely not been applied. */
   #otherFor({ forward, asked, silent }: Pending): ReplicaId | undefined {
     const { counted, selfId, peers } = this.#core;
     if (this.#reachesLevel(forward) && !asked.includes(selfId)) return selfId;
@@ -448,7 +456,9 @@ export function foundIn(
   return answer.failure.code === "not_found" ? answer.failure : undefined;
 }
 
-/** The better answer to a get: success before failure, then a fresh answer, then the later version. */
+/**
+ * Picks the better of two answers to a get. Prefers a success, then a fresh answer, then the newer version.
+ */
 function betterAnswer(before: ForwardedAnswer | undefined, answer: ForwardedAnswer): ForwardedAnswer {
   const held = before && foundIn(before);
   if (!held) return answer;

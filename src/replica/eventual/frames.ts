@@ -31,7 +31,7 @@ import { receiptOf } from "./write_answer.ts";
 /** A frame usually accepts writes for at most this time, so that their deadlines are nearly the same. */
 const JOIN_MS_MAX = 50;
 
-/** The maximum number of owed records that one batch removes. */
+/** The maximum number of pending-hint records (`owedWriteOf`) that one batch removes. */
 const REMOVALS_MAX = 64;
 
 const NOTHING = new Uint8Array(0);
@@ -50,7 +50,7 @@ export class Frames {
   #open: Frame[] = [];
   /** Frames that cannot finish while the disk is full. */
   #delayed: Frame[] = [];
-  /** Removals of the owed records of finished frames. Stored with the next frames, or alone at a tick. */
+  /** Queued deletions of pending-hint records. Stored with the next frames, or separately on a tick. */
   #removals: StoreWrite[] = [];
   /** The greatest stamp in a closed frame. */
   #closedUntil: Stamp = 0;
@@ -70,7 +70,7 @@ export class Frames {
     this.#versions = options.versions;
     this.#hints = options.hints;
     this.#complete = options.complete;
-    // The largest record is a limit too. Why: a batch of this size fits into any log segment.
+    // The record size limit also applies. Why: a batch of that size fits into any WAL segment.
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
@@ -82,12 +82,12 @@ export class Frames {
     return Infinity;
   }
 
-  /** The peers whose acknowledgements are awaited, each once for every frame. */
+  /** The peers that have not acknowledged a frame yet. A peer is listed once for each such frame. */
   awaited(): ReplicaId[] {
     return [...this.#frames.values()].flatMap((frame) => frame.awaited);
   }
 
-  /** No write that this replica has sent or stored as coordinator since its start has a greater stamp. */
+  /** An upper bound on the stamps that this replica has sent or stored as coordinator since startup. */
   get sentUntil(): Stamp {
     return this.#closedUntil;
   }
@@ -101,7 +101,7 @@ export class Frames {
     };
   }
 
-  /** Adds a write to the newest open frame for these replicas, or begins another one. */
+  /** Adds a write to the newest open frame for `replicas`, or starts a new frame. */
   add(write: PendingWrite, replicas: readonly ReplicaId[]): void {
     const { request: { keyspace, key, value } } = write;
     const { config: { settings }, queue, selfId, nextRound, store } = this.#core;
@@ -118,7 +118,7 @@ export class Frames {
     );
     if (
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
-      // A frame has one write per key with siblings. Why: each write is sent with all its siblings.
+      // With siblings, a frame has at most one write per key. Why: each write carries all its siblings.
       isStoredFirst &&
         frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX
@@ -135,7 +135,7 @@ export class Frames {
     this.#unansweredBytes += value?.length ?? 0;
   }
 
-  /** Sends and stores the open frames: at the end of a turn if the disk is idle, and after each commit. */
+  /** Sends and stores the open frames after a commit, or after a batch of events if the disk is idle. */
   close(): void {
     if (this.#open.length === 0) return;
     const frames = this.#open;
@@ -152,7 +152,7 @@ export class Frames {
     for (const { request: { keyspace }, version } of frame.writes) {
       const sifted = this.#core.promises.sift(keyspace, [version], "put");
       if (sifted.kind !== "refused") continue;
-      // Anti-entropy may have proved that no further version up to the promise exists (HAZARD H14).
+      // Anti-entropy may already have proved that no more versions this old exist (HAZARD H14).
       mark("frames: waited for the disk until the promise was later");
       return this.#abandon(frame, sifted.failure);
     }
@@ -189,7 +189,7 @@ export class Frames {
     for (const id of others) if (!alive.includes(id)) frame.onFailure(id);
   }
 
-  /** The local disk has stored a frame. The changes of its writes start at index `begin`. */
+  /** Handles a frame that was stored locally. The results of its writes start at `changes[begin]`. */
   #onStored(frame: Frame, changes: readonly StoreChange[], begin: number): void {
     const { selfId } = this.#core;
     const counts = !this.#core.isRecovering();
@@ -201,9 +201,9 @@ export class Frames {
       const { old, new: held } = changes[begin + i]!;
       write.isNew = !hasLiveValue(old, this.#core.peers.agreedWallMs);
       if (frame.isStoredFirst) {
-        // All siblings are sent. Why: a context names the last stamp that its reader has seen of each origin.
-        // So a replica with a version must also have every earlier version of the same origin, unless it was
-        // replaced. Otherwise a reader could replace siblings that it has not seen (HAZARD H10).
+        // All siblings are sent. Why: a context holds only the latest stamp that its reader saw from each
+        // origin. A replica with a version must therefore have every earlier, unreplaced version of the same
+        // origin. Otherwise a reader could replace siblings that it has not seen (HAZARD H10).
         this.#versions.release(request, record.length);
         const all = decodeRecord(held!);
         write.beside = all.filter((other) => compareVersions(other, version) !== 0);
@@ -218,7 +218,7 @@ export class Frames {
     this.#advance(frame);
   }
 
-  /** The local disk was full. */
+  /** Handles a frame that could not be stored because the local disk is full. */
   #onUnstored(frame: Frame): void {
     const { selfId } = this.#core;
     const failure = failures.diskFull(selfId);
@@ -236,7 +236,7 @@ export class Frames {
     this.#advance(frame);
   }
 
-  /** A replica has stored or refused a frame. Returns false if the frame is unknown or finished. */
+  /** Handles a replica's acknowledgement or refusal. Returns false if the frame is unknown or finished. */
   onAnswer(from: ReplicaId, message: WrittenMessage | RefusedMessage): boolean {
     const frame = this.#frames.get(message.round);
     if (frame === undefined) return false;
@@ -277,7 +277,7 @@ export class Frames {
     }
   }
 
-  /** A peer died: the frames that it has not acknowledged stop waiting for it. */
+  /** Stops waiting for acknowledgements from a peer that has died. */
   onDied(id: ReplicaId): void {
     for (const frame of this.#frames.values()) {
       if (!frame.isSent || !frame.isWaitingFor(id)) continue;
@@ -289,7 +289,7 @@ export class Frames {
     }
   }
 
-  /** A peer has a new data directory, which may lack the frames that the peer has acknowledged. */
+  /** Discards the acknowledgements of a peer that has a new data directory, which may lack those frames. */
   onReplaced(id: ReplicaId): void {
     for (const frame of this.#frames.values()) frame.onLost(id);
   }
@@ -333,7 +333,7 @@ export class Frames {
     this.#advance(frame);
   }
 
-  /** Gives up a frame that was neither stored nor sent, so that the failure is definite (HAZARD H15). */
+  /** Fails a frame that was neither stored nor sent. The failure is definite (HAZARD H15). */
   #abandon(frame: Frame, failure: Failure): void {
     this.#frames.delete(frame.number);
     for (const write of frame.writes) {
@@ -354,7 +354,7 @@ export class Frames {
     }
   }
 
-  /** Answers the clients whose level is met or out of reach. Finishes the frame if it is settled. */
+  /** Answers each write whose level is met or out of reach. Finishes the frame once no replica is pending. */
   #advance(frame: Frame): void {
     if (frame.unansweredCount > 0) {
       for (const write of frame.writes) {
@@ -395,8 +395,8 @@ export class Frames {
   }
 
   /**
-   * With hinted handoff, stores hints for replicas that lack writes, and local copies if the disk was full.
-   * Requires: every replica has acknowledged or failed. While the disk has no room, the frame is unfinished.
+   * With hinted handoff, stores hints for replicas that lack writes, and retries a failed local write. The
+   * frame stays unfinished while the disk is full. Requires: every replica has acknowledged or failed.
    */
   #finish(frame: Frame): void {
     frame.isFinishing = true;
@@ -438,22 +438,22 @@ export class Frames {
   #onFinished(frame: Frame): void {
     this.#frames.delete(frame.number);
     if (frame.hasHints && frame.isOnDisk(frame.self)) {
-      // The removal waits for the next frame. Why: the removal then needs no sync of its own.
+      // The deletion is stored with the next frame. Why: it then needs no separate sync.
       this.#removals.push({ key: owedKey(frame.firstStamp), value: NOTHING });
     }
     this.#endTraces(frame, [], { isStored: true, dropped: new Map() });
   }
 
   /**
-   * Stores the local copies after the disk was full. Versions that may no longer be stored are left out;
-   * anti-entropy can restore them if any replica has them.
+   * Retries the local write of a frame after the disk was full. Versions that are now too old to store are
+   * skipped; anti-entropy can restore them if any replica has them.
    */
   #storeLate(frame: Frame, done: (result: StoreResult["kind"]) => void): void {
     const { queue, promises } = this.#core;
     const copies = frame.writes.filter(({ request: { keyspace }, version }) =>
       promises.mayStore(keyspace, [version])
     );
-    // Why: without the local copy, the hints cannot bring the write to the replicas that lack it.
+    // Report skipped writes as missed. Why: a hint cannot deliver a write that is not stored locally.
     if (copies.length < frame.writes.length) {
       for (const id of frame.replicas) if (frame.isMissedBy(id)) this.#complete.onMissed(id);
     }

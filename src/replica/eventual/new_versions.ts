@@ -32,7 +32,7 @@ export class NewVersions {
     this.#origin = options.origin;
   }
 
-  /** The version of a write with this stamp. */
+  /** Creates the version for a write, with the given stamp. */
   of({ keyspace, key, value, ttlMs, causal }: Writing, stamp: Stamp): Version {
     return {
       stamp,
@@ -45,18 +45,17 @@ export class NewVersions {
   }
 
   /**
-   * The time from which `ttlMs` counts. This time is never before the latest expiry that the session has
-   * seen.
+   * The time at which the TTL starts. It is never earlier than the latest expiry that the session has seen.
    */
   #nowMs({ session }: Causal, stamp: Stamp): number {
     const { peers, queue } = this.#core;
-    // After a start the clock may be behind. Stamps never go back, so their time is a lower bound.
+    // After startup the wall clock may be behind. Stamps never decrease, so their time is a lower bound.
     const leastMs = peers.isTimeConfirmed ? 0 : wallMsOf(stamp);
     const latestMs = queue.now.wallMs + peers.behindMs();
     return Math.max(peers.agreedWallMs(), latestMs, leastMs, session?.expiredMs ?? 0);
   }
 
-  /** The refusal of a write if its key has no room for another sibling; otherwise undefined. */
+  /** Returns a failure if the key has no room for another sibling; otherwise undefined. */
   checkRoom(writing: Writing): Failure | undefined {
     const { store, config } = this.#core;
     const { keyspace, key, causal } = writing;
@@ -77,7 +76,7 @@ export class NewVersions {
     this.#room.reserve(keyspace.storeKey(key), bytes);
   }
 
-  /** Releases the room after the version was stored or refused. */
+  /** Releases the reservation after the version was stored or rejected. */
   release({ keyspace, key }: Writing, bytes: number): void {
     this.#room.release(keyspace.storeKey(key), bytes);
   }

@@ -24,7 +24,7 @@ export interface ReadRequest {
 export interface Blocking {
   readonly held: Held;
   readonly answered: readonly ReplicaId[];
-  /** Whether `held` may lack versions that the session has seen; later answers do not change this. */
+  /** Whether `held` may lack versions that the session has seen. Later answers do not change this flag. */
   readonly maybeStale: boolean;
   /** The replicas for which a repair was started. */
   readonly asked: Set<ReplicaId>;
@@ -51,13 +51,13 @@ export interface PendingRead {
   blocking: Blocking | undefined;
   /** The last reason why a replica did not answer, for error messages. */
   refusal: string | undefined;
-  /** The size of the local copy, which is kept while other replicas answer. */
+  /** The size of the local record, which stays in memory until the other replicas answer. */
   heldBytes: number;
-  /** The numbers of the requests to replicas that were asked again. */
+  /** The request numbers of the repeated reads sent to replicas. */
   readonly again: number[];
 }
 
-/** Creates the state of a reply with `held` that waits for read repair. */
+/** Creates the state of a reply that waits until read repair has stored the versions in `held`. */
 export function blockingFor(held: Held, answered: readonly ReplicaId[], maybeStale: boolean): Blocking {
   return {
     held,
@@ -85,6 +85,6 @@ export function canReachLevel(
 /** The replicas that blocking read repair has already brought up to date. */
 export function alreadyRepaired({ round, blocking }: PendingRead): Set<ReplicaId> {
   // Repairs count only while the merged versions are unchanged. Why: later answers may have newer versions,
-  // or a greater value for the same version (H6).
+  // or a greater value for the same version (HAZARD H6).
   return new Set(blocking && isSame(round.held(), blocking.held) ? blocking.repaired : []);
 }

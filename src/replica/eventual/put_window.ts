@@ -1,13 +1,13 @@
 /**
- * The limit on large values in unfinished puts, which avoids work for puts that would time out under
- * overload. Like a TCP congestion window, the limit falls when a large put times out, and rises with each
+ * An adaptive limit on the bytes of large puts in flight, which avoids work on puts that would time out under
+ * overload. Like a TCP congestion window, the limit shrinks when a large put times out, and grows with each
  * large put that succeeds.
  * @module
  */
 import { mark } from "../../base/mark.ts";
 import { REQUEST_BYTES_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 
-/** The limit does not fall below this. A single unanswered value may exceed it. */
+/** The lowest value of the limit. A single put in flight may still be larger. */
 const BYTES_MIN = 2 * 1024 * 1024;
 
 /** A successful large put raises the limit by this share of the size of its value. */
@@ -16,12 +16,12 @@ const GROWTH = 1 / 8;
 /** The unanswered writes of one coordinator. */
 export interface WriteLoad {
   readonly count: number;
-  /** The total length of their values, and the limit above which only small values are accepted. */
+  /** The total length of the values in flight, and the limit above which only small values are accepted. */
   readonly bytes: number;
   readonly bytesMax: number;
 }
 
-/** The limit on large values of one coordinator. */
+/** One coordinator's limit on the bytes of large puts in flight. */
 export class PutWindow {
   #bytesMax = REQUEST_BYTES_IN_FLIGHT_MAX;
   #reducedMs = -Infinity;
@@ -34,13 +34,13 @@ export class PutWindow {
     return Math.floor(this.#bytesMax);
   }
 
-  /** A put with a value of this size was answered in time. */
+  /** Called when a put succeeds in time. A large put raises the limit. */
   onAnswered(valueBytes: number): void {
     if (valueBytes <= SMALL_VALUE_BYTES) return;
     this.#bytesMax = Math.min(REQUEST_BYTES_IN_FLIGHT_MAX, this.#bytesMax + GROWTH * valueBytes);
   }
 
-  /** A put with a value of this size has timed out after `timeoutMs`. */
+  /** Called when a put times out. A large put halves the limit, at most once per `timeoutMs`. */
   onTimeout(
     valueBytes: number,
     { nowMs, timeoutMs }: { readonly nowMs: number; readonly timeoutMs: number },

@@ -1,4 +1,4 @@
-/** The answer to a client's get. @module */
+/** Builds the answer to a client's get. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -71,7 +71,10 @@ export function readAnswer(
   return ok({ kind: "value", value: version.value, ...siblingsOf(held), receipt });
 }
 
-/** During a move, too few former replicas can answer a get or a scan. `able`: the replicas that can. */
+/**
+ * The failure of a get or scan during a move when too few former replicas can answer. `able` lists the
+ * replicas that can answer.
+ */
 export function formerUnavailable(
   keyspace: Keyspace,
   level: Level,
@@ -90,7 +93,7 @@ export function formerUnavailable(
   };
 }
 
-/** Says why a key has no value. `version`: its latest version, if any. */
+/** Explains why a key has no value. `version` is the key's latest version, if any. */
 function missingText(version: Version | undefined): string {
   if (version === undefined) return "does not exist";
   return version.expires === undefined ? "was deleted" : "has expired";
