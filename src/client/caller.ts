@@ -21,7 +21,7 @@ export interface CallerOptions {
   readonly wayOut?: string;
 }
 
-/** Checks the deadlines of clients while they have pending requests. */
+/** Checks the deadlines of clients that have pending requests. */
 class Deadlines {
   readonly #clients = new Set<Client>();
   #timer: ReturnType<typeof setInterval> | undefined;
@@ -83,7 +83,9 @@ export class Caller {
     return new Caller(this.#optionsFor(this.#link.another()));
   }
 
-  /** Returns a caller with its own coordinator that shares this caller's connections until they close. */
+  /**
+   * Returns a caller with its own coordinator. Both callers share connections until the connections close.
+   */
   beside(): Caller {
     const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);
     caller.turnTo(this.coordinator, { stays: false });

@@ -1,10 +1,11 @@
 /**
- * Decides which replica a client asks, how long it waits, and when it tries another replica. The module does
- * no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the simulator.
+ * Decides which replica a client asks, how long the client waits, and when to try another replica. The module
+ * does no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the
+ * simulator.
  *
- * A client keeps using one coordinator. The client fails over to the next replica only if it could not
- * connect to the coordinator, or if the coordinator is out of service (`elsewhere`). In both cases the
- * request had no effect. All other failures are returned without another attempt.
+ * A client keeps using one coordinator. The client fails over to the next replica only if connecting to the
+ * coordinator failed, or if the coordinator is out of service (`elsewhere`). In both cases the request had no
+ * effect. All other failures are returned without another attempt.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";

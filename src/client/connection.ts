@@ -27,7 +27,7 @@ import { afterTurns } from "./turns.ts";
 export interface ConnectOptions {
   readonly host: string;
   readonly port: number;
-  /** The cluster's secret, if it has one. */
+  /** The cluster's secret, if any. */
   readonly secret?: string;
   /** Time limit for connecting and the handshake together. */
   readonly timeoutMs: number;
@@ -91,15 +91,18 @@ const LINE_BYTES_MAX = lineBytesMin(VALUE_BYTES_CEILING);
 /** Requests wait up to this many turns of the microtask queue, so that several are sent together. */
 const GATHER_TURNS = 6;
 /**
- * The client pauses for `CALLER_TURNS` after it has handled the answers to half of the requests in flight,
- * but at least this many answers. The pause lets the callers send their next requests. Why: otherwise the
- * replica would be idle while the client handles all answers, and then the client would be idle.
+ * The client pauses for `CALLER_TURNS` after handling the answers to half of the requests in flight, but at
+ * least this many answers. The pause lets the callers send their next requests. Why: otherwise the replica
+ * would be idle while the client handles all answers, and then the client would be idle.
  *
  * The client pauses only after reads. Why: writes wait for the disk anyway, and are cheaper for the replicas
- * if they arrive together.
+ * when sent together.
  */
 const ANSWERS_MIN = 32;
-/** The client also pauses after a read whose answer is at least this long: it may serve many callers. */
+/**
+ * The client also pauses after a read whose answer is at least this long. Such an answer may serve many
+ * callers.
+ */
 const LONG_ANSWER_CHARS = 8 * 1024;
 const CALLER_TURNS = 32;
 /**
@@ -400,8 +403,8 @@ function ended(signal: AbortSignal, address: string, timeoutMs: number): Connect
 }
 
 /**
- * Reads the replica's hello. If there is a secret, both sides prove that they know it. Lines that arrive
- * after the handshake are left in `rest`.
+ * Reads the replica's hello. If there is a secret, both sides prove knowledge of the secret. Lines that
+ * arrive after the handshake are left in `rest`.
  */
 async function shakeHands(
   channel: LineChannel,

@@ -1,6 +1,6 @@
 /**
- * The TCP implementation of `Link` from `client.ts`. It keeps one connection to each replica, which is opened
- * on demand and reopened if it is lost.
+ * The TCP implementation of `Link` from `client.ts`. The link keeps one connection to each replica, connects
+ * on demand, and reconnects if the connection is lost.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -27,8 +27,8 @@ export interface TcpLinkOptions {
 }
 
 /**
- * A connection waits this much longer than the client, so that the client's deadline passes first. This is
- * also the time limit for checking whether an address speaks HTTP.
+ * A connection waits this much longer than the client, so that the client's deadline passes first. The same
+ * value is the time limit for checking whether an address speaks HTTP.
  */
 const GRACE_MS = 1000;
 

@@ -52,15 +52,15 @@ export interface WatchBatch {
    */
   readonly isReset: boolean;
   /**
-   * Whether the replica may lack the latest changes, because it knows no leader of a strong keyspace or its
-   * disk is full.
+   * Whether the replica may lack the latest changes, because the replica knows no leader of a strong keyspace
+   * or has a full disk.
    */
   readonly isStale: boolean;
 }
 
 /** The services that a watch needs. */
 export interface WatchPorts {
-  /** Sends a request to a replica, and stays with that replica as long as it answers. Never rejects. */
+  /** Sends a request to a replica, and stays with that replica while the replica answers. Never rejects. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   pause(ms: number): Promise<void>;
   /** Sends the next request to another replica, because the current replica has failed. */

@@ -1,10 +1,10 @@
 /**
- * The configuration that the replicas of a cluster agree on: the content of a cluster file. Its changes
- * are numbered.
+ * The configuration that the replicas of a cluster agree on: the content of a cluster file. Changes to
+ * the configuration are numbered.
  *
  * A change that moves keys, or adds or removes replicas, has up to two steps, during which the previous
  * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key store
- * it in both steps, and anti-entropy synchronizes their copies:
+ * the key in both steps, and anti-entropy synchronizes their copies:
  * - `copy`: the former replicas count towards consistency levels.
  * - `hand over`: the new replicas count. The former replicas may have writes that the new ones lack, so reads
  *   at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).
@@ -27,7 +27,7 @@ export type ClusterTable = Readonly<Record<string, unknown>>;
 /** The steps of a change that moves keys. */
 export type MoveStep = "copy" | "hand over";
 
-/** An agreed configuration. This is a disk and wire format, so fields may only be added. */
+/** An agreed configuration. This type is a disk and wire format, so fields may only be added. */
 export interface Agreed {
   readonly content: ClusterTable;
   /** The content before the change. Present only during a move. */
@@ -35,7 +35,10 @@ export interface Agreed {
   readonly step?: MoveStep;
   /** Replicas that are permanently lost. A move does not wait for them. */
   readonly gone?: readonly string[];
-  /** The keyspaces whose move has ended. In these, a replica may delete the keys that it no longer owns. */
+  /**
+   * The keyspaces whose move has ended. A replica may delete the keys of these keyspaces that now belong only
+   * to other replicas.
+   */
   readonly moved?: readonly string[];
   /**
    * The dropped keyspaces, whose data stays on disk. If such a keyspace is created again, its keys move from

@@ -42,11 +42,11 @@ export interface Settings {
   /** Reads at `ONE` usually compare all copies of a key at most once in this interval. */
   readonly readRepairIntervalMs: number;
   readonly heartbeatIntervalMs: number;
-  /** A peer is considered dead after it has been silent for this time, or when its connection breaks. */
+  /** A peer is considered dead after being silent for this time, or when its connection breaks. */
   readonly failureTimeoutMs: number;
   /**
    * A follower usually starts an election after one to two times this timeout without a message from the
-   * leader. It may start earlier, for example if the leader becomes unreachable.
+   * leader. The election may start earlier, for example if the leader becomes unreachable.
    */
   readonly electionTimeoutMs: number;
   /** Maximum delay between two attempts to connect to a peer. A value below 20 ms is treated as 20 ms. */
@@ -68,8 +68,8 @@ export interface Settings {
   /** Usual time between two anti-entropy comparisons of the same pair of replicas. */
   readonly antiEntropyIntervalMs: number;
   /**
-   * Maximum average number of keys per second that a replica exchanges in the anti-entropy passes that it
-   * starts. The limit does not apply while the replica fetches missing keys after startup.
+   * Maximum average number of keys per second that a replica exchanges in its own anti-entropy passes. The
+   * limit does not apply while the replica fetches missing keys after startup.
    */
   readonly antiEntropyKeysPerSecond: number;
   /** Maximum number of Merkle tree buckets that anti-entropy compares in a keyspace; a power of two. */

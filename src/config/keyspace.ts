@@ -6,7 +6,7 @@ import type { Table } from "./table.ts";
 
 /**
  * The modes of a keyspace. `eventual`: copies become equal eventually. `strong`: replicas agree on each write
- * before it is acknowledged (Raft).
+ * before the write is acknowledged (Raft).
  */
 export const MODES = ["eventual", "strong"] as const;
 
@@ -37,7 +37,7 @@ export interface Placed {
   readonly partitioner: Partitioner;
   /** The replication factor N. `partitioner` chooses the N replicas of each key. */
   readonly replication: number;
-  /** The ids of the replicas from which the partitioner chooses. If absent, it chooses from all members. */
+  /** The ids of the replicas from which the partitioner chooses. The default is all members. */
   readonly on?: readonly string[] | undefined;
 }
 
@@ -64,8 +64,8 @@ export interface KeyspaceConfig extends Placed {
   /** Once a key has this many versions, a coordinator refuses any write that would add a sibling. */
   readonly siblingsMax: number;
   /**
-   * How the coordinator of a request is chosen. `asked`: the replica that receives the request, if it is able
-   * to coordinate. `spread`: round robin over the live replicas of the key.
+   * How the coordinator of a request is chosen. `asked`: the replica that receives the request, if that
+   * replica is able to coordinate. `spread`: round robin over the live replicas of the key.
    */
   readonly coordination: Coordination;
 }

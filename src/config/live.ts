@@ -1,6 +1,6 @@
 /**
  * The part of a configuration that a running replica can change without a restart. Requires: all code reads
- * these values when it needs them, and keeps no copies.
+ * these values at the time of use, and keeps no copies.
  * @module
  */
 import type { ClusterConfig, Settings } from "./cluster.ts";

@@ -20,7 +20,9 @@ export class Ballot {
     this.#againMs = electionTimeoutMs / AGAIN_PARTS;
   }
 
-  /** The voters to ask now: those that have not answered (Raft, 5.1), or none if they were asked recently. */
+  /**
+   * The voters to ask now: those that have not answered (Raft, 5.1). Empty if the last request was recent.
+   */
   due({ voters }: Membership, nowMs: number): readonly MemberName[] {
     if (nowMs - this.#askedMs < this.#againMs) return [];
     this.#askedMs = nowMs;

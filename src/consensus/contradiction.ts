@@ -5,7 +5,9 @@
 import type { Append, MemberName } from "./messages.ts";
 import type { RaftLog } from "./raft_log.ts";
 
-/** Describes how an append contradicts itself or this member's state; undefined if it does not. */
+/**
+ * Describes how an append contradicts itself or this member's state; undefined if the append is consistent.
+ */
 export function contradictionIn<C>(
   { term, previous_index, previous_term, entries }: Append<C>,
   from: MemberName,

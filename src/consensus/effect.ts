@@ -11,7 +11,7 @@ export type RaftEffect<C> =
   | {
     readonly kind: "save";
     readonly ticket: SaveTicket;
-    /** Term and vote; absent if they are already on disk. */
+    /** Term and vote; absent if both are already on disk. */
     readonly state?: HardState;
     /** `entries` replace the log from this index on. If `entries` is empty, the log does not change. */
     readonly first: number;
@@ -28,7 +28,7 @@ export type RaftEffect<C> =
   /** The local disk has lost acknowledged entries, so this member must no longer vote (HAZARD H29). */
   | { readonly kind: "entries_lost"; readonly index: number; readonly last: number };
 
-/** The limits of one message with entries. The first entry is sent even if it exceeds `bytesMax`. */
+/** The limits of one message with entries. The first entry is always sent, and may exceed `bytesMax`. */
 export interface BatchLimits<C> {
   readonly countMax: number;
   readonly bytesMax: number;

@@ -9,7 +9,7 @@ export type ElectionCause = "silence" | "broken_connection" | "handover" | "foun
 
 /** Decides when a member without a leader starts an election. */
 export class ElectionTimer {
-  /** The cause of the next election. On a leader, the cause of the election that it won. */
+  /** The cause of the next election. On a leader, the cause of the election that the leader won. */
   cause: ElectionCause = "silence";
   readonly #timeoutMs: number;
   readonly #random: Random;

@@ -62,7 +62,7 @@ export class Following {
   /** Rejects entries whose previous entry, at `index`, does not match. The leader continues from `next`. */
   reject(index: number, next: number): Appended {
     // A rejection carries round 0. Why: the term may not be on disk yet, and a member may confirm a ReadIndex
-    // round only after it has persisted its term.
+    // round only after persisting its term.
     return { kind: "appended", term: this.#term, match: 0, round: 0, rejected: { index, next } };
   }
 }

@@ -102,10 +102,10 @@ export class Leadership<C> {
 
   /**
    * Updates the set of followers to the latest membership. New members get the log from `next` on, and report
-   * which entries they lack.
+   * their missing entries.
    *
    * New learners wait until the change is committed. Why: a member that restarts in the same directory under
-   * a new name drops its old state when it first hears from the leader. By then nothing may depend on the old
+   * a new name drops its old state on first contact with the leader. By then nothing may depend on the old
    * state (HAZARD H29).
    */
   updateMembers(next: number): void {
@@ -263,8 +263,7 @@ export class Leadership<C> {
 
   /**
    * Asks just enough members for a majority to confirm the ReadIndex round, preferring those that answered
-   * most recently. Members in `served` are skipped: they confirm the round when they acknowledge their
-   * entries.
+   * most recently. Members in `served` confirm the round by acknowledging their entries, and so are skipped.
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;
@@ -288,7 +287,10 @@ export class Leadership<C> {
     if (tickets.length > 0) emit({ kind: "readable", tickets });
   }
 
-  /** Sends these members an empty append, which they acknowledge, or reject if their log does not match. */
+  /**
+   * Sends these members an empty append. A member acknowledges the append only if its log matches, and
+   * rejects the append otherwise.
+   */
   #ask(names: readonly MemberName[]): void {
     const groups = new Map<number, MemberName[]>();
     for (const name of names) {
@@ -341,7 +343,7 @@ export class Leadership<C> {
       .sort((a, b) => matchOf(b) - matchOf(a))[0];
   }
 
-  /** Tells the target to start an election, once it has the whole log. */
+  /** Tells the target to start an election, once the target has the whole log. */
   #sendTimeoutNow(): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.isSent) return;

@@ -1,15 +1,15 @@
 /**
- * Messages between the members of one group, and the entries of their log. These types are a wire format, so
- * they may only be extended.
+ * Messages between the members of one group, and the entries of their log. These types are a wire format, and
+ * so may only be extended.
  *
  * `C` is the type of a command. `Raft` does not interpret commands.
  * @module
  */
 
 /**
- * The name of a group member: a replica id and the epoch of its data directory, such as `r1.8575b7b4`, plus a
- * suffix if the member was replaced within the same directory. A replica that has lost its votes or
- * acknowledged entries rejoins under a new name (HAZARD H17).
+ * The name of a group member: a replica id and the epoch of its data directory, such as `r1.8575b7b4`. The
+ * name also has a suffix if the member was replaced within the same directory. A replica that has lost its
+ * votes or acknowledged entries rejoins under a new name (HAZARD H17).
  */
 export type MemberName = string;
 

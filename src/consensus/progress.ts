@@ -34,7 +34,7 @@ export class Progress {
     return !this.needsSnapshot && this.#inFlight.length < (this.#isProbing ? 1 : WINDOW);
   }
 
-  /** The member probably has all entries up to this index, even if it has not acknowledged them yet. */
+  /** The member probably has all entries up to this index, even if some are not acknowledged yet. */
   get presumedMatch(): number {
     return this.needsSnapshot || this.#inFlight.length > 0 ? this.match : this.next - 1;
   }
@@ -88,7 +88,7 @@ export class Progress {
     this.needsSnapshot = false;
     this.#inFlight = [];
     if (isStored) this.onMatch(index, nowMs);
-    // A member that did not need the snapshot reports its last matching entry when it gets the next entries.
+    // A member that did not need the snapshot reports its last matching entry when the next entries arrive.
     this.next = Math.max(this.match, index) + 1;
     this.#isProbing = true;
   }

@@ -1,7 +1,7 @@
 /** Majority calculations for a Raft group. @module */
 import type { MemberName, Membership } from "./messages.ts";
 
-/** The empty membership, which a member uses until it has heard from its group. */
+/** The empty membership, which a member uses before hearing from its group. */
 export const NO_MEMBERS: Membership = { voters: [], learners: [] };
 
 /** The number of votes that make a majority. */

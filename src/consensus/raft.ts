@@ -5,7 +5,7 @@
  * **Idea.** Time is divided into terms. A term has at most one leader, because a member votes once per term
  * and a leader needs the votes of a majority. Only the leader appends to the log; followers copy it. An entry
  * of the current term is committed when a majority has it on disk. A later leader needs the vote of at least
- * one member of that majority, and gets it only if its own log has the entry.
+ * one member of that majority, and gets that vote only if its own log has the entry.
  *
  * ```
  * follower ──election timeout──▶ pre-candidate ──majority would vote──▶ candidate ──majority voted──▶ leader
@@ -25,7 +25,7 @@
  * - A new leader does not know the commit index until its first entry is committed. Reads wait (6.4).
  * - Only a ReadIndex round that starts after a read has arrived can confirm the read (HAZARD H18).
  * - Except in a leadership transfer, a member that hears from its leader refuses candidates of later terms
- *   (4.2.3), and a candidate asks for pre-votes before it raises its term (9.6). So a member that returns
+ *   (4.2.3), and a candidate asks for pre-votes before raising its term (9.6). So a member that returns
  *   after a partition does not disrupt the group.
  * - A leader that loses contact with a majority steps down, so that its clients look for a new one (6.2).
  * - Entries that a full disk refused are written again later, and are not acknowledged until then.
@@ -336,7 +336,7 @@ export class Raft<C> {
     this.#send([to], { kind: "vote", term: this.#term, granted: false, pre: isPre ? true : undefined });
   }
 
-  /** Sends the vote once it is on disk, because this member must remember its vote after a restart. */
+  /** Sends the vote once the vote is on disk, because this member must remember its vote after a restart. */
   #sendVote(): void {
     if (this.#votePending === undefined || !this.#isStateSaved()) return;
     this.#send([this.#votePending], { kind: "vote", term: this.#term, granted: true });

@@ -8,7 +8,7 @@ import type { Entry, MemberName, Membership } from "./messages.ts";
 export interface LogBegin {
   readonly index: number;
   readonly term: number;
-  /** The membership as of this entry. After a restart, it may be the membership of a later applied entry. */
+  /** The membership as of this entry. After a restart, possibly the membership of a later applied entry. */
   readonly membership: Membership;
 }
 
@@ -62,8 +62,8 @@ export class RaftLog<C> {
 
   /**
    * Whether a member is a voter, or was removed by an entry that is not committed yet. Why: if only the
-   * removed member has that entry, it refuses to vote for the others, because their logs are shorter. They
-   * may need its vote, so the removed member must be able to win an election itself.
+   * removed member has that entry, that member refuses to vote for the others, whose logs are shorter. The
+   * others may need its vote, so the removed member must be able to win an election itself.
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;
@@ -71,7 +71,9 @@ export class RaftLog<C> {
       index > commit && this.membershipAt(index - 1).voters.includes(name);
   }
 
-  /** The term of an entry; undefined if it is before the last compacted one, or after the end of the log. */
+  /**
+   * The term of an entry; undefined if `index` is before the last compacted entry, or after the log's end.
+   */
   termAt(index: number): number | undefined {
     if (index === this.#begin.index) return this.#begin.term;
     return this.#entries[index - this.#begin.index - 1]?.term;

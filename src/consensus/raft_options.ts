@@ -30,5 +30,5 @@ export interface RaftOptions<C> {
   readonly witness?: RaftWitness<C>;
 }
 
-/** The role of a member. A pre-candidate asks for pre-votes before it raises its term. */
+/** The role of a member. A pre-candidate asks for pre-votes before raising its term. */
 export type Role = "follower" | "pre_candidate" | "candidate" | "leader";

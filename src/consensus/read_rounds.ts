@@ -1,9 +1,10 @@
 /**
- * Linearizable reads. Before a leader serves a read, it confirms that it is still the leader: a majority must
- * answer a message that was sent after the read arrived (Raft thesis, 6.4: ReadIndex).
+ * Linearizable reads. Before serving a read, a leader confirms its leadership: a majority must answer a
+ * message that was sent after the read arrived (Raft thesis, 6.4: ReadIndex).
  *
- * **Pitfall.** A round that was sent before the read arrived does not confirm it: another leader may have
- * committed entries in between (HAZARD H18). So reads are collected, and the next round confirms them all.
+ * **Pitfall.** A round that was sent before the read arrived does not confirm the read: another leader may
+ * have committed entries in between (HAZARD H18). So reads are collected, and the next round confirms them
+ * all.
  * @module
  */
 

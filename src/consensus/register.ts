@@ -3,9 +3,9 @@
  * (Lamport 2001), so unlike a Raft group, the register needs no leader and no heartbeats.
  *
  * Changes are numbered. Value n determines the voters for change n + 1, so that the membership itself can
- * change. A voter accepts only proposals for the next change, and each of its answers contains the newest
- * value that it knows. A proposer that finds an accepted value must propose it again, because that value may
- * have been chosen.
+ * change. A voter accepts only proposals for the next change. Each answer contains the newest value that the
+ * voter knows. A proposer that finds an accepted value must propose it again, because that value may have
+ * been chosen.
  *
  * A voter with a new disk may have forgotten a vote, and so abstains until its vote is restored
  * (`recoverVote`, HAZARD H17).
@@ -60,7 +60,7 @@ export interface Answer<Value> {
   readonly accepted?: Proposal<Value>;
 }
 
-/** Answers a question. The caller stores the new state before it sends the answer. */
+/** Answers a question. The caller stores the new state before sending the answer. */
 export function answerTo<Value>(
   state: VoterState<Value>,
   question: Question<Value>,
@@ -110,11 +110,11 @@ export interface ProposeOptions<Value> {
   readonly ballot: Ballot;
   readonly voters: readonly string[];
   /**
-   * Returns the members that remain after a value is chosen; they are the first to learn the value. Requires:
-   * the result is not empty.
+   * Returns the members that remain after a value is chosen. These members are the first to learn the value.
+   * Requires: the result is not empty.
    */
   readonly stayingIn: (value: Value) => readonly string[];
-  /** Sends a question to one voter; undefined if it does not answer. */
+  /** Sends a question to one voter; undefined if the voter does not answer. */
   readonly ask: (voter: string, question: Question<Value>) => Promise<Answer<Value> | undefined>;
 }
 
@@ -130,8 +130,8 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
   if (accepted.kind !== "granted") return { ...accepted, mayHappen: true };
   const next = { number, value };
   // Wait until a remaining member knows the value. Why: removed members, possibly including the proposer, may
-  // stop as soon as they know the value, without passing it on. The other members learn the value the next
-  // time they contact a member that knows it.
+  // stop right after learning the value, without passing it on. The other members learn the value at their
+  // next contact with a member that knows it.
   const learned = await poll({ ...options, voters: options.stayingIn(value) }, {
     kind: "learn",
     chosen: next,
@@ -152,8 +152,8 @@ const RECOVERY_ROUNDS = 1000;
  * Restores the vote of the voter `by`, which has lost its disk. Returns the voter's new state, or undefined
  * if the vote cannot be restored now.
  *
- * `others` lists all other voters. Each of them must first promise a ballot or abstain, so that a forgotten
- * vote can no longer make a proposal win unless one of the other voters has accepted that proposal.
+ * `others` lists all other voters. Each of these voters must first promise a ballot or abstain. A forgotten
+ * vote can then no longer make a proposal win, unless one of the other voters has accepted that proposal.
  */
 export async function recoverVote<Value>(
   { chosen, by, others, ask }: Pick<ProposeOptions<Value>, "chosen" | "ask"> & {
@@ -175,8 +175,8 @@ export async function recoverVote<Value>(
   if (known.length < others.length) return undefined;
   const accepted = lastAccepted(known);
   // If another voter has accepted a value, the vote is restored only for the next change. Why: that value may
-  // have been chosen, and this voter may have learned it and then cast votes on later changes, which it has
-  // forgotten. If no other voter has accepted a value, no such votes exist.
+  // have been chosen. This voter may have learned the value, voted on later changes, and then forgotten those
+  // votes. If no other voter has accepted a value, no such votes exist.
   return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
 }
 

@@ -7,7 +7,7 @@ export interface HardState {
   readonly vote: MemberName | undefined;
 }
 
-/** Identifies a save while it is in progress. */
+/** Identifies a save in progress. */
 export type SaveTicket = number;
 
 /** The next save to write. `state` is undefined if the term and vote do not need to be written. */
@@ -27,7 +27,7 @@ interface Save {
   last: number;
 }
 
-/** The saves of one member. The disk stores them in the order in which they begin. */
+/** The saves of one member. The disk stores the saves in the order of submission. */
 export class Saves {
   /** The term and vote on disk. */
   #state: HardState;
@@ -93,7 +93,7 @@ export class Saves {
     return { ticket: this.begin(unsaved, last), first, state: unsaved };
   }
 
-  /** Records that the entries up to `last` are being written, and `state` too if it is defined. */
+  /** Records that the entries up to `last` are being written, along with `state` if defined. */
   begin(state: HardState | undefined, last: number): SaveTicket {
     const ticket = ++this.#lastTicket;
     this.#pending.set(ticket, { state, first: this.#firstUnsaved, last });

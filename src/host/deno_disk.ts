@@ -24,7 +24,7 @@ export class DenoDisk implements Disk {
   readonly pace = new SyncPace();
   /** The locked file, which stays open. Why: closing the file would release the lock. */
   #lock: { readonly name: string; readonly file: Deno.FsFile; readonly inode: string } | undefined;
-  /** The inode of the directory when it was locked. */
+  /** The inode of the directory at the time of locking. */
   #inode = "";
   /** Invariant: these files exist, unless another program removed them. */
   readonly #names = new Set<string>();
@@ -190,7 +190,7 @@ export class DenoDisk implements Disk {
 
   /**
    * Whether a file exists. Also true if the file is no longer in `#names`, or cannot be checked. The check is
-   * synchronous, so that `#names` cannot change while it runs.
+   * synchronous, so that `#names` cannot change during the check.
    */
   #exists(name: string): boolean {
     if (!this.#names.has(name)) return true;
@@ -282,8 +282,7 @@ class DenoDiskFile implements DiskFile {
     } catch (cause) {
       this.#disk.failSync(cause);
     }
-    // The directory is checked after the sync. Why: data in a removed directory is lost even if it was
-    // synced.
+    // The directory is checked after the sync. Why: even synced data is lost if its directory is removed.
     this.#disk.requireKept();
   }
 
@@ -300,7 +299,7 @@ class DenoDiskFile implements DiskFile {
 
 /**
  * Creates a directory and its missing parents durably, readable only by their owner (except on Windows). Does
- * nothing if it exists. `sync` makes the entries of one directory durable.
+ * nothing if the directory exists. `sync` makes the entries of one directory durable.
  */
 export async function makeDirectory(directory: string, sync = syncDirectory): Promise<void> {
   const missing: string[] = [];

@@ -373,7 +373,7 @@ export class Host {
     return isFirstDirectory(this.#parts.store.engine.reader);
   }
 
-  /** The reason why this replica cannot use another configuration; undefined if it can. */
+  /** The reason why this replica cannot use another configuration; undefined if there is no such reason. */
   problemOf(config: ClusterConfig): string | undefined {
     return keysProblem(this.#parts.store.engine.reader.get(KEYS_KEY), config);
   }
@@ -407,7 +407,7 @@ export class Host {
     stopTicking();
     faults?.heal();
     await Promise.all([this.#transport.stop({ drainMs: 0 }), this.#http?.stop({ drainMs: 0 })]);
-    // Close the engine. Why: a removed file uses disk space until it is closed.
+    // Close the engine. Why: a removed file uses disk space until the file is closed.
     await store.engine.close().catch((cause) => {
       // The engine's last write fails with this same `DirectoryLostError`, which is already being handled.
       if (cause !== loss) throw cause;

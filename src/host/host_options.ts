@@ -22,7 +22,7 @@ export interface HostOptions {
   readonly log: Log;
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
-  /** Tables that are known to be damaged. They are replaced at startup. */
+  /** Tables that are known to be damaged. These tables are replaced at startup. */
   readonly damaged?: readonly string[];
   /** Injected faults that carry over from the replica that this process ran before. */
   readonly faults?: readonly ActiveFault[];

@@ -4,7 +4,9 @@ import { statfsSync } from "node:fs";
 import type { MachineStatus } from "../protocol/reply.ts";
 import { logNumbers } from "../storage/log/wal.ts";
 
-/** Measurements are cached for this long, because they need system calls and clients may poll the status. */
+/**
+ * Measurements are cached for this long. Why: measuring needs system calls, and clients may poll the status.
+ */
 const FRESH_MS = 1000;
 
 /** The size of a file system, and the free space available to the current user. */

@@ -2,9 +2,9 @@
  * Measures the memory use of this process, and makes V8 collect garbage earlier when memory is scarce.
  *
  * **Measurement.** The kernel limits RSS, which rarely shrinks because the allocator keeps freed memory for
- * reuse. Memory use is therefore taken as the smaller of RSS and an estimate of live data: the objects in
- * V8's heap plus the typed arrays outside the heap. V8 also has its own limit for the heap alone, and ends
- * the process when the heap reaches that limit.
+ * reuse. Memory use is therefore taken as the smaller of RSS and an estimate of live data. The estimate
+ * counts the objects in V8's heap and the typed arrays outside the heap. V8 also has its own limit for the
+ * heap alone, and ends the process when the heap reaches that limit.
  * @module
  */
 import { getHeapStatistics } from "node:v8";

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** Reads a system file; undefined if it does not exist or is not readable. */
+/** Reads a system file; undefined if the file does not exist or is not readable. */
 export type ReadText = (path: string) => string | undefined;
 
 /** File names of limits and usage in cgroups version 2 and version 1. */

@@ -67,8 +67,7 @@ export function filesNeeded(need: FilesNeed): number {
  * clients.
  *
  * Under a low limit, active connections get only a third of the file descriptors. Why: each closed connection
- * may leave a lingering socket, and an equal number of excess connections may be open while they wait to be
- * refused.
+ * may leave a lingering socket, and an equal number of excess connections may be open, waiting to be refused.
  */
 export function placesWithin(filesMax: number, { peerCount, hasHttp }: FilesNeed): Places | undefined {
   const reserved = filesMax === Infinity ? 0 : Math.max(FILES_RESERVED, Math.floor(filesMax / STORE_SHARE));
@@ -93,7 +92,7 @@ function readFilesMax(): number {
       /^Max open files\s+(\d+)/m.exec(Deno.readTextFileSync("/proc/self/limits"))?.[1] ?? Infinity,
     );
   } catch {
-    // The system has no /proc, or it is not readable.
+    // The system has no /proc, or /proc is not readable.
     return Infinity;
   }
 }

@@ -18,7 +18,7 @@ import type { HostOptions } from "./host_options.ts";
 /** Interval at which the host calls `Engine.tick`. */
 export const TICK_MS = 20;
 
-/** The options in which a replica may differ from the replica that it replaces. */
+/** The options in which a replica may differ from its predecessor. */
 export type Replacement = Pick<HostOptions, "config" | "id" | "dataDirectory">;
 
 /** The open store of one data directory. */

@@ -40,8 +40,9 @@ export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
  * Stops the replica, calls `between`, and starts a new replica, holding requests in the meantime. Resolves
  * when the new replica is ready. Does nothing if the process is exiting or has lost its data directory.
  *
- * `met` resolves when the held requests are released: either the new replica has connected to the peers that
- * it needs and their answers count towards consistency levels again, or a time limit has passed.
+ * `met` resolves when the held requests are released. The requests are held until the new replica has
+ * connected to the required peers and their answers count towards consistency levels again. A time limit also
+ * releases the requests.
  */
 export type Replace = (
   next: Replacement,
@@ -103,7 +104,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const isMendable = (cause: unknown): cause is CorruptionError =>
     cause instanceof CorruptionError && isTable(cause.file) && !damaged.includes(cause.file);
   const halt = (cause: unknown): void => {
-    // The old replica may find the same damage again until it is closed.
+    // The old replica may find the same damage again before being closed.
     if (isAbandoning) return;
     if (isMendable(cause)) {
       if (host !== undefined) return restart(cause);
@@ -129,9 +130,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   let host: Host | undefined;
   let isAbandoning = false;
   let isEnding = false;
-  /** Damage that a replica found while it was starting or being replaced. */
+  /** Damage that a replica found while starting or being replaced. */
   let early: CorruptionError | undefined;
-  /** Resolves when the replica is ready, even if it had to restart first. */
+  /** Resolves when the replica is ready, even if a restart was needed first. */
   const ready = Promise.withResolvers<void>();
 
   /** Resolves when the last restart or replacement has ended. */
@@ -148,7 +149,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     return wire;
   };
 
-  /** Starts the replica. If it finds a damaged table, starts it again to replace that table. */
+  /**
+   * Starts the replica. If the replica finds a damaged table, starts the replica again to replace that table.
+   */
   const start = async (): Promise<Host> => {
     for (;;) {
       const kept = store;
@@ -183,7 +186,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       }
     }
   };
-  /** Restarts the replica without ending the process, to replace a table that it found damaged. */
+  /** Restarts the replica without ending the process, to replace a damaged table. */
   const restart = ({ file, offset }: CorruptionError): void => {
     log.write("error", "a table is damaged: the replica restarts to replace it", { file, offset });
     damaged.push(file);

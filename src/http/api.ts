@@ -101,7 +101,7 @@ export class HttpApi {
   /**
    * Moves the key from the query into the path: `/items?key=..` becomes `/items/..`.
    *
-   * Why: browsers remove `.` and `..` from a path, even when they are escaped.
+   * Why: browsers remove `.` and `..` from a path, even when the dots are escaped.
    */
   #withKeyInPath(request: HttpRequest): HttpRequest {
     const pairs = request.query.split("&");

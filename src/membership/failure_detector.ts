@@ -16,8 +16,8 @@ const DIRECT_PEERS_MAX = 3;
 
 /**
  * Multiplies the heartbeat interval when few heartbeats are needed. In small clusters, the longer interval
- * applies to busy links, and is enough to keep clock offsets current. In large clusters, it applies while
- * only other members can reach the peer, or while this replica has an update for the peer.
+ * applies to busy links, and is enough to keep clock offsets current. In large clusters, the longer interval
+ * applies while only other members can reach the peer, or while this replica has an update for the peer.
  */
 const RARE_FACTOR = 4;
 
@@ -181,7 +181,7 @@ export class FailureDetector {
     if (!peer.isGossiping) return isSilent ? this.#settings.intervalMs : rareMs;
     const ageMs = Math.min(this.#gossip!.ageMs(id, nowMs), nowMs - peer.heardMs!);
     // A dead peer gets no extra heartbeats. Why: each gossip round still includes the peer, and the peer
-    // sends heartbeats when it comes back.
+    // sends heartbeats after coming back.
     if (ageMs >= this.#settings.timeoutMs) return Infinity;
     if (silentMs >= this.#settings.timeoutMs) return rareMs;
     if (isSilent || ageMs >= SUSPICION_SHARE * this.#settings.timeoutMs) {

@@ -2,7 +2,7 @@
 
 /**
  * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer answers
- * with `heartbeat_ack`, unless it is still starting. Only a heartbeat can have `unreached`, and only an
+ * with `heartbeat_ack`, unless the peer is still starting. Only a heartbeat can have `unreached`, and only an
  * answer can have `reached`.
  */
 export interface Heartbeat {
@@ -14,9 +14,9 @@ export interface Heartbeat {
   /** The sender's wall clock. */
   readonly wall_ms: number;
   /**
-   * The sender's directory may lack data, for example because it is new, was wiped, must store more keys than
-   * before, or missed a collection of tombstones. The sender's answers then do not count towards any level in
-   * eventual keyspaces (HAZARD H7).
+   * The sender's directory may lack data. For example, the directory is new, was wiped, must store more keys
+   * than before, or missed a collection of tombstones. The sender's answers then do not count towards any
+   * level in eventual keyspaces (HAZARD H7).
    */
   readonly recovering: boolean;
   /**
@@ -69,8 +69,8 @@ export interface CollectionAccount {
    */
   readonly layout: string;
   /**
-   * The sender promises to create no more stamps at or below this stamp. It accepts writes with such stamps
-   * only through anti-entropy, or while it fetches missing keys.
+   * The sender promises to create no more stamps at or below this stamp. The sender accepts writes with such
+   * stamps only through anti-entropy, or while fetching missing keys.
    */
   readonly promise: number;
   /** By keyspace: the greatest stamp up to which the sender may have removed tombstones. */

@@ -44,8 +44,8 @@ export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Res
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
     return ok({ content, ...still, ...stillDropped(dropped, content) });
   }
-  // A replica that is added again no longer counts as gone. Why: it has a new directory, and the move must
-  // wait until the replica has copied its keys.
+  // A replica that is added again no longer counts as gone. Why: the replica has a new directory, and the
+  // move must wait until the replica has copied its keys.
   const isBack = (id: ReplicaId): boolean =>
     next.members.some((member) => member.id === id) && isWithout({ content: agreed.content }, id);
   const allGone = [...new Set([...agreed.gone?.filter((id) => !isBack(id)) ?? [], ...gone])];
@@ -91,8 +91,8 @@ function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand ov
   const former = keyspacesOf(old);
   const isIn = (config: ClusterConfig) => ({ id }: { readonly id: ReplicaId }) =>
     config.members.some((member) => member.id === id);
-  // A new member needs the step `copy` even if no keys move. Why: a new replica has no vote until it runs,
-  // and without its vote there may be no majority to remove that replica or a lost replica.
+  // A new member needs the step `copy` even if no keys move. Why: a new replica has no vote before starting.
+  // Without its vote, there may be no majority to remove that replica or a lost replica.
   if (!next.members.every(isIn(old))) return "copy";
   let move: "hand over" | "none" = old.members.every(isIn(next)) ? "none" : "hand over";
   for (const keyspace of keyspacesOf(next).values()) {
@@ -118,7 +118,7 @@ function dropsMoving(earlier: ClusterConfig, old: ClusterConfig, next: ClusterCo
   });
 }
 
-/** Whether any replica holds keys in `one` that it does not hold in `other`. */
+/** Whether any replica holds a key in `one` but not in `other`. */
 function holdsMore(one: Keyspace, other: Keyspace): boolean {
   // The key types differ. Replicas reject such a change.
   if (one.placeCount !== other.placeCount) return true;
@@ -130,8 +130,8 @@ function holdsMore(one: Keyspace, other: Keyspace): boolean {
 }
 
 /**
- * The reason why the current step of a move is not finished; undefined if it is finished. `statuses` holds
- * the status of each replica that uses `config`.
+ * The reason why the current step of a move is not finished; undefined if the step is finished. `statuses`
+ * holds the status of each replica that uses `config`.
  */
 export function stepProblem(
   { step, gone = [] }: Agreed,

@@ -23,7 +23,7 @@ export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
   const running = configOf(agreed);
   if (!running.ok) return agreed.dropped ?? {};
   // A recreated keyspace keeps its old entry during the step `copy`. Why: until the copies are complete, the
-  // data is where it was at the first drop, and some of those replicas may have left.
+  // data is on the replicas that held it at the first drop. Some of those replicas may have left.
   const isCopying = (name: string): boolean =>
     agreed.step === "copy" && droppedPlace(agreed, name) !== undefined;
   const dropped = [...keyspacesOf(running.value).values()]

@@ -1,6 +1,8 @@
 /**
  * Records the kind of each keyspace in a data directory. A replica refuses to start if the configuration
- * declares a different kind, because it could misread the stored data: byte key 7 is not text key "7".
+ * declares a different kind.
+ *
+ * Why: the replica could misread the stored data. Byte key 7 is not text key "7".
  * @module
  */
 import { decodeText, encodeText } from "../base/bytes.ts";
@@ -15,8 +17,8 @@ import { KEYS_KEY } from "./store_keys.ts";
  * `text`, which matches either.
  *
  * The setting `siblings` must not change. Why: with siblings, a delete removes only the versions that its
- * client had read; without siblings, it removes all older versions. Changing the setting could bring back
- * deleted values.
+ * client had read. Without siblings, a delete removes all older versions. Changing the setting could bring
+ * back deleted values.
  */
 type Kinds = Readonly<Record<string, string>>;
 

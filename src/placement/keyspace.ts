@@ -49,7 +49,7 @@ export class Keyspace {
   readonly #placement: Placement;
   /** The replicas that store data. During a move, some of them do not count towards consistency levels. */
   readonly #stored: Placement;
-  /** The former replicas of an eventual keyspace, while they hand over their writes. */
+  /** The former replicas of an eventual keyspace, during the handover of their writes. */
   readonly #former: Placement | undefined;
   readonly #memberIds: readonly ReplicaId[];
   /**
@@ -186,9 +186,9 @@ export class Keyspace {
   }
 
   /**
-   * A read needs the former replicas only if it must overlap with writes at levels below `QUORUM`. Why: the
-   * current replicas count towards consistency levels only once they have every write that a quorum of former
-   * replicas acknowledged (`layout.ts`).
+   * A read needs the former replicas only if the read must overlap with writes at levels below `QUORUM`. Why:
+   * the current replicas count towards consistency levels only after receiving every write that a quorum of
+   * former replicas acknowledged (`layout.ts`).
    */
   #formerQuorum(list: readonly ReplicaId[], level: Level): Quorum | undefined {
     const copies = this.config.also!.replication;
@@ -229,8 +229,8 @@ export class Keyspace {
   }
 
   /**
-   * Whether the replica stores keys for which it does not count towards consistency levels, because the keys
-   * are moving to it or away from it.
+   * Whether the replica stores some keys without counting towards their consistency levels. Such keys are
+   * moving to or from the replica.
    */
   gainsKeys(id: ReplicaId): boolean {
     return this.cellsCountedOn(id).length < this.cellsSharedBy(id, id).length;

@@ -29,14 +29,14 @@ export interface Layout {
 export interface Move {
   /**
    * When the member must fetch data. `first`: keys or quorum-acknowledged writes may be missing, so the
-   * member does not count towards any consistency level until it has fetched them. `later`: only writes that
-   * no quorum has acknowledged may be missing. `new`: the earlier layout did not have the keyspace, which may
-   * be new on all members.
+   * member counts towards consistency levels only after fetching them. `later`: only writes that no quorum
+   * has acknowledged may be missing. `new`: the earlier layout did not have the keyspace, which may be new on
+   * all members.
    */
   readonly fetches: "nothing" | "first" | "later" | "new";
   /** The members that may have the missing writes. Undefined means all members. */
   readonly holders?: readonly ReplicaId[];
-  /** The former replica lists of the keys that the member must fetch before it counts towards any level. */
+  /** The former replica lists of the keys that the member must fetch before counting towards any level. */
   readonly former?: ReadonlySet<readonly ReplicaId[]>;
   /**
    * Whether the member would still have all its data if the old layout were restored. True if the member
@@ -61,9 +61,8 @@ export function layoutOf(members: readonly ReplicaId[], keyspaces: readonly Keys
 }
 
 /**
- * The layout to store in place of `before` after a configuration change. Removed keyspaces keep their
- * placement, because they may be declared again. Keyspaces whose placement has changed are marked as
- * outdated.
+ * The layout to store in place of `before` after a configuration change. Removed keyspaces may be declared
+ * again, and so keep their placement. Keyspaces whose placement has changed are marked as outdated.
  */
 export function leftOf(before: Layout, now: Layout): Layout {
   const entries = Object.entries(before.keyspaces).map(([name, placed]) => {

@@ -1,7 +1,4 @@
-/**
- * Decides whether a replica can recover from its peers the store keys that it lost to table corruption.
- * @module
- */
+/** Decides whether a replica can recover from its peers the store keys lost to table corruption. @module */
 import { type ByteString, decodeText, encodeText } from "../base/bytes.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -21,11 +18,12 @@ import {
 
 /**
  * The writes that make the replica fetch the lost keys from its peers. In eventual keyspaces, the replica
- * fetches them as it would after a placement change. In strong keyspaces, it rejoins the Raft group as a new
- * member.
+ * fetches the keys in the same way as after a placement change. In strong keyspaces, the replica rejoins the
+ * Raft group as a new member.
  *
- * Returns undefined if the directory is from an old version, or if the peers may not have the lost data: the
- * replica's votes and promises, its Raft logs, its hints and pending-hint records, or unreplicated keys.
+ * Returns undefined if the directory is from an old version, or if the peers may not have the lost data. The
+ * peers may lack the replica's votes and promises, its Raft logs, its hints and pending-hint records, and
+ * unreplicated keys.
  */
 export function writesForLost(
   lost: readonly KeyRange[],
@@ -87,7 +85,7 @@ function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
 
 /**
  * Resets the tombstone collection floors of outdated keyspaces in the record at `PROMISE_KEY`. Why: a replica
- * rejects versions at or below its floor as already known, so it could not fetch the lost versions again.
+ * rejects versions at or below its floor as already known, and so could not fetch the lost versions again.
  */
 function withoutFloors(promise: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
   const { keyspaces, ...kept } = JSON.parse(decodeText(promise));

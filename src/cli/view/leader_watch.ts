@@ -29,7 +29,7 @@ export interface LeaderChange {
 
 /** Tracks the leader of one Raft group. */
 export class LeaderWatch {
-  /** The last leader, its term, and when it was last seen. */
+  /** The last leader, its term, and the time when that leader was last seen. */
   #last: { readonly leader: string; readonly term: number; readonly seenMs: number } | undefined;
   #beginMs: number | undefined;
   #isLeaderlessReported = false;

@@ -29,7 +29,7 @@ export function machineRows(statuses: readonly Status[]): string[][] {
 
 /**
  * Milliseconds by which the replica's clock is ahead of the reference clock; see `referenceClockMs`. Negative
- * if it is behind; undefined if no live peer's clock is known.
+ * if the replica's clock is behind; undefined if no live peer's clock is known.
  */
 export function clockLeadMs({ peers }: Status): number | undefined {
   const offsets = peers.flatMap(({ alive, clock_offset_ms }) =>
@@ -39,7 +39,7 @@ export function clockLeadMs({ peers }: Status): number | undefined {
   return offsets.length === 0 ? undefined : 0 - referenceClockMs(offsets);
 }
 
-/** The state of a clock: `ok`, the time by which it is ahead or behind, or `?` if unknown. */
+/** The state of a clock: `ok`, how far the clock is ahead or behind, or `?` if unknown. */
 export function clockText(leadMs: number | undefined): string {
   if (leadMs === undefined) return "?";
   if (Math.abs(leadMs) < CLOCK_OFF_MS) return "ok";

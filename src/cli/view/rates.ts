@@ -12,7 +12,7 @@ export interface Rate {
   readonly p99Ms: number | undefined;
 }
 
-/** A sample of a replica's status, and the time when it was taken. */
+/** A sample of a replica's status, and the time of the sample. */
 export interface Look {
   readonly atMs: number;
   readonly status: Status;

@@ -1,5 +1,5 @@
 /**
- * The clients of `workload`. They send requests from the simulator's generator, and record a history.
+ * The clients of `workload`, which send requests from the simulator's generator and record a history.
  * @module
  */
 import { Random } from "../../base/random.ts";

@@ -37,7 +37,7 @@ interface Watched {
   epoch: string | undefined;
   /** Start and cause of the current outage; undefined while the replica is up. */
   down: { readonly sinceMs: number; readonly text: string } | undefined;
-  /** Active faults, each with the time at which it was first seen. */
+  /** Active faults, with the time at which each fault was first seen. */
   readonly faults: Map<string, number>;
   isHealthy: boolean;
 }
@@ -72,7 +72,7 @@ export class ClusterWatch {
     return Math.ceil(this.#greatestMs - this.#leastMs + RESTART_SPREAD_MS * (this.#restarts + 1));
   }
 
-  /** Replicas that did not answer when they were last polled. */
+  /** Replicas that did not answer the last poll. */
   get down(): string[] {
     return this.#cluster.ids.filter((id) => this.#watched.get(id)?.down !== undefined);
   }

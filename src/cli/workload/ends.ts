@@ -95,8 +95,8 @@ export async function recordBefore(ends: WorkloadEnds): Promise<Result<number, F
 }
 
 /**
- * Waits until all replicas are healthy, reads each key, and compares the copies until they are equal. Each
- * step has a time limit. Messages for the user are passed to `note`.
+ * Waits until all replicas are healthy, reads each key, and waits until the copies are equal. Each step has a
+ * time limit. Messages for the user are passed to `note`.
  */
 export async function compareAfter(
   ends: WorkloadEnds & { readonly clients: WorkloadClients; readonly note: (text: string) => void },

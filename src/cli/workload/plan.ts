@@ -69,7 +69,7 @@ export function parseWorkload(flags: Arguments["flags"]): WorkloadPlan {
   };
 }
 
-/** The keyspace of the workload. Throws `UsageError` if it is unknown, or does not support the plan. */
+/** The workload's keyspace. Throws `UsageError` if the keyspace is unknown or does not support the plan. */
 export function keyspaceOf(
   plan: WorkloadPlan,
   config: ClusterConfig,

@@ -23,7 +23,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Time limits that apply to all calls. A watch may take longer, because it waits for changes. */
+/** Time limits that apply to all calls. A watch waits for changes, and so may take longer. */
 export interface CallLimits {
   /** Maximum duration of a call without `timeout_ms`. */
   readonly timeoutMs: number;
@@ -116,8 +116,8 @@ export class Calls {
   }
 
   /**
-   * Returns a new `Calls` with its own coordinator, which it keeps as long as the coordinator answers. A
-   * failover in the original `Calls` does not affect the new one.
+   * Returns a new `Calls` that keeps its own coordinator as long as that coordinator answers. A failover in
+   * the original `Calls` does not affect the new one.
    */
   apart(): Calls {
     return new Calls(this.#caller.beside(), this.#limits, this);
@@ -132,7 +132,7 @@ export class Calls {
     return { timeoutMs: timeout_ms, attemptMs, endMs: performance.now() + timeout_ms, signal };
   }
 
-  /** Sends a request, and repeats it after temporary failures if this is safe and there is time. */
+  /** Sends a request, and retries after temporary failures if a retry is safe and there is time. */
   send(request: Request, limits: Limits): Promise<Result<Reply, Failure>> {
     // Uses callbacks, not `await`. Why: each promise costs as much as several other steps of a call.
     return new Promise((resolve) =>

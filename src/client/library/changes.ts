@@ -20,13 +20,13 @@ export interface WatchOptions {
   readonly signal?: AbortSignal;
   /**
    * Called before the watch reports the current state: at the start with `after: "0"`, and whenever changes
-   * may have been missed. The application should then discard all keys that it has cached.
+   * may have been missed. The application should then discard all cached keys.
    */
   readonly onReset?: () => void;
 }
 
 /**
- * Starts a watch immediately. This is not a generator function. Why: a generator does not run until its first
+ * Starts a watch immediately. This function is not a generator. Why: a generator does not run until its first
  * `next` call.
  */
 export function watchChanges(

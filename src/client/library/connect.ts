@@ -30,7 +30,7 @@ export interface ConnectOptions {
    * in these options or in the environment.
    */
   readonly config?: string;
-  /** The secret of the cluster, if it has one. */
+  /** The secret of the cluster, if any. */
   readonly secret?: string;
   /** The keyspace; by default `default_keyspace` of the cluster. */
   readonly keyspace?: string;

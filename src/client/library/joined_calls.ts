@@ -228,7 +228,7 @@ function isShortText(value: unknown, charsMax: number): boolean {
   return typeof value === "string" && value.length <= charsMax && value.isWellFormed();
 }
 
-/** Half of the time limit if that is enough for one attempt, else the whole limit. */
+/** Half of the time limit if half is enough for one attempt, else the whole limit. */
 function halfOf(limits: Limits): Limits {
   const { timeoutMs, attemptMs, endMs } = limits;
   if (timeoutMs < 2 * attemptMs) return limits;

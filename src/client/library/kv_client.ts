@@ -133,7 +133,8 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Reads a key that may not exist. Unlike `entry`, returns a result for a missing key too. The result shows
-   * whether it may be stale and, in keyspaces with siblings, contains the context for the next write.
+   * whether the data may be stale. In keyspaces with siblings, the result also contains the context for the
+   * next write.
    */
   async read(key: WireKey, options: ReadOptions = {}): Promise<Reading> {
     const result = await this.#read(key, options);
@@ -249,8 +250,8 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Yields the changes to one key, to all keys with a prefix, or to all keys. The watch starts with the next
-   * change, or with the current state if `after` is "0". It survives lost connections, and ends when its
-   * signal is aborted or the client is closed.
+   * change, or with the current state if `after` is "0". The watch survives lost connections, and ends when
+   * its signal is aborted or the client is closed.
    */
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
     const watched = typeof options === "string" ? { prefix: options } : options;
@@ -299,9 +300,10 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Returns a client for the same keyspace with a session: each call sees everything that earlier successful
-   * calls of the session have written or read, through any replica, if a reachable replica has the data.
-   * Scans and watches ignore the session. `token` continues the session of another process.
+   * Returns a client for the same keyspace with a session. Each call sees everything that earlier successful
+   * calls of the session have written or read. This guarantee holds through any replica, provided that a
+   * reachable replica has the data. Scans and watches ignore the session. `token` continues the session of
+   * another process.
    */
   session(token = ""): KvClient {
     return new KvClient(this.#parts, this.#defaults, new SessionToken(token));

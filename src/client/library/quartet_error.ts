@@ -7,8 +7,8 @@ export class QuartetError extends Error {
   override readonly name = "QuartetError";
   readonly code: ErrorCode;
   /**
-   * `true`: the call had no effect and never will. `false`: if the call was a write, it may have happened, or
-   * may still happen.
+   * `true`: the call had no effect and never will. `false`: if the call was a write, the write may have
+   * happened, or may still happen.
    */
   readonly definite: boolean;
   /** Details, such as `live` and `required`, or the `version` that caused a conflict. */

@@ -21,7 +21,7 @@ export class SessionToken {
 }
 
 /**
- * Merges two tokens, or returns the later token if they cannot be merged. Why: concurrent requests extend the
+ * Merges two tokens, or returns the later token if a merge is impossible. Why: concurrent requests extend the
  * same session, so even the later token may lack the writes of the other requests.
  */
 function joined(one: string, other: string): string {

@@ -16,7 +16,7 @@ import requests from "./page/requests.js" with { type: "text" };
 import start from "./page/start.js" with { type: "text" };
 import words from "./page/words.js" with { type: "text" };
 
-/** The modules of the script. Each one comes after the modules that it imports. */
+/** The modules of the script. Each module comes after its imports. */
 const MODULES: readonly string[] = [words, rates, elements, requests, faults, cluster, key, start];
 
 /** Joins modules into one script. Requires: no two modules declare the same name at their top level. */

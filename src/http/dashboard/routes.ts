@@ -1,6 +1,6 @@
 /**
- * Serves the dashboard at `/`, and the endpoints that it uses: the status of all members, the copies of a
- * key, and fault injection.
+ * Serves the dashboard at `/`, and the dashboard's endpoints: the status of all members, the copies of a key,
+ * and fault injection.
  * @module
  */
 import { keyspacesOf } from "../../placement/keyspace.ts";

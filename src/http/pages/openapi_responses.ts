@@ -33,7 +33,7 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
 /** The description of status 404 for operations that do not require the key to exist. */
 export const NO_KEYSPACE = { 404: "`unknown_keyspace`: the cluster has no such keyspace" };
 
-/** Statuses of errors that the server sends before it passes the request to a route. */
+/** Statuses of errors that the server sends before passing the request to a route. */
 const HEAD_ERRORS: readonly number[] = [408, 414, 431, 501];
 
 /** Statuses of the errors of a write without `If-Match` and `If-None-Match`. */

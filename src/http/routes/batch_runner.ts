@@ -28,7 +28,10 @@ export class BatchRoom {
     return this.#isFull;
   }
 
-  /** Reserves space for the answer to a get; false if it exceeds a limit. The first answer always fits. */
+  /**
+   * Reserves space for the answer to a get; false if the answer would exceed a limit. The first answer always
+   * fits.
+   */
   take(chars: number): boolean {
     const isTooMuch = this.#chars + chars > HTTP_BATCH_CHARS_MAX ||
       this.#held.chars + chars > HTTP_BATCHES_CHARS_MAX;

@@ -7,7 +7,7 @@ import type { Route } from "./route.ts";
 
 /**
  * The routes that describe `routes` and themselves. No secret is needed: the responses contain no stored
- * data, and a browser cannot send a secret when it opens a page.
+ * data, and a browser cannot send a secret when opening a page.
  */
 export function docsRoutes(
   routes: readonly Route[],

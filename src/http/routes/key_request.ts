@@ -97,7 +97,7 @@ export function routesOfKey({ path, noun, schema, put, form, answer }: {
   ];
 }
 
-/** Parses these fields as a wire protocol request. Returns a failure if they are invalid. */
+/** Parses these fields as a wire protocol request. Returns a failure if the fields are invalid. */
 export function parseAsWire(fields: Readonly<Record<string, unknown>>): Result<Request, Failure> {
   const parsed = parseRequests({ id: 0, ...fields }, "");
   if (!parsed.ok) return parsed;

@@ -20,21 +20,24 @@ export interface ChangedView {
 export interface LiveView {
   /** Sets the replica that serves requests. Called each time the process starts a new replica. */
   serve(backend: Backend): void;
-  /** Describes this member to other members: its membership view, its address, and whether it is empty. */
+  /**
+   * Describes this member to other members: its membership view, its address, and whether the member is
+   * empty.
+   */
   describe(): Promise<unknown>;
   /** Finishes the HTTP requests in flight, and makes new ones wait for the next view, for a limited time. */
   prepare(): Promise<void>;
   /**
-   * Applies a membership view from another member if it is newer than the current view, and resolves once
-   * this member uses it. With `isNew`, this member joins the cluster with an empty directory, even if the
-   * view is older. Resolves to false if the view is malformed or this member cannot join.
+   * Applies a membership view from another member if that view is newer than the current view. Resolves once
+   * this member uses the view. With `isNew`, this member joins the cluster with an empty directory, even if
+   * the view is older. Resolves to false if the view is malformed or this member cannot join.
    */
   accept(given: { readonly view: unknown; readonly isNew: boolean }): Promise<boolean>;
   /** Makes this server and the server at `address` members of the same cluster. */
   add(address: string): Promise<Result<ChangedView, Failure>>;
   /**
-   * Removes the member at `address`. If that member is alive, the other members first receive any of its data
-   * that they lack.
+   * Removes the member at `address`. If that member is alive, the other members first receive their missing
+   * data from that member.
    */
   remove(address: string): Promise<Result<ChangedView, Failure>>;
 }

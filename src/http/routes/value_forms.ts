@@ -70,7 +70,7 @@ export function jsonProblem(
   return undefined;
 }
 
-/** The reason why a value cannot be stored exactly; undefined if it can. */
+/** The reason why a value cannot be stored exactly; undefined if there is no such reason. */
 function problemOf(value: unknown, depthMax: number): string | undefined {
   let level = [value];
   for (let depth = 0; depth <= depthMax; depth++) {

@@ -9,7 +9,7 @@ import { readFields } from "../server/fields.ts";
 import { parseAsWire, replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
-/** How long the browser waits before it reconnects after a stream ends. */
+/** How long the browser waits before reconnecting after a stream ends. */
 const RETRY_MS = 1000;
 
 /**

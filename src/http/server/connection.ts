@@ -153,7 +153,7 @@ export class HttpConnection {
     return this.#isNew && this.#state === "waiting";
   }
 
-  /** Time at which the connection became idle; undefined if it is not idle. */
+  /** Time at which the connection became idle; undefined if the connection is not idle. */
   get idleSinceMs(): number | undefined {
     const isWaiting = this.#state === "waiting" && !this.isAnswering;
     const isIdle = isWaiting && this.#head === undefined && this.#input.length === 0;
@@ -193,7 +193,7 @@ export class HttpConnection {
       const stalledMs = nowMs - Math.max(this.#output.sentMs, this.#toldMs);
       if (stalledMs <= timeouts.stallMs) return;
       if (this.#state !== "streaming") return this.close();
-      // Send the reason, which the client receives if it resumes reading soon.
+      // Send the reason. A client that resumes reading soon still receives the reason.
       this.#toldMs = nowMs;
       return this.#endStream("slow");
     }
@@ -240,7 +240,7 @@ export class HttpConnection {
     if (this.#state === "waiting" && !this.#context.isPaused) this.#linger();
   }
 
-  /** Answers the next request, if it is complete and the replica is not paused. */
+  /** Answers the next request, if the request is complete and the replica is not paused. */
   #advance(): void {
     while (this.#state === "waiting" && !this.#context.isPaused) {
       const head = this.#head ??= this.#takeHead();
@@ -251,7 +251,7 @@ export class HttpConnection {
     }
   }
 
-  /** The head of the next request; undefined if it is incomplete, or was rejected. */
+  /** The head of the next request; undefined if the head is incomplete, or was rejected. */
   #takeHead(): RequestHead | undefined {
     const input = this.#input;
     // Some clients send an empty line after a body (RFC 9112, 2.2).
@@ -292,7 +292,7 @@ export class HttpConnection {
     return { method: byteString(this.#input.peek().subarray(0, 5)) === "HEAD " ? "HEAD" : "", isOld: false };
   }
 
-  /** The body of the request; undefined if it is incomplete, or was rejected. */
+  /** The body of the request; undefined if the body is incomplete, or was rejected. */
   #takeBody(head: RequestHead): Uint8Array | undefined {
     if (head.length !== "chunked") {
       return this.#input.length < head.length ? undefined : this.#input.take(head.length);

@@ -1,6 +1,6 @@
 /**
  * Reads the fields of an HTTP request from its query, headers and body. A field may appear more than once if
- * it has the same text each time.
+ * its text is the same each time.
  * @module
  */
 import { base64Of, decodeText } from "../../base/bytes.ts";
@@ -64,7 +64,7 @@ export function readFields(request: HttpRequest, rules: FieldRules): Result<Requ
   return body === undefined ? ok(fields) : fail(body);
 }
 
-/** Decodes the percent-escapes in a part of a path or a query once; undefined if they are invalid. */
+/** Decodes the percent-escapes in a part of a path or a query once; undefined if an escape is invalid. */
 export function decodeEscapes(text: string): string | undefined {
   if (!text.includes("%")) return text;
   try {
@@ -168,7 +168,7 @@ function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
   return body[0] === "bytes" || body.some((kind) => /text|bytes/.test(kind) && TYPES[kind] === type);
 }
 
-/** The format of the body, or the error if it is not supported. */
+/** The format of the body, or the error if the format is not supported. */
 function formatOf(type: string | undefined, { body }: FieldRules): BodyFormat | HttpResponse {
   // Any media type is accepted for bytes. Why: curl labels the body from `--data-binary` as a form.
   if (body[0] === "bytes") return "bytes";

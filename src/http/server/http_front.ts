@@ -19,7 +19,7 @@ export class HttpFront {
   #served: HttpServerOptions | undefined;
   /** The timer that ends a `hold`; undefined if no hold is active. */
   #holdTimer: ReturnType<typeof setTimeout> | undefined;
-  /** Resolves when waiting requests must check again whether they may continue. */
+  /** Resolves when waiting requests must check again whether to continue. */
   #released = Promise.withResolvers<void>();
   /** Number of requests in flight, excluding requests that may replace the replica. */
   #busyCount = 0;

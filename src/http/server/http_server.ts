@@ -48,7 +48,8 @@ export interface HttpCounters {
   /** Number of connections closed because clients used too much memory. */
   evicted: number;
   /**
-   * Number of connections closed to make room for new ones, because they were idle or had sent no request.
+   * Number of connections closed to make room for new ones. Each closed connection was idle or had sent no
+   * request.
    */
   displaced: number;
   /** Number of requests that failed because of a bug. */
@@ -213,8 +214,8 @@ export class HttpServer {
 
   /**
    * Whether another client may connect. At the connection limit, makes room by closing the oldest connection
-   * that has not sent a request head. Failing that, closes the longest-idle connection if it has been idle
-   * for at least `displaceMs`.
+   * that has not sent a request head. Failing that, closes the longest-idle connection if its idle time is at
+   * least `displaceMs`.
    */
   #hasRoom(): boolean {
     if (this.#connections.size < this.#connectionsMax) return true;

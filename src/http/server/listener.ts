@@ -86,7 +86,7 @@ export class Listener {
     await this.#listen(this.#port);
   }
 
-  /** Whether the listener accepts a connection; also true if it was closed in the meantime. */
+  /** Whether the listener accepts a connection; also true if the listener was closed in the meantime. */
   async #accepts(): Promise<boolean> {
     const sinceMs = this.#acceptedMs;
     using _probe = await Deno.connect({ hostname: this.#options.place.host, port: this.#port });

@@ -17,7 +17,7 @@ export interface RequestHead {
   readonly headers: ReadonlyMap<string, string>;
   /** Length of the body in bytes, or `chunked`. */
   readonly length: number | "chunked";
-  /** Whether the client may wait for `100 Continue` before it sends the body. */
+  /** Whether the client may wait for `100 Continue` before sending the body. */
   readonly expectsContinue: boolean;
   /** Whether more requests may follow on the connection. */
   readonly keepsAlive: boolean;
@@ -93,7 +93,7 @@ function refuse(message: string): Result<never, HttpResponse> {
   return fail(malformed(message));
 }
 
-/** The host, path and query of a target; undefined if it is invalid. */
+/** The host, path and query of a target; undefined if the target is invalid. */
 function parseTarget(target: string): { host?: string; path: string; query: string } | undefined {
   const absolute = ABSOLUTE_FORM.exec(target);
   if (absolute === null && !target.startsWith("/")) return undefined;
