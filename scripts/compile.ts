@@ -103,7 +103,7 @@ async function compileSystems(targets: readonly Target[]): Promise<number> {
   return 1;
 }
 
-/** Runs the binary. Resolves to undefined if it prints the version in deno.json, otherwise to its output. */
+/** Runs the binary. Resolves to undefined if the output has the version in deno.json, else to the output. */
 async function checkVersion(binary: string): Promise<string | undefined> {
   const { stdout, stderr } = await new Deno.Command(binary, { args: ["--version"] }).output();
   const decoder = new TextDecoder();

@@ -18,7 +18,7 @@ const HELP = `Makes the npm package: the client library with its types, and the 
   npm install PATH/dist/npm.tgz    install it in the folder of an application
   npm install -g dist/npm.tgz      install only the command`;
 
-/** The version of the npm package `deno`, which the command runs if it is installed. */
+/** The version of the npm package `deno`. If that package is installed, the `quartet` command runs it. */
 const DENO_VERSION = "2.8.3";
 
 const { ".": CLIENT, "./testing": TESTING } = deno.exports;

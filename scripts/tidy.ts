@@ -104,7 +104,7 @@ const IMPORTS: ImportTable = {
 
 /**
  * The edges: the files and folders that may import packages and access the real clock, disk and network.
- * `settle.ts` is listed because it yields to the event loop; it needs no clock.
+ * `settle.ts` needs no clock, but is listed for yielding to the event loop.
  */
 const EDGES = [
   "host",

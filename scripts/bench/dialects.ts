@@ -27,8 +27,8 @@ export interface Dialect {
   put(key: string, value: string, client: number): string;
   get(key: string, client: number): string;
   /**
-   * Parses the answer at index `begin`; undefined if it is incomplete. `isPut` tells whether the last request
-   * was a put.
+   * Parses the answer at index `begin`; undefined if the answer is incomplete. `isPut` tells whether the last
+   * request was a put.
    */
   readAnswer(text: string, begin: number, isPut: boolean): Answer | undefined;
 }
@@ -78,8 +78,8 @@ export function quartetDialect({ op, level }: Operation): Dialect {
 }
 
 /**
- * The protocol of Redis (RESP 2). A put is SET, followed by `WAIT n 0` if it waits for replicas. Requires:
- * each connection has only one client, because answers have no id.
+ * The protocol of Redis (RESP 2). A put is SET. A put that waits for replicas also sends `WAIT n 0`.
+ * Requires: each connection has only one client, because answers have no id.
  */
 export function redisDialect({ op, level }: Operation): Dialect {
   const command = (...words: string[]): string =>

@@ -3,7 +3,7 @@ import { EXIT_STOPPED, StopSignal } from "../../src/cli/text/stop_signal.ts";
 
 const endings = new Set<() => Promise<void>>();
 
-/** Returns an object that calls `end` once: when it is disposed, or when a signal arrives. */
+/** Returns an object that calls `end` once: on disposal, or when a signal arrives. */
 export function disposable(end: () => Promise<void>): AsyncDisposable {
   let ended: Promise<void> | undefined;
   const endOnce = (): Promise<void> =>

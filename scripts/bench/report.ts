@@ -39,7 +39,7 @@ const TITLES = [
   ...["op", "clients", "bytes", "ops/s then", "now", "change", "ratio then", "now", "change"],
   ...["CPU µs/op then", "now", "change", "p99 ms then", "now", "max then", "now"],
 ];
-/** Fields that are omitted from the list of differences, because they are always shown or usually differ. */
+/** The list of differences omits these fields, which are always shown or usually differ. */
 const SHOWN = ["commit", "rounds", "seconds", "fdatasyncUs", "loadAverage"];
 
 /** The minimum target for quartet's throughput as a multiple of etcd's, by number of clients. */

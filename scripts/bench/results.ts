@@ -31,7 +31,7 @@ const FORMAT = 1;
 const SUFFIX = ".json";
 const DIRECTORY = join(ROOT, "scripts", "bench", "results");
 
-/** The results of a measurement in the form in which they are saved. */
+/** The results of a measurement in their saved form. */
 export function resultsOf(machine: Machine, options: BenchOptions, rows: readonly Row[]): Results {
   const { rounds, seconds, generatorCount, connectionCount, clientsPerConnection, binary } = options;
   const coordinators = new Set(options.operations.map((operation) => coordinatorOf(operation, options)));

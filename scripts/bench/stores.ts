@@ -1,4 +1,4 @@
-/** Starts the servers of quartet, Redis and etcd. All servers sync their logs before they answer. @module */
+/** Starts the servers of quartet, Redis and etcd. All servers sync their logs before answering. @module */
 import { join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import type { Status } from "../../src/protocol/reply.ts";

@@ -89,7 +89,7 @@ export async function findDamage(
   return damage;
 }
 
-/** Calls `look` until it returns no problems, or until `withinMs` have passed. Returns the last problems. */
+/** Calls `look` until no problems remain, or until `withinMs` have passed. Returns the last problems. */
 async function problemsAfter(withinMs: number, look: () => Promise<string[]>): Promise<string[]> {
   const deadlineMs = performance.now() + withinMs;
   for (;;) {

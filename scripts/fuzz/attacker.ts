@@ -1,6 +1,6 @@
 /**
- * Runs the attacks in a separate thread, so that they do not slow down the well-behaved clients. The thread
- * pauses and resumes on request, logs each attack before starting it, and reports its counters every second.
+ * Runs the attacks in a separate thread, to avoid slowing down the well-behaved clients. The thread pauses
+ * and resumes on request, logs each attack before starting it, and reports its counters every second.
  * @module
  */
 import { parentPort, workerData } from "node:worker_threads";

@@ -36,9 +36,9 @@ export interface Attack {
   /** The relative frequency of the attack. */
   readonly weight: number;
   /**
-   * How the attacker connects: as a client or peer that knows the secret, if there is one; as a `guest` that
-   * reads the hello of the replica and answers with a hello from `steps`; as a `stranger` that sends without
-   * waiting for the hello; or over HTTP.
+   * How the attacker connects. A client or peer knows the secret, if there is one. A `guest` reads the hello
+   * of the replica and answers with a hello from `steps`. A `stranger` sends without waiting for the hello.
+   * With `http`, the attacker connects over HTTP.
    */
   readonly as: "client" | "peer" | "guest" | "stranger" | "http";
   /** The steps of each connection. */
@@ -50,7 +50,7 @@ export interface Attack {
   /** The number of connections that the attack opens at the same time; default: 1. */
   readonly connections?: number;
   /**
-   * If set, the connections do not read responses while they run their steps. Otherwise most connections read
+   * If set, the connections do not read responses while running their steps. Otherwise most connections read
    * responses, and all do if the attack has a `check`.
    */
   readonly neverReads?: boolean;

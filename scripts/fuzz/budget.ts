@@ -7,9 +7,7 @@
 /** The number of bytes that all attacks together may send in one second, on average. */
 export const BYTES_PER_SECOND = 1024 * 1024;
 
-/**
- * An attack does not begin if it would bring the number of open connections from attackers above this limit.
- */
+/** Limit on open connections from attackers. An attack that would exceed the limit does not begin. */
 export const OPEN_MAX = 600;
 
 /** The number of attacks, connections and bytes so far, and the wrong answers that attackers received. */

@@ -73,7 +73,7 @@ export function faultObjection(line: string, config: { readonly faults: boolean 
     if (error === "malformed_request" && definite === true) return undefined;
     return "a fault request failed, but not with malformed_request";
   }
-  // A replica may reject a fault when it already has too many faults.
+  // A replica that already has too many faults may reject another fault.
   if (expected !== "correct" || error === "overloaded") return undefined;
   if (ok !== true || !Array.isArray(faults)) return "a valid fault request was rejected";
   if (faults.some(({ left_ms }) => left_ms > SHORT_MS)) return "a fault lasts longer than requested";

@@ -1,5 +1,5 @@
 /**
- * Watches the replicas during the attacks: their memory, and whether they answer. Also measures the load of
+ * Watches the memory usage and responsiveness of the replicas during the attacks. Also measures the load of
  * the machine.
  * @module
  */

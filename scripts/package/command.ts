@@ -1,6 +1,6 @@
 /**
- * The `quartet` command of the npm package, which runs the bundled program on Deno. Uses the current runtime
- * if that is Deno, otherwise the optional dependency `deno`, or else the `deno` in PATH.
+ * The `quartet` command of the npm package, which runs the bundled program on Deno. Under Deno, the command
+ * uses the current runtime; otherwise the optional dependency `deno`, or else the `deno` in PATH.
  * @module
  */
 import { spawn } from "node:child_process";
@@ -25,7 +25,7 @@ function findDeno(): string {
 
 const main = fileURLToPath(new URL("../main.js", import.meta.url));
 const args = [...runArguments(main), ...process.argv.slice(2)];
-// The program uses `QUARTET_COMMAND` as its own name when it suggests commands to the user.
+// The program uses `QUARTET_COMMAND` as its own name when suggesting commands to the user.
 const env = {
   ...process.env,
   QUARTET_COMMAND: process.env.npm_command === "exec" ? "npx quartet" : "quartet",

@@ -17,7 +17,7 @@ const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 
 /** The planted bugs, by name. */
 export const MOVE_BUGS = {
-  /** The new replicas of a key count towards consistency levels before they have copied the key. */
+  /** The new replicas of a key count towards consistency levels before copying the key. */
   counted_at_once: {
     seed: 62,
     changes: [{
@@ -149,7 +149,7 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/changes_test.ts",
   },
-  /** Tombstones are removed although a member has keys that it has not handed over. */
+  /** Tombstones are removed although a member still has keys to hand over. */
   foreign_keys_ignored: {
     changes: [{
       file: "replica/tombstones/proof.ts",

@@ -5,8 +5,7 @@ import type { SourceChange } from "./bug.ts";
 import { type BugName, bugOf } from "./bugs.ts";
 
 /**
- * The environment variable that tells a script that it runs in a copy of the code with the bugs already
- * planted.
+ * This environment variable is set when a script runs in a copy of the code with the bugs already planted.
  */
 const MARK = "QUARTET_PLANTED";
 

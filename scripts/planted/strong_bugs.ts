@@ -1,4 +1,4 @@
-/** Bugs in strong keyspaces: Raft and the state that it replicates. @module */
+/** Bugs in strong keyspaces: Raft and the replicated state. @module */
 import type { Bug } from "./bug.ts";
 import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 
@@ -15,7 +15,7 @@ export const STRONG_BUGS = {
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
       put: "const isFree = true;",
     }, {
-      // This change is not a bug; it makes concurrent elections frequent enough to expose the bug.
+      // This change is not a bug, but makes concurrent elections frequent enough to expose the bug.
       file: "consensus/following.ts",
       find: "if (this.#rival !== undefined && rival >= this.#rival) return false;",
       put: "if (rival !== undefined) return false;",

@@ -30,7 +30,7 @@ export async function runTests(filter: string | undefined): Promise<Ended<TestRe
     const exitCode = await runDeno(["run", "-A", "scripts/test.ts", ...filters, "--", ...flags]);
     if (INTERRUPTED.includes(exitCode)) throw new InterruptedError(exitCode);
     const xml = await Deno.readTextFile(path).catch((cause) => {
-      // Deno writes no file if it could not load any test. The exit code then reports the failure.
+      // Deno writes no file if no test could be loaded. The exit code then reports the failure.
       if (cause instanceof Deno.errors.NotFound) return "";
       throw cause;
     });

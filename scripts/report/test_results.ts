@@ -69,7 +69,7 @@ export function whyIgnored({ name }: TestResult): string | undefined {
   return /\(ignored: (.*)\)$/.exec(name)?.[1];
 }
 
-/** The name of a test without the reason why it was ignored. */
+/** The name of a test without the reason for ignoring the test. */
 export function plainName({ name }: TestResult): string {
   return name.replace(/ \(ignored: .*\)$/, "");
 }

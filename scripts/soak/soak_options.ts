@@ -52,13 +52,12 @@ export interface SoakOptions {
   readonly isJson: boolean;
   readonly isHelp: boolean;
   /**
-   * The index of this worker process, which determines the seeds that it runs. Undefined in the parent
-   * process.
+   * The index of this worker process, which determines the worker's seeds. Undefined in the parent process.
    */
   readonly share: number | undefined;
 }
 
-/** Parses the command line. Throws `UsageError` if it is invalid. */
+/** Parses the command line. Throws `UsageError` if the arguments are invalid. */
 export function parseSoakOptions(args: readonly string[]): SoakOptions {
   const { words, flags } = parseArguments(args, { ...FLAGS, share: { value: "N", help: "" } });
   if (words.length > 0) throw new UsageError(`soak takes only flags, not "${words[0]}"`);

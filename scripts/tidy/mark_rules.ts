@@ -10,7 +10,7 @@ import type { SourceText } from "./source_text.ts";
 interface MarkCall {
   readonly path: string;
   readonly line: number;
-  /** The name of the mark; undefined if it is not a plain string. */
+  /** The name of the mark; undefined if the name is not a plain string. */
   readonly name: string | undefined;
 }
 

@@ -30,7 +30,7 @@ export function utf8ByteString(text: string): ByteString {
   return text as ByteString;
 }
 
-/** Decodes a byte string as UTF-8. Throws `TypeError` when it is not valid. */
+/** Decodes a byte string as UTF-8. Throws `TypeError` if the bytes are not valid UTF-8. */
 export function textOfByteString(bytes: ByteString): string {
   for (let i = 0; i < bytes.length; i++) {
     if (bytes.charCodeAt(i) > 0x7f) return decodeText(bytesOf(bytes));

@@ -1,9 +1,9 @@
 /** A cache with a size limit in bytes. @module */
 
 /**
- * Keeps entries in two generations. When the young generation is full, it replaces the old generation.
- * Reading an old entry copies the entry to the young generation. There is no LRU list. Why: each read would
- * have to update the list.
+ * Keeps entries in two generations. A full young generation replaces the old generation. Reading an old entry
+ * copies the entry to the young generation. There is no LRU list. Why: each read would have to update the
+ * list.
  */
 export class Cache<K, V> {
   readonly #bytesMax: number;

@@ -11,8 +11,8 @@ const INSERTIONS_MIN = 1024;
  *
  * Why: V8 often replaces the hash table of a plain `Map`, and links the old table to the new table. Once an
  * old table has reached the old generation, all later tables and their entries survive until a full
- * collection. With 256 requests in flight, a plain `Map` costs a third of the CPU time of a client, and a
- * fifth of the CPU time of a replica that answers gets.
+ * collection. With 256 requests in flight, a plain `Map` costs a third of the CPU time of a client. In a
+ * replica that answers gets, the cost is a fifth.
  */
 export class PassingMap<Key, Value> {
   #map = new Map<Key, Value>();
@@ -58,7 +58,7 @@ export class PassingMap<Key, Value> {
     this.#map.clear();
   }
 
-  /** Iterates over the entries in insertion order. Changes during iteration behave as they do in a `Map`. */
+  /** Iterates over the entries in insertion order. Changes during iteration behave as in a `Map`. */
   *[Symbol.iterator](): Generator<[Key, Value], void, void> {
     this.#iterationCount++;
     try {

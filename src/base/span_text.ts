@@ -17,7 +17,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** Parses a duration such as `500ms`, `2s`, `1.5m` or `7d` to milliseconds; undefined if it is invalid. */
+/** Parses a duration such as `500ms`, `2s`, `1.5m` or `7d` to milliseconds; undefined for invalid text. */
 export function parseSpan(text: string): number | undefined {
   const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(plainWord(text)) ?? [];
   // Rejects a duration such as 10.000ms. Why: the user probably means ten seconds, but would get ten

@@ -1,6 +1,6 @@
 /** Warnings for the operator of a replica, each shown while its cause lasts. @module */
 
-/** Called when a warning starts, when its text changes, and when it ends (`text` is undefined). */
+/** Called when a warning starts, changes its text, or ends (`text` is undefined). */
 export type OnWarning = (name: string, text: string | undefined) => void;
 
 /** The warnings of one replica. `status` and `/metrics` show them, and the log records each change. */

@@ -82,7 +82,7 @@ export function judgeConvergenceInTime(history: History): Judgement {
   };
 }
 
-/** The end of the last fault or write, as far as it is known; 0 if there was none. */
+/** The latest known end of a fault or write; 0 if there was no fault or write. */
 function lastDisturbanceMs({ operations, faults = [], diskLosses }: History): number {
   let lastMs = 0;
   for (const { atMs, untilMs = atMs } of faults) lastMs = Math.max(lastMs, untilMs);

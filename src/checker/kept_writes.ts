@@ -76,7 +76,7 @@ export function judgeKeptWritesOf(history: History): Judgement {
 
 /**
  * Reports lost writes. At the end of the run, every replica of the key must hold each version, or a version
- * that replaced it, unless a lost disk or a collected tombstone may explain the loss.
+ * that replaced it. A loss is allowed if a lost disk or a collected tombstone may explain it.
  */
 function lostWrites(
   operations: readonly Operation[],
@@ -197,8 +197,8 @@ function sharedVersions(operations: readonly Operation[]): Violation[] {
 
 /**
  * Reports stale reads. If the quorums of a read and an earlier acknowledged write overlap, the read must
- * return the write, or a version that replaced it, unless a lost disk or a collected tombstone may explain
- * the stale result.
+ * return the write, or a version that replaced it. A stale result is allowed if a lost disk or a collected
+ * tombstone may explain it.
  */
 function staleReads(
   reads: readonly Operation[],

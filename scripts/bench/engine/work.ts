@@ -88,7 +88,7 @@ export class TestData {
   }
 }
 
-/** All workloads, in the order in which they run. The read workloads use the data of the last fill. */
+/** All workloads, in order of execution. The read workloads use the data of the last fill. */
 export const WORK: readonly Work[] = [
   {
     name: "sequential fill",

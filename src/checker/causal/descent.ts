@@ -112,8 +112,8 @@ export class Descent {
   }
 
   /**
-   * Returns in `reached` the versions in `held` and all versions that they are known to have replaced, down
-   * to `least`. `ends` lists the reached versions whose causal context is unknown.
+   * Returns in `reached` the versions in `held` and all versions known to be replaced by them, down to
+   * `least`. `ends` lists the reached versions whose causal context is unknown.
    */
   #past(
     held: readonly HistoryVersion[],
@@ -121,7 +121,7 @@ export class Descent {
   ): { readonly reached: ReadonlySet<Known>; readonly ends: readonly Known[] } {
     const reached = new Set(held.map((version) => this.#of(version)));
     const ends: Known[] = [];
-    // The loop also visits the elements that it adds.
+    // The loop also visits the elements added during iteration.
     for (const known of reached) {
       if (!known.seen) ends.push(known);
       else for (const seen of known.seen) if (compareVersions(seen.version, least) >= 0) reached.add(seen);

@@ -17,7 +17,7 @@ export function sortedBy<T>(before: Graph<T>): readonly T[] {
   const after = successorsOf(before);
   const waiting = new Map([...before].map(([vertex, list]) => [vertex, list.length]));
   const sorted = [...before.keys()].filter((vertex) => waiting.get(vertex) === 0);
-  // The loop also visits the elements that it adds.
+  // The loop also visits the elements added during iteration.
   for (const vertex of sorted) {
     for (const next of after.get(vertex)!) {
       const count = waiting.get(next)! - 1;

@@ -1,6 +1,6 @@
 /**
- * The causal order (happened-before) of a history: an operation transitively follows the earlier operations
- * of its session, and a get also follows the writes that it returned.
+ * The causal order (happened-before) of a history. An operation transitively follows the earlier operations
+ * of its session, and a get also follows the writes that the get returned.
  *
  * A line is the sequence of operations of one client in one session. Each operation has a vector clock that
  * counts, for each line, the operations that happened before the operation. Writes with an unknown outcome
@@ -33,8 +33,8 @@ const NO_PAST: Past = new Int32Array(0);
 /** The causal order of all operations that are known to have taken effect. */
 export class CausalOrder {
   /**
-   * The direct predecessors of each operation: earlier operations of its session, and for a get the writes
-   * that it returned. Contains all operations that are known to have taken effect, in order of invocation.
+   * The direct predecessors of each operation: earlier operations of its session, and the writes that a get
+   * returned. Contains all operations that are known to have taken effect, in order of invocation.
    */
   readonly before: Graph<Operation>;
   /**

@@ -19,7 +19,7 @@
  * were not replaced. Then `missing` is a version that was written before the get, but neither returned nor
  * replaced. `overwritten` is a version that was returned together with its replacement. The convergent
  * patterns do not apply, because siblings need no order. A get that may be stale can only show `own_cause`,
- * but the writes that it returned count as read.
+ * but the writes that the get returned count as read.
  * @module
  */
 import type { HistoryVersion, Operation } from "../history/history.ts";
@@ -57,7 +57,7 @@ export interface Step {
   readonly because?: Operation;
 }
 
-/** The pattern that a search found, if any, and the reason why the search was incomplete, if it was. */
+/** The pattern that a search found, if any. For an incomplete search, `unknown` gives the reason. */
 export interface Search {
   readonly pattern?: Pattern;
   readonly unknown?: string;
@@ -99,7 +99,7 @@ class PatternSearch {
   /** The last get of each key with siblings, on each line of the causal order (`order.ts`). */
   readonly #lastGets = new Map<string, Operation>();
   /**
-   * For each write, the writes that must precede it, each with the get that proves the order: the get
+   * For each write, the writes that must precede it, each with the get that proves the order. That get
    * returned the later write although the earlier write had happened before the get.
    */
   readonly #earlier = new Map<Operation, Map<Operation, Operation>>();

@@ -9,7 +9,7 @@ import { compareVersions, type HistoryVersion, type Operation, touchedVersions }
 import { nameVersion, nameVersions } from "../history/operation_text.ts";
 import { Descent } from "./descent.ts";
 
-/** An operation and the write that it performed or read. A get that returned siblings has several writes. */
+/** An operation and the write performed or read by it. A get that returned siblings has several writes. */
 export interface Touch {
   readonly operation: Operation;
   /** Identifies the write within its key; `NOTHING_YET` if a get found no write. */
@@ -25,7 +25,7 @@ export interface Touch {
 /** The name of a key's state before its first write. */
 export const NOTHING_YET = "nothing yet";
 
-/** Maps the operations of one history to the writes that they performed or read. */
+/** Maps each operation of one history to the writes that the operation performed or read. */
 export class Touches {
   readonly #byOperation = new Map<Operation, Touch>();
   readonly #descents = new Map<string, Descent>();
@@ -183,8 +183,8 @@ class Sources {
 
 /**
  * Whether `later` read or wrote an older version than `earlier`; undefined if the versions needed to decide
- * are missing. With siblings, a get is older if it returned neither a version that `earlier` read or wrote
- * nor a replacement of that version.
+ * are missing. With siblings, an older get is a get that returned neither a version that `earlier` read or
+ * wrote nor a replacement of that version.
  */
 export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   // A get also finds nothing after a deletion.
@@ -197,6 +197,6 @@ export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   if (later.operation.op === "get") {
     return later.descent.uncovered(later.versions, earlier.versions) !== undefined;
   }
-  // A put with a context becomes a sibling of all versions that it does not replace, and so is never older.
+  // A put with a context becomes a sibling of all versions that remain, and so is never older.
   return !later.descent.hasContexts && compareVersions(greatest!, earlier.versions[0]!) < 0;
 }

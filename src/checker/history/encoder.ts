@@ -106,7 +106,10 @@ export function encodeInvocation(operation: Omit<Operation, "endedMs" | "outcome
   });
 }
 
-/** Encodes the completion of an operation. Pass `coordinator` if it has changed since the invocation. */
+/**
+ * Encodes the completion of an operation. Pass `coordinator` if the coordinator has changed since the
+ * invocation.
+ */
 export function encodeCompletion(
   operation: Operation,
   { coordinator }: { readonly coordinator?: string } = {},

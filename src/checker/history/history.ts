@@ -1,6 +1,6 @@
 /**
  * A history holds the operations of all clients with their real times, the faults, and the states of the
- * replicas. It is recorded during a run or read from a file (`HISTORY.md`).
+ * replicas. A history is recorded during a run or read from a file (`HISTORY.md`).
  * @module
  */
 
@@ -29,7 +29,7 @@ export interface Operation {
   readonly value?: string;
   /** The value that a compare-and-set expects; absent if the key must have no value. */
   readonly expected?: string;
-  /** Number of replicas that the consistency level requires; 0 if it requires none or is unknown. */
+  /** Number of replicas that the consistency level requires; 0 if the level requires none or is unknown. */
   readonly required: number;
   /** The replica that answered, or else the last one that the client tried; empty if unknown. */
   readonly coordinator: string;
@@ -56,8 +56,8 @@ export interface Operation {
   readonly siblings?: readonly HeldVersion[];
   /**
    * The causal context of a put or delete: the versions that the client has seen. The write replaces these
-   * versions and all versions that they replaced, but no others. Absent if the context is unknown or the last
-   * write always wins.
+   * versions and all versions that these versions replaced, but no others. Absent if the context is unknown
+   * or the last write always wins.
    */
   readonly context?: readonly HistoryVersion[];
   /** Replicas that acknowledged the write or answered the read. */
@@ -108,7 +108,7 @@ export interface Snapshot {
 export interface History {
   /** All operations. The operations of each client are in chronological order. */
   readonly operations: readonly Operation[];
-  /** The replication factor, or its highest value if it changed during the run. */
+  /** The highest replication factor during the run. */
   readonly copies: number;
   readonly diskLosses: readonly DiskLoss[];
   /** Limit on the difference between the clocks of two replicas; Infinity if unknown. */
@@ -124,8 +124,8 @@ export interface History {
   /** Snapshots in chronological order. The last snapshot of each replica is its final state. */
   readonly snapshots?: readonly Snapshot[];
   /**
-   * Whether a tombstone is collected once all replicas of its key have it. If so, a deleted key may look as
-   * if it had never been written.
+   * Whether a tombstone is collected once all replicas of its key have it. If so, a deleted key may look like
+   * a key that was never written.
    */
   readonly collectsTombstones?: boolean;
   /** The replicas of each key. A key may be omitted if all replicas in `snapshots` hold it. */
@@ -145,7 +145,7 @@ export function statesOf(
   return [...states].filter(([replica]) => ids?.has(replica) ?? true);
 }
 
-/** A version with its value. The value is null for a tombstone, and absent if it is unknown. */
+/** A version with its value. The value is null for a tombstone, and absent if unknown. */
 export interface HeldVersion extends HistoryVersion {
   readonly value?: string | null;
 }

@@ -72,10 +72,10 @@ class Writers {
     this.#byKey = Map.groupBy(writes, ({ key }) => key);
   }
 
-  /** Returns `some` together with all writes in `all` that they may have read, directly or indirectly. */
+  /** Returns `some` and all writes in `all` that may have been read by `some`, directly or indirectly. */
   close(some: readonly Operation[], all: readonly Operation[]): readonly Operation[] {
     const kept = new Set(some);
-    // The loop also visits the elements that it adds.
+    // The loop also visits the elements added during iteration.
     for (const operation of kept) for (const writer of this.of(operation)) kept.add(writer);
     return all.filter((operation) => kept.has(operation));
   }

@@ -48,7 +48,7 @@ export function nameVersions(versions: readonly HistoryVersion[]): string {
   return versions.length === 0 ? nameVersion(undefined) : versions.map(nameVersion).join(", ");
 }
 
-/** A value, shortened if it is long; `nothing` if there is none. */
+/** Formats a value, and shortens long values. An absent value is shown as `nothing`. */
 export function showValue(value: string | null | undefined): string {
   if (value === undefined || value === null) return "nothing";
   return value.length > VALUE_CHARS_MAX ? `${value.slice(0, VALUE_CHARS_MAX)}…` : value;

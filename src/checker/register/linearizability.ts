@@ -7,7 +7,7 @@
  * many small searches instead of a large one. The search for one key visits the beginnings and ends of
  * operations in order of time, and keeps a set of *configurations*. Each configuration consists of a possible
  * content of the register, and the open operations that already have a position in the order. An operation
- * must have a position when it ends. Otherwise the search places open operations one after the other until
+ * must have a position by its end. Otherwise the search places open operations one after the other until
  * that operation is placed. The other open operations can wait (Lowe's just-in-time linearization, 2017;
  * Wing and Gong 1993 describe the search without it). Equal configurations are merged. If no configuration is
  * left, no order fits.
@@ -33,11 +33,11 @@
  * that failed or have an unknown outcome are ignored. A compare-and-set that failed with `conflict` has read
  * a value other than the expected one.
  *
- * **Three more reductions, all exact.** A get that fits is placed at once, because it changes nothing. A put
- * or delete whose value no later operation reads is placed only when it ends or just before another put or
- * delete, unless it may explain a failed compare-and-set. A configuration is dropped when it overwrites a
- * value that an operation must still read, and no operation writes this value again. If each value is written
- * only once, as in generated workloads, few choices remain.
+ * **Three more reductions, all exact.** A get changes nothing, so a get that fits is placed at once. A put
+ * or delete whose value no later operation reads is placed only at its end or just before another put or
+ * delete. The exception is a write that may explain a failed compare-and-set. A configuration is dropped on
+ * overwriting a value that an operation must still read, unless an operation writes this value again. If each
+ * value is written only once, as in generated workloads, few choices remain.
  *
  * **Pitfalls.** (1) Intervals that touch are concurrent: clocks are coarse, and a false positive is worse
  * than a missed violation. (2) The problem is NP-complete (Gibbons and Korach 1997). Equal values and many
@@ -105,8 +105,8 @@ export function judgeLinearizability(
 function violationOf(operations: readonly Operation[], atMs: number): Violation {
   const budget = { steps: TRIAL_STEPS_MAX };
   const isWrong = (subset: readonly Operation[]): boolean => linearize(subset, budget).outcome === "none";
-  // First try without the operations invoked after `atMs`. Why: they seldom matter, although the search looks
-  // ahead.
+  // First try without the operations invoked after `atMs`. Why: those operations seldom matter, although the
+  // search looks ahead.
   const early = withWriters(operations.filter(({ invokedMs }) => invokedMs <= atMs), operations);
   const smallest = [...smallestWrong(isWrong(early) ? early : operations, isWrong)]
     .sort((a, b) => a.invokedMs - b.invokedMs);

@@ -1,6 +1,6 @@
 /**
  * Searches for an order of one key's operations that is consistent with their times and results.
- * `linearizability.ts` explains the algorithm and why it is exact.
+ * `linearizability.ts` explains the algorithm and why the algorithm is exact.
  * @module
  */
 import type { Operation } from "../history/history.ts";
@@ -166,8 +166,8 @@ class Search {
     if ((placed & bit) !== 0n || !mayFollow(step, content)) return undefined;
     if (needsReader && step.reads === undefined) return undefined;
     const writes = step.writes!;
-    // Why: a write that no step will read can wait until it ends, or be placed just before another write. A
-    // successful compare-and-set cannot wait, because the value that it reads may be overwritten.
+    // Why: a write that no step will read can wait until its end, or be placed just before another write. A
+    // successful compare-and-set cannot wait, because its expected value may be overwritten.
     const canWait = step.reads === undefined || step.isOptional;
     if (!isDue && canWait && this.#isUseless(step, placed)) return undefined;
     let now = placed | bit;
@@ -240,7 +240,7 @@ class Search {
     return uses;
   }
 
-  /** Adds a configuration, and returns whether it is new. */
+  /** Adds a configuration, and returns whether the configuration is new. */
   #keep(known: Map<string, Configuration> | Set<string>, configuration: Configuration): boolean {
     const { content, placed, needsReader } = configuration;
     const name = `${content} ${placed.toString(36)} ${needsReader}`;

@@ -1,6 +1,6 @@
 /**
- * Models each operation as a step on a register, with the value that the step must read and the value that it
- * writes.
+ * Models each operation as a step on a register, with the value that the step must read and the value that
+ * the step writes.
  * @module
  */
 import type { Operation } from "../history/history.ts";
@@ -21,7 +21,7 @@ export interface RegisterStep {
   readonly reads?: Content;
   /** The content that a failed compare-and-set expected. The operation must have read a different content. */
   readonly readsOtherThan?: Content;
-  /** The content that the operation writes; absent if it writes nothing. */
+  /** The content that the operation writes; absent if the operation writes nothing. */
   readonly writes?: Content;
   /** Whether the outcome is unknown, so that the operation may never take effect. */
   readonly isOptional: boolean;
@@ -63,7 +63,7 @@ export function registerSteps(operations: readonly Operation[]): RegisterStep[] 
   return steps;
 }
 
-/** Whether the operation is a compare-and-set that failed because it did not find the expected value. */
+/** Whether the operation is a compare-and-set that failed because the expected value was not found. */
 export function hasLost({ op, outcome, code }: Operation): boolean {
   return op === "compare_and_set" && outcome === "fail" && code === "conflict";
 }

@@ -36,7 +36,7 @@ export function escapeText(text: string): Markup {
   return visibleText(text).replace(/[&<>"'`]/g, (unit) => ENTITIES[unit]!) as Markup;
 }
 
-/** The text, shortened with an ellipsis if it is longer than `lengthMax` characters. */
+/** Shortens text that is longer than `lengthMax` characters, and marks the cut with an ellipsis. */
 export function cutText(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
   const characters = [...text.slice(0, 2 * lengthMax)];

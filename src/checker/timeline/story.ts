@@ -39,7 +39,7 @@ export class TimelineStory {
   readonly verdict: Verdict;
   /** The first reported violation, if any. */
   readonly violation: Violation | undefined;
-  /** The operations of the violation, sorted by time. They are the same objects as in the history. */
+  /** The operations of the violation, sorted by time. The objects are the same as in the history. */
   readonly guilty: readonly Operation[];
   /** All faults and disk losses, sorted by time. */
   readonly faults: readonly HistoryFault[];
@@ -227,7 +227,7 @@ export function byName(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Quotes a value for a table or a sentence, and shortens the value if it is long. */
+/** Quotes a value for a table or a sentence. Long values are shortened. */
 export function quoted(value: string): string {
   const cut = cutText(value, VALUE_LENGTH_MAX);
   return `“${cut}”${cut === value ? "" : ` (${value.length} characters)`}`;

@@ -36,7 +36,7 @@ const CLOSE_MAX = 40;
 /** Limit on the violations listed after the first one. */
 const OTHERS_MAX = 20;
 
-/** The close-up picture of the violation omits the final versions if it involves more than this many keys. */
+/** A close-up picture of a violation that shows more than this many keys omits the final versions. */
 const NOTED_KEYS_MAX = 2;
 
 const STAMPS = { ok: "✓ OK", violated: "✗ VIOLATED", unknown: "? UNKNOWN" } as const;

@@ -156,7 +156,7 @@ function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
   );
 }
 
-/** Asks each replica, except those in `except`, for the newest configuration that it knows. */
+/** Asks each replica, except those in `except`, for its newest known configuration. */
 export async function askConfigurations(
   call: Pick<Call, "caller">,
   except: readonly string[] = [],
@@ -175,8 +175,9 @@ export async function askConfigurations(
 }
 
 /**
- * Proposes the change, waits until it is in effect, and returns the new configuration number. `down` lists
- * the replicas that were down before the change. The change waits for these replicas only if it moves keys.
+ * Proposes the change, waits until the change is in effect, and returns the new configuration number. `down`
+ * lists the replicas that were down before the change. Only a change that moves keys waits for these
+ * replicas.
  */
 async function carryOut(
   call: Call,

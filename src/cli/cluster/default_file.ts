@@ -6,7 +6,7 @@ export const DEFAULT_FILE = "cluster.toml";
 /** The cluster file that `quartet replica --local` writes if there is no `cluster.toml`. */
 export const LOCAL_FILE = "quartet-local/cluster.toml";
 
-/** Returns `LOCAL_FILE` if it exists and `cluster.toml` does not. Otherwise returns `cluster.toml`. */
+/** Returns `LOCAL_FILE` if that file exists and `cluster.toml` does not. Otherwise returns `cluster.toml`. */
 export async function defaultFile(): Promise<string> {
   return !await exists(DEFAULT_FILE) && await exists(LOCAL_FILE) ? LOCAL_FILE : DEFAULT_FILE;
 }

@@ -20,7 +20,7 @@ export const SEARCHED = `${placeText({ host: HOST, port: PORTS[0]! })} to ${PORT
 export interface RunningCluster {
   /** The address that answered. */
   readonly place: Place;
-  /** Absent if the server does not answer requests, for example because it requires a secret. */
+  /** Absent if the server does not answer requests, for example because a secret is required. */
   readonly known?: { readonly cluster: string; readonly members: readonly ReplicaAddress[] };
 }
 

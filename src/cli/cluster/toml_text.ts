@@ -117,7 +117,7 @@ function bracketsHint(reason: string, line: string): string {
   return isReplica ? " (each replica starts with [[replica]], in double brackets)" : "";
 }
 
-/** Appends the line's key or table header, if it has one, to the error message. */
+/** Appends the line's key or table header, if any, to the error message. */
 function withSource(reason: string, line: string): string {
   // Never show the whole line. Why: a value, or a line without `=`, may be the secret.
   const [source = ""] = /^\s*(\[[^\]]*\]*|[A-Za-z0-9_.-]+\s*=)/.exec(line) ?? [];

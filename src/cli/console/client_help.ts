@@ -22,7 +22,7 @@ export const CLIENT_FLAGS: Flags = {
   help: { help: "show this text, or the help of a verb", short: "h" },
 };
 
-/** Flags for the console and for scripts. They apply only if the command line has no verb. */
+/** Flags for the console and for scripts. These flags apply only if the command line has no verb. */
 export const SESSION_FLAGS: Flags = {
   failover: { help: "switch to another coordinator when the current one does not answer" },
   "keep-going": { help: "continue a script after a failure; exit with the code of the first failure" },

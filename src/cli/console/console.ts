@@ -94,7 +94,7 @@ class Console {
     this.#terminal.prompt(keepsCursor);
   }
 
-  /** The prompt. Inside a multi-line quoted value, it shows the open quote. */
+  /** The prompt. Inside a multi-line quoted value, the prompt shows the open quote. */
   get #promptText(): string {
     const { openQuote } = this.#command;
     return openQuote === undefined ? this.#session.state.prompt : `${openQuote}> `;
@@ -165,8 +165,8 @@ class Console {
   }
 
   /**
-   * Discards the queued lines. Why: they may be the rest of a value, and running one as a command could
-   * delete a key.
+   * Discards the queued lines. Why: the lines may be the rest of a value, and running such a line as a
+   * command could delete a key.
    */
   #dropPasted(): void {
     const count = this.#lines.length;
@@ -217,7 +217,7 @@ class Console {
 }
 
 /**
- * Returns the candidates for the last word of a line, and the text that they replace, in readline's completer
+ * Returns the candidates for the last word of a line, and the text to replace, in readline's completer
  * format.
  */
 export function completeLine(

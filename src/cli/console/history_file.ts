@@ -44,7 +44,7 @@ export class HistoryFile {
     return this.#lines;
   }
 
-  /** Adds a line, unless it is blank or repeats the previous line. Multi-line commands are not kept. */
+  /** Adds a line. Blank lines, repeats of the previous line and multi-line commands are not kept. */
   add(line: string): void {
     if (line.trim() === "" || line.includes("\n") || line === this.#lines.at(-1)) return;
     this.#lines.push(line);

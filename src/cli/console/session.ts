@@ -145,9 +145,9 @@ export class Session {
   }
 
   /**
-   * Checks whether the coordinator is up. If it is down, returns a message that names any live replicas. With
-   * `--failover`, switches to a live replica instead, and the message names that replica. `lost` holds the
-   * verb that failed and its exit code.
+   * Checks whether the coordinator is up. If the coordinator is down, returns a message that names any live
+   * replicas. With `--failover`, switches to a live replica instead, and the message names that replica.
+   * `lost` holds the verb that failed and its exit code.
    */
   async checkCoordinator(
     paint: Paint,

@@ -61,7 +61,7 @@ export class SessionState {
     this.#recentKeys.set(keyspace, [key, ...others].slice(0, RECENT_KEYS_MAX));
   }
 
-  /** The current keyspace; undefined if it is the default one and its name is unknown. */
+  /** The current keyspace; undefined if the session uses the default keyspace and its name is unknown. */
   get keyspaceName(): string | undefined {
     return this.keyspace ?? this.cluster.defaultKeyspace;
   }

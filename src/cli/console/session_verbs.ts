@@ -20,9 +20,7 @@ export interface SessionControl {
   changeCoordinator(id: string, output: Output): Promise<number>;
 }
 
-/**
- * A verb that controls the session. A verb that sets a value shows the current value if it has no operands.
- */
+/** A verb that controls the session. Without operands, a verb that sets a value shows the current value. */
 export interface SessionVerb extends CommandShape {
   readonly details: string;
   /** Whether the verb needs the current replicas and keyspaces of the cluster. */

@@ -324,10 +324,7 @@ export class CommandReader {
     return this.#lines.length === 0 ? undefined : this.#reader.openQuote;
   }
 
-  /**
-   * Adds a line. Returns the command that it completes, or undefined if quoted text continues on the next
-   * line.
-   */
+  /** Adds a line. Returns the completed command, or undefined if quoted text continues on the next line. */
   add(line: string): string | undefined {
     if (this.#lines.length === 0 && isBlankLine(line)) return line;
     this.#reader.add(this.#lines.length === 0 ? line : `\n${line}`);

@@ -68,7 +68,7 @@ export async function scoreCommand({ words, flags }: Arguments, output: Output):
 }
 
 /**
- * Lists the scenario files in a directory, or returns `path` itself if it names a .toml file. Otherwise
+ * Lists the scenario files in a directory, or returns `path` itself if `path` names a .toml file. Otherwise
  * throws `UsageError`.
  */
 async function filesOf(path: string): Promise<string[]> {
@@ -77,7 +77,7 @@ async function filesOf(path: string): Promise<string[]> {
     return entries.map(({ name }) => name).filter((name) => isScenarioFile(name)).sort()
       .map((name) => join(path, name));
   } catch {
-    // The path is not a readable directory. If it names a scenario file, reading that file reports any error.
+    // The path is not a readable directory. For a scenario file, any error is reported when the file is read.
     if (isScenarioFile(path)) return [path];
     throw new UsageError(`sim --score: "${path}" is neither a .toml file nor a readable directory`);
   }

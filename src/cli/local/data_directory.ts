@@ -25,8 +25,8 @@ export interface ClusterSetup extends Launch {
 }
 
 /**
- * The content of `cluster.json`, which later commands use to find the supervisor. Only the file's owner may
- * read it, because it contains the token for the control port.
+ * The content of `cluster.json`, which later commands use to find the supervisor. The file contains the token
+ * for the control port, so only the file's owner may read it.
  */
 export interface ClusterFile {
   readonly supervisor: OsProcess;
@@ -50,7 +50,7 @@ export function clusterFilePath(dataDirectory: string): string {
   return join(dataDirectory, "cluster.json");
 }
 
-/** Reads `cluster.json`; undefined if it does not exist or is not valid. */
+/** Reads `cluster.json`; undefined if the file does not exist or is not valid. */
 export function readClusterFile(dataDirectory: string): ClusterFile | undefined {
   try {
     const file = Object(JSON.parse(Deno.readTextFileSync(clusterFilePath(dataDirectory))));
@@ -89,7 +89,7 @@ export function leftoverText({ file, replicas }: FoundCluster, setup: ClusterSet
 /** Stops replicas whose supervisor has exited or cannot be reached. Returns one line for each replica. */
 export async function endLeftovers(dataDirectory: string, cluster: FoundCluster): Promise<string> {
   // Stop the supervisor first, with a longer timeout. Why: the supervisor stops its replicas itself, and
-  // would report a problem if they exited first.
+  // would report a problem if the replicas exited first.
   if (cluster.supervisor) await endProcess(cluster.supervisor, 2 * STOP_WITHIN_MS);
   const lines = await Promise.all(cluster.replicas.map(async (replica) => {
     const hasStopped = await endProcess(replica, STOP_WITHIN_MS);

@@ -12,8 +12,8 @@ const POLL_MS = 500;
  * The command line of `deno task cluster` or `quartet replica --local`, with or without `npx`. npm renames
  * its process to `npm exec …`.
  *
- * No other command counts as a launcher. Why: a shell or script may end while the cluster that it started in
- * the background continues, as in `bash -c "deno task cluster &"`.
+ * No other command counts as a launcher. Why: a shell or script may start a cluster in the background and end
+ * while the cluster continues, as in `bash -c "deno task cluster &"`.
  */
 const LAUNCHER =
   /^(npm exec|(\S*node )?\S*(deno|npx|quartet(\.js)?)) (\S+ )*(task cluster|replica (\S+ )*--local)( |$)/;

@@ -1,7 +1,4 @@
-/**
- * Reads the replicas' log files: merges their last lines, and follows new lines as they are written.
- * @module
- */
+/** Reads the replicas' log files: merges their last lines, and follows newly written lines. @module */
 import { attempt } from "./os_process.ts";
 
 /** To find the last lines of a file, at most this many bytes are read from its end. */
@@ -65,7 +62,7 @@ export function sizeOf(path: string): number {
   return attempt(() => Deno.statSync(path).size) ?? 0;
 }
 
-/** The complete lines of a file after offset `begin`, and the offset at which they end. */
+/** The complete lines of a file after offset `begin`, and the offset at which these lines end. */
 function readLines(path: string, begin: number): { text: string; end: number } {
   const size = sizeOf(path);
   if (size <= begin) return { text: "", end: begin };

@@ -74,7 +74,7 @@ export async function endProcess(process: OsProcess, timeoutMs: number): Promise
   const signal = (name: Deno.Signal): void =>
     ignoreMissing(() => isRunning(process) && Deno.kill(process.pid, name));
   signal("SIGTERM");
-  // Why: a stopped process handles SIGTERM only after it is resumed. Windows has no SIGCONT.
+  // Why: a stopped process handles SIGTERM only after being resumed. Windows has no SIGCONT.
   if (Deno.build.os !== "windows") signal("SIGCONT");
   while (isRunning(process) && performance.now() < deadline) await pause(20);
   const hasEnded = !isRunning(process);

@@ -23,8 +23,8 @@ export function whyTaken(host: string, port: number): string | undefined {
 }
 
 /**
- * Describes the process that uses the address, or returns `another process` if it is unknown. The process can
- * be identified only on Linux.
+ * Describes the process that uses the address, or returns `another process` if the process is unknown. The
+ * process can be identified only on Linux.
  */
 function describeOwner(host: string, port: number): string {
   const sockets = listeningSockets(host, port);

@@ -36,7 +36,7 @@ export function runningProgram(): Program {
   return Deno.build.standalone ? [Deno.execPath()] : programOf(mainModule());
 }
 
-/** The path of the main module, or its URL if it is not a file, such as a module of a package. */
+/** The path of the main module, or the URL if the module is not a file, such as a module of a package. */
 function mainModule(): string {
   return Deno.mainModule.startsWith("file:") ? fromFileUrl(Deno.mainModule) : Deno.mainModule;
 }

@@ -20,7 +20,7 @@ export interface Launch {
 
 /**
  * - `idle`: not started yet, or stopped on request.
- * - `lost`: the replica runs without its data directory, and refuses all requests until it is restarted.
+ * - `lost`: the replica runs without its data directory, and refuses all requests until a restart.
  * - `ended`: the process ended in another way; see `ReplicaProcess.ending`.
  */
 export type ReplicaState = "idle" | "starting" | "ready" | "lost" | "paused" | "stopping" | "ended";
@@ -39,7 +39,7 @@ const READY_WITHIN_MS = 90_000;
 export const STOP_WITHIN_MS = 5000;
 const EXCERPT_LINES = 12;
 
-/** One replica, and its process if it is running. */
+/** One replica, and its process if the replica is running. */
 export class ReplicaProcess {
   readonly dataDirectory: string;
   readonly logFile: string;
@@ -109,7 +109,7 @@ export class ReplicaProcess {
    * Windows, the process is terminated at once.
    */
   async stop(): Promise<void> {
-    // Send SIGCONT too. Why: a stopped process handles SIGTERM only after it is resumed.
+    // Send SIGCONT too. Why: a stopped process handles SIGTERM only after being resumed.
     const ended = this.#end("SIGTERM", "SIGCONT");
     const timer = setTimeout(() => {
       this.#log(`was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`);
@@ -186,7 +186,7 @@ export class ReplicaProcess {
     // Create the file only while the replica starts. Why: a file that a user removes later must not reappear.
     const options = { append: true, create: this.state === "starting", mode: 0o600 };
     const line = formatLogLine(new Date(), "error", text);
-    // If the line cannot be written, for example because the disk is full, it is lost.
+    // The line is lost if the write fails, for example because the disk is full.
     attempt(() => Deno.writeTextFileSync(this.logFile, `${line}\n`, options));
   }
 

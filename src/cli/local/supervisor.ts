@@ -28,7 +28,7 @@ import { ReplicaProcess } from "./replica_process.ts";
 export const SUPERVISE_VERB = "supervise";
 /** The marker that a background supervisor prints when its cluster has started. */
 const STARTED = "\0";
-/** Time limit for the replicas to connect to each other after they start. */
+/** Time limit for the replicas to connect to each other after startup. */
 const CONNECTED_WITHIN_MS = 5000;
 const STATUS_TIMEOUT_MS = 1000;
 /** Time limit for sending pending replies on the control port before the supervisor exits. */
@@ -250,7 +250,7 @@ class Supervisor {
 
   /**
    * Waits until the ready replicas see each other, so that the next request does not fail. Reports the
-   * problem if this takes longer than `CONNECTED_WITHIN_MS`.
+   * problem if the wait takes longer than `CONNECTED_WITHIN_MS`.
    */
   async #waitUntilConnected(): Promise<void> {
     const { members, secret } = this.setup.config;

@@ -2,8 +2,8 @@
  * Agrees on the cluster configuration with the other replicas: votes on changes, proposes the changes that
  * clients request, and applies the newest configuration to this replica.
  *
- * Members vote over the client protocol, so that they can reach each other even while their configurations
- * differ. The live member with the lowest id usually completes each step of a move of keys.
+ * Members vote over the client protocol, in order to reach each other even while their configurations differ.
+ * The live member with the lowest id usually completes each step of a move of keys.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -207,7 +207,7 @@ export class AgreedConfiguration {
     };
   }
 
-  /** Proposes a change if it is valid and the configuration has not changed since the client read it. */
+  /** Proposes a valid change, unless the configuration has changed since the client read it. */
   async #configure(
     { number, content, gone }: Extract<ConfigRequest, { op: "configure" }>,
   ): Promise<Result<Reply, Failure>> {
@@ -232,8 +232,8 @@ export class AgreedConfiguration {
     }
     for (const member of next.value.members) {
       const before = config.members.find(({ id }) => id === member.id) ?? member;
-      // The HTTP address cannot change either. Why: the process listens on that address until it exits, so
-      // that clients stay connected.
+      // The HTTP address cannot change either. Why: the process listens on that address until the process
+      // exits, so that clients stay connected.
       const changed = placeText(before) !== placeText(member)
         ? "address"
         : before.http && (!member.http || placeText(before.http) !== placeText(member.http)) &&

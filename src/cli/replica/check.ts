@@ -1,6 +1,6 @@
 /**
  * `quartet replica --check`: looks for problems on this machine and its peers before a replica starts. The
- * check does not disturb a running replica, and writes only temporary files, which it removes.
+ * check does not disturb a running replica, writes only temporary files, and removes them.
  * @module
  */
 import { dirname } from "@std/path";

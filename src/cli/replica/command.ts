@@ -89,7 +89,7 @@ async function inspect(inspector: LocalVerb, args: readonly string[]): Promise<n
   }
 }
 
-/** The error for an argument that is not a flag, with a suggestion if it resembles a command. */
+/** The error for an argument that is not a flag, with a suggestion if the argument resembles a command. */
 function wordProblem(word: string): string {
   const problem = `quartet replica takes only flags, not "${word}"`;
   const name = nearestOf(word, INSPECTORS.map((inspector) => inspector.name));
@@ -309,7 +309,7 @@ async function setAside(directory: string, log: HostLog, checkStart: () => void)
   // Lock the directory first. Why: the directory of a running replica must not be renamed.
   const disk = await openLockedDisk(directory);
   try {
-    // Why: if the port is in use, the start fails, and the data must stay where it is.
+    // Why: if the port is in use, the start fails, and the data must stay in place.
     checkStart();
     const aside = `${directory}.${new Date().toISOString().replaceAll(":", "-")}`;
     await Deno.rename(directory, aside);

@@ -10,9 +10,9 @@ export const CONFIGURATION_FILE = "configuration.json";
 
 /** The content of the file. Disk format: fields may only be added. */
 export interface StoredConfiguration {
-  /** The vote of this replica, and the newest agreed configuration that it knows. */
+  /** The vote of this replica, and the newest agreed configuration that this replica knows. */
   readonly vote: VoterState<Agreed>;
-  /** The content of the cluster file when it was last processed; see `isEdited`. */
+  /** The content of the cluster file when the file was last processed; see `isEdited`. */
   readonly file: ClusterTable;
   /** Hashes of the latest agreed contents. A cluster file with such a hash does not count as edited. */
   readonly past?: readonly string[];
@@ -38,7 +38,7 @@ export function withVote(
   return { vote, file, past: past.includes(hash) ? past : [...past, hash].slice(-PAST_MAX) };
 }
 
-/** Reads the file; undefined if it does not exist or cannot be read. Throws `UsageError` if it is damaged. */
+/** Reads the file; undefined if the file is missing or unreadable. Throws `UsageError` for a damaged file. */
 export async function readConfiguration(directory: string): Promise<StoredConfiguration | undefined> {
   const path = join(directory, CONFIGURATION_FILE);
   let text: string;
@@ -62,7 +62,7 @@ export async function readConfiguration(directory: string): Promise<StoredConfig
   );
 }
 
-/** Stores the configuration. Resolves when it is on disk. */
+/** Stores the configuration. Resolves when the configuration is on disk. */
 export async function writeConfiguration(directory: string, stored: StoredConfiguration): Promise<void> {
   const path = join(directory, CONFIGURATION_FILE);
   await Deno.writeTextFile(`${path}.new`, JSON.stringify(stored), { mode: 0o600 });

@@ -1,6 +1,6 @@
 /**
- * Checks a data directory without changing its files: its owner, its mode, its lock, whether it can be
- * written and synced, its content, and the free space on its disk.
+ * Checks a data directory without changing its files. The check covers the owner, the mode, the lock, the
+ * content, the free disk space, and whether the directory can be written and synced.
  * @module
  */
 import { dirname, join } from "@std/path";

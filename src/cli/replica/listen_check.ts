@@ -1,4 +1,4 @@
-/** Checks whether a replica can listen on its addresses, and suggests a fix if it cannot. @module */
+/** Checks whether a replica can listen on its addresses, and suggests a fix if listening fails. @module */
 import { type Place, placeText } from "../../config/cluster.ts";
 import { FAIL_EXIT, failing, type Finding, fine } from "./finding.ts";
 

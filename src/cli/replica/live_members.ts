@@ -2,9 +2,9 @@
  * Changes the members of a cluster that was started without a cluster file, while the cluster serves clients.
  *
  * Usually the live member with the lowest id makes the changes, one at a time. The members that store data
- * are called holders. If a change moves data to other members, it first installs an intermediate view that
- * includes both the old and the new holders, unless the change removes a dead member. Whenever the members or
- * holders change, every process restarts its replica, and the replica fetches the data that it lacks.
+ * are called holders. A change that moves data to other members first installs an intermediate view with both
+ * the old and the new holders. The removal of a dead member skips this view. Whenever the members or holders
+ * change, every process restarts its replica, and the replica fetches its missing data.
  *
  * After a change, each member stores the new view in its data directory. Members that are not connected to
  * each other compare their views over HTTP, and the later view wins. A server that joins starts without its
@@ -35,7 +35,7 @@ const FILL_PARTLY_MS = 5000;
 /** Time limit for a new member to connect to the member that adds it. */
 const MEET_MS = 5000;
 
-/** How long `add` retries, and how long a new member waits before it sends its view to other members. */
+/** How long `add` retries, and how long a new member waits before sending its view to other members. */
 const JOIN_MS = 10_000;
 const RETRY_MS = 200;
 
@@ -48,7 +48,7 @@ const INCOMPLETE = `${OLD}incomplete`;
 
 /** The content of `view.json`. */
 interface Stored {
-  /** The values of `VIEW` and `K` at the last startup. If they have changed, the stored view is ignored. */
+  /** The values of `VIEW` and `K` at the last startup. If either has changed, the stored view is ignored. */
   readonly configured: string;
   /** Views with this timestamp or an earlier one are ignored, except when the member joins a cluster. */
   readonly since_ms: number;
@@ -315,7 +315,7 @@ export class LiveMembers implements LiveView {
   }
 
   /**
-   * Applies a view only if it is later than the current one. With `isNew`, the view may be older, and the
+   * Applies only a view that is later than the current view. With `isNew`, the view may be older, and the
    * directory is emptied.
    */
   #take(given: View, { isNew }: { readonly isNew: boolean }): Promise<void> {
@@ -347,7 +347,8 @@ export class LiveMembers implements LiveView {
       this.#start = await this.#startNow();
       if (isSame) return release();
       const { met } = await replace(this.start, between);
-      // A new member does not wait for its peers. Why: they apply the view only after this member answers.
+      // A new member does not wait for its peers. Why: the peers apply the view only after this member
+      // answers.
       if (!isNew) await met;
     });
     this.#taken = turn.catch(() => {});

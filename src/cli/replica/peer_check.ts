@@ -23,10 +23,10 @@ export interface PeerCheck {
 }
 
 /**
- * Connects to a replica as a client. If a secret is set, both sides prove in the handshake that they know it.
+ * Connects to a replica as a client. If a secret is set, both sides prove knowledge of the secret in the
+ * handshake.
  *
- * Does not connect as a peer. Why: the local replica, if it is running, could lose its connection to this
- * peer.
+ * Does not connect as a peer. Why: a running local replica could lose its connection to this peer.
  */
 export async function checkPeer(member: Member, config: ClusterConfig): Promise<PeerCheck> {
   const { id, host, port } = member;

@@ -45,7 +45,7 @@ export function isSameView(one: View, other: View): boolean {
   return one.members.join() === other.members.join() && holdersOf(one).length === holdersOf(other).length;
 }
 
-/** A view from parsed JSON; undefined if it is malformed. */
+/** A view from parsed JSON; undefined if the JSON is malformed. */
 export function parseView(input: unknown): View | undefined {
   if (typeof input !== "object" || input === null) return undefined;
   const { at_ms, members, copies } = input as Record<string, unknown>;

@@ -56,7 +56,7 @@ async function namesIn(directory: string): Promise<string[]> {
   try {
     return (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name);
   } catch {
-    // The directory does not exist or cannot be read. If the error matters, it is reported at startup.
+    // The directory does not exist or cannot be read. An error that matters is reported at startup.
     return [];
   }
 }

@@ -7,7 +7,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { parseView, type View } from "./view.ts";
 import { isAnyAddress } from "./view_start.ts";
 
-/** Timeout for sending a view. The member may restart its replica before it answers. */
+/** Timeout for sending a view. The member may restart its replica before answering. */
 const TAKE_MS = 15_000;
 const LOOK_MS = 2000;
 /** Timeout for a member to finish its requests. Longer than `HOLD_MS` in `host/process.ts`. */
@@ -32,7 +32,7 @@ interface Answer {
   readonly json: Record<string, unknown>;
 }
 
-/** Sends requests with the secret of the cluster, if it has one. */
+/** Sends requests with the secret of the cluster, if a secret is set. */
 export class ViewRequests {
   readonly #headers: Readonly<Record<string, string>>;
 

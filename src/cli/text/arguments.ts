@@ -14,7 +14,7 @@ export class UsageError extends TypeError {
 
 /** A flag of a command. */
 export interface Flag {
-  /** Placeholder for the value, such as `FILE`; it also determines normalization. Absent for a switch. */
+  /** Placeholder for the value, such as `FILE`, which also determines normalization. Absent for a switch. */
   readonly value?: string;
   /** Description of the flag for `--help`, in one line. */
   readonly help: string;

@@ -20,7 +20,7 @@ export const EXIT_CONFLICT = ERRORS.conflict.exit;
 /** An exit code and its meaning. */
 export interface ExitMeaning {
   readonly exit: number;
-  /** The error codes that map to this exit code, as they appear in messages and `--json` output. */
+  /** The error codes that map to this exit code, as shown in messages and `--json` output. */
   readonly codes: readonly ErrorCode[];
   readonly meaning: string;
 }

@@ -75,7 +75,7 @@ export class Output {
     this.line(Deno.stdout.isTerminal() ? printableLines(text) : text);
   }
 
-  /** Writes bytes as they are. */
+  /** Writes bytes unchanged. */
   bytes(bytes: Uint8Array): void {
     if (!this.#isSilenced) this.#write(bytes);
   }
@@ -127,7 +127,7 @@ export function widthOfTerminal(stream: { isTerminal(): boolean }): number | und
   }
 }
 
-/** Thrown if output cannot be written, for example because it is redirected to a file on a full disk. */
+/** Thrown if output cannot be written, for example when redirected to a file on a full disk. */
 export class OutputLostError extends Error {
   override readonly name = "OutputLostError";
 }
@@ -157,7 +157,7 @@ interface Writable {
   writeSync(bytes: Uint8Array): number;
 }
 
-/** Writes a line to stderr. An error is ignored, because it could not be reported anywhere. */
+/** Writes a line to stderr. Errors are ignored, because there is nowhere to report them. */
 export function writeNote(text: string): void {
   try {
     writeAll(Deno.stderr, text + "\n");

@@ -6,7 +6,7 @@
 /** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
 
-/** Handles SIGINT and, except on Windows, SIGTERM until it is disposed. */
+/** Handles SIGINT and, except on Windows, SIGTERM until this object is disposed. */
 export class StopSignal implements Disposable {
   /** Aborted by the first signal. A verb may also abort it, for example when `q` is pressed. */
   readonly stop = new AbortController();

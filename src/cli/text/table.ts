@@ -31,7 +31,7 @@ export function cut(text: string, widthMax: number): string {
   return `${kept}…`;
 }
 
-/** Joins parts with two spaces, and breaks the line between parts if it is wider than `widthMax`. */
+/** Joins parts with two spaces. A line that is wider than `widthMax` is broken between parts. */
 export function joinParts(parts: readonly string[], widthMax = Infinity): string {
   const lines: string[] = [];
   for (const part of parts) {
@@ -44,7 +44,7 @@ export function joinParts(parts: readonly string[], widthMax = Infinity): string
   return lines.join("\n");
 }
 
-/** Breaks a line between words if it is wider than `widthMax`. */
+/** Breaks a line between words if the line is wider than `widthMax`. */
 export function wrapLine(line: string, widthMax = Infinity): string {
   if (widthOf(line) <= widthMax) return line;
   const lines: string[] = [];

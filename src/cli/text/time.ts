@@ -3,7 +3,7 @@
 /** Times up to this far ahead of this machine's clock are shown as `now`: clocks always differ a little. */
 const AHEAD_MS_TOLERATED = 50;
 
-/** Formats a time such as `12:03:04.123`. The date is prepended if it differs from today's date. */
+/** Formats a time such as `12:03:04.123`. Any date other than today's is prepended. */
 export function momentText(wallMs: number, nowMs: number): string {
   const moment = new Date(wallMs);
   const time = `${two(moment.getHours())}:${two(moment.getMinutes())}:${two(moment.getSeconds())}.${

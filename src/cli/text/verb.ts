@@ -17,7 +17,7 @@ export interface Call {
   readonly isStdinTaken?: boolean;
   /** The cluster file, or a newer configuration; absent with `--connect`, or without a cluster file. */
   readonly config?: ClusterConfig;
-  /** The path of the cluster file, if any. The file may have been edited since it was loaded. */
+  /** The path of the cluster file, if any. The file may have been edited since being loaded. */
   readonly file?: string;
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;

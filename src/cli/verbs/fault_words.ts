@@ -68,7 +68,7 @@ function same(word: string, fault: Fault): FaultPlanner {
  * Isolates each replica of a group from all other groups. Replicas in no group still reach all others.
  *
  * Both sides of each link are cut. Why: a replica that is down gets no fault, but the faults of its peers
- * still cut it off after it restarts.
+ * still cut the replica off after its restart.
  */
 function partitionPlan(words: readonly string[], members: readonly string[]): FaultPlan {
   const groups = words.map((word) => idsIn(word, members));

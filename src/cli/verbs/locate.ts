@@ -51,7 +51,7 @@ export interface HolderView {
   readonly state: HolderState;
   /** The replica's role in the Raft group of a strong keyspace, if known. */
   readonly role?: GroupStatus["role"];
-  /** Versions of the key on the replica; absent if they are unknown. */
+  /** Versions of the key on the replica; absent if unknown. */
   readonly held?: Held["versions"];
   /** The reason why the versions are unknown. */
   readonly failure?: Failure;

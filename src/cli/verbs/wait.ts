@@ -1,4 +1,4 @@
-/** `wait`: waits until all replicas are up, or until they hold the same data. @module */
+/** `wait`: waits until all replicas are up, or until all replicas hold the same data. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -88,7 +88,7 @@ function isHopeless({ code }: Failure): boolean {
   return [2, 8].includes(ERRORS[code].exit);
 }
 
-/** The reasons why the condition does not hold yet; empty if it holds. */
+/** The reasons why the condition does not hold yet; empty if the condition holds. */
 async function missingFor(
   call: Call,
   condition: Condition,
@@ -104,7 +104,7 @@ async function missingFor(
     : await missingForConverged({ ...call, config }, members, replicas, comparison);
 }
 
-/** The reasons why these replicas are not up; empty if they are. With `areAll`, checks for leaders too. */
+/** The reasons why these replicas are not up; empty if all are up. With `areAll`, checks for leaders too. */
 export async function missingForUp(
   { caller }: Call,
   replicas: readonly ReplicaAddress[],

@@ -1,4 +1,4 @@
-/** Asks replicas for their status, their keyspaces, and the versions that they hold. @module */
+/** Asks replicas for their status, their keyspaces, and their stored versions. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { plainWord } from "../../base/typed_text.ts";
@@ -85,7 +85,7 @@ export function askStatuses(
 
 /**
  * Finds the replicas of each key, using the configuration or else asking a replica. Returns undefined if the
- * keyspace is unknown or needs more replicas than `members`. Without a configuration, it also returns
+ * keyspace is unknown or needs more replicas than `members`. Without a configuration, the result is also
  * undefined if no replica answers, or if no keyspace is named and the keyspaces have different placements.
  */
 export async function findHolders(

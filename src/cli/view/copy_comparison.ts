@@ -24,9 +24,9 @@ export class CopyComparison {
   }
 
   /**
-   * Returns the reasons why the copies differ or may differ, or an empty list if they are equal. Returns
-   * undefined if the caller has to read the keys instead: the keyspace is strong or unknown, or comparisons
-   * have been failing for `timeoutMs`.
+   * Returns the reasons why the copies differ or may differ, or an empty list if the copies are equal.
+   * Returns undefined if the caller has to read the keys instead: the keyspace is strong or unknown, or
+   * comparisons have been failing for `timeoutMs`.
    */
   async missing(keyspace: string | undefined, ids: readonly string[]): Promise<string[] | undefined> {
     const placement = await findPlacement({ ...this.#call, keyspace });
@@ -36,7 +36,7 @@ export class CopyComparison {
     const open: string[] = [];
     let isBusy = false;
     let hasMore = false;
-    // Every replica is asked. Why: a replica that still has a tombstone may not detect that it differs from a
+    // Every replica is asked. Why: a replica that still has a tombstone may not detect the difference from a
     // peer without that tombstone.
     for (const id of ids) {
       const request = { op: "repair", keyspace: name, dry_run: true, brief: true } as const;

@@ -13,7 +13,7 @@ import { InspectionRefusedError, refusalOf, StoppedDirectory } from "./stopped_d
 import { damageFinding, entriesText } from "./verification.ts";
 import { dataOf } from "./verify.ts";
 
-/** Output is buffered up to about this many characters before it is printed. */
+/** Output is buffered up to about this many characters before being printed. */
 const PART_LENGTH = 64 * 1024;
 
 /** Width of the column with the kind of an entry. */

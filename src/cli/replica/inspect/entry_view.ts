@@ -265,7 +265,7 @@ function numberIn(bytes: ByteString): number {
   return view.getFloat64(0);
 }
 
-/** Parses text as JSON. Returns the text unchanged if it is not valid JSON. */
+/** Parses text as JSON. Text that is not valid JSON is returned unchanged. */
 function contentOf(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -29,7 +29,7 @@ export const DAMAGE_MEND =
 export class Verification {
   readonly #directory: StoppedDirectory;
   readonly #onRead: (bytes: number) => void;
-  /** The owner of the directory, once it is known. */
+  /** The owner of the directory; undefined until the owner is known. */
   owner: Owner | undefined;
 
   /** `onRead` is called with the number of bytes after each read. */
@@ -38,7 +38,7 @@ export class Verification {
     this.#onRead = onRead;
   }
 
-  /** Yields the result of each check as soon as it is known. Stops if the manifest is missing or damaged. */
+  /** Yields each result as soon as its check ends. Stops if the manifest is missing or damaged. */
   async *run(): AsyncGenerator<Finding> {
     const { disk, names } = this.#directory;
     yield* this.#identity();

@@ -67,7 +67,7 @@ async function verify(given: Arguments, output: Output): Promise<number> {
   return exit;
 }
 
-/** The value of `--data`. Throws `UsageError` if it is missing, or if there are other arguments. */
+/** The value of `--data`. Throws `UsageError` if the flag is missing, or if there are other arguments. */
 export function dataOf({ flags, words }: Arguments, name: string): string {
   const data = flags.get("data");
   const [word] = words;

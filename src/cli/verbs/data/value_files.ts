@@ -113,7 +113,7 @@ export async function withValueWritten(
   }
 }
 
-/** Prints a value, unless it was written to a file. Requires: `withValueWritten` has accepted the value. */
+/** Prints a value that was not written to a file. Requires: `withValueWritten` has accepted the value. */
 export function printValue(output: Output, value: string, { path, isBinary }: ValueForm): void {
   if (path === undefined && isBinary) return output.bytes(bytesOfBase64(value)!);
   if (path === undefined) return output.value(value);

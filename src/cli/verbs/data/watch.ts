@@ -1,4 +1,4 @@
-/** `watch`: prints the changes of keys as they happen. @module */
+/** `watch`: prints the changes of keys in real time. @module */
 import { type WatchBatch, watchKeys } from "../../../client/watch.ts";
 import type { Change } from "../../../protocol/reply.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
