@@ -114,14 +114,14 @@ export interface EntryRange extends KeyRange {
   readonly countMax: number;
   readonly bytesMax: number;
   /**
-   * A page also ends after skipping this many deleted keys, even if it is empty. This limit bounds read time.
+   * A page, even an empty page, also ends after skipping this many deleted keys. This limit bounds read time.
    */
   readonly passedMax?: number;
 }
 
 /**
- * A page of store entries. If `more` is true, the range may have further entries. They start at `next`, or
- * after the last entry of this page if `next` is absent.
+ * A page of store entries. If `more` is true, the range may have further entries. Those entries start at
+ * `next`, or after the last entry of this page if `next` is absent.
  */
 export interface EntryPage {
   readonly entries: readonly StoreWrite[];

@@ -25,7 +25,10 @@ import type { Stamp } from "../versions/stamp.ts";
 /** The clock's ceiling: all stamps created so far are below it (HAZARD H6). */
 export const CEILING_KEY = "cceiling" as ByteString;
 
-/** The layout for which this directory has all its data (`layout.ts`); absent until it first has all data. */
+/**
+ * The layout for which this directory has all its data (`layout.ts`); absent until the directory first has
+ * all data.
+ */
 export const FILLED_KEY = "cfilled" as ByteString;
 
 /** The kind of each keyspace that this directory has or had (JSON; `key_kinds.ts`). */
@@ -206,7 +209,7 @@ export function partsOfHintKey(
 
 /**
  * The store key of a record that lists replicas that may lack some writes. `stamp` is the stamp of the first
- * of these writes. Requires: this replica created the stamp, so that it is unique.
+ * of these writes. Requires: this replica created the stamp, so that the stamp is unique.
  */
 export function owedKey(stamp: Stamp): ByteString {
   return `o${stampText(stamp)}` as ByteString;

@@ -7,8 +7,8 @@
  * history  16 hex digits                  identifies the numbering of the revisions
  * ```
  * In a strong keyspace a revision is the index of a log entry, so a cursor is usually valid on any replica.
- * In an eventual keyspace each replica counts its own changes, and begins a new history when it restarts or
- * may have missed changes.
+ * In an eventual keyspace each replica counts its own changes, and begins a new history after a restart or
+ * after possibly missing changes.
  * @module
  */
 
@@ -28,7 +28,7 @@ export function encodeCursor({ revision, history, isStale }: Cursor): string {
   return `${revision}.${history}${isStale ? "~" : ""}`;
 }
 
-/** Parses a cursor; undefined if it is invalid, or `FIRST_CURSOR`. */
+/** Parses a cursor; undefined if the text is invalid or equals `FIRST_CURSOR`. */
 export function parseCursor(text: string): Cursor | undefined {
   const [, digits, history = "", mark] = /^(\d{1,16})\.([0-9a-f]{16})(~?)$/.exec(text) ?? [];
   const revision = Number(digits);

@@ -15,7 +15,7 @@ export interface Failure {
   readonly live?: number;
   /** Replicas that counted towards the level when the request failed. */
   readonly acked?: readonly string[];
-  /** The coordinator. Often absent if the request was rejected before it ran. */
+  /** The coordinator. Often absent if the request was rejected before execution. */
   readonly coordinator?: string;
   /** With `no_leader`: the leader, if the replica that refused the request knows it. */
   readonly leader?: string;

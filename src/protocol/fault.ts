@@ -1,6 +1,6 @@
 /** The types of the faults that can be injected into a running replica. Wire format: only append. @module */
 
-/** A fault injected into one replica. It affects the links to peers, the whole process, or the clock. */
+/** A fault injected into one replica. A fault affects the links to peers, the whole process, or the clock. */
 export type Fault =
   /** Drops all messages to these peers (`to`), from them (`from`), or both. */
   | { readonly kind: "cut"; readonly peers: readonly string[]; readonly way: "both" | "to" | "from" }

@@ -86,7 +86,7 @@ export const READ_BYTES_IN_FLIGHT_MAX = 24 * 1024 * 1024;
 
 /**
  * How long beyond `request_timeout_ms` a replica waits for the coordinator of a forwarded request. Clients
- * wait longer still, so that they receive the most specific error.
+ * wait longer still, to receive the most specific error.
  */
 export const FORWARD_ROOM_MS = 250;
 
@@ -129,7 +129,7 @@ export const CLIENT_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
  */
 export const CLIENTS_HELD_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Maximum size of the first line if it must be a hello. Limits the memory for unauthenticated clients. */
+/** Maximum size of the first line when a hello is required. Limits the memory for unauthenticated clients. */
 export const HELLO_BYTES_MAX = 256 * 1024;
 
 /**
@@ -238,7 +238,7 @@ export const REPAIR_NAMED_MAX = 100;
 /** Maximum number of running and queued `repair` requests of a replica. Further requests get `overloaded`. */
 export const REPAIR_REQUESTS_MAX = 16;
 
-/** Time limit for a `repair`. When it expires, the reply contains the results so far. */
+/** Time limit for a `repair`. When the limit is reached, the reply contains the results so far. */
 export const REPAIR_MS_MAX = 600_000;
 
 /**
@@ -247,7 +247,7 @@ export const REPAIR_MS_MAX = 600_000;
  */
 export const ONCE_CLIENTS_MAX = 4096;
 
-/** Strong keyspaces: maximum number of write results kept for each client until it confirms them. */
+/** Strong keyspaces: maximum number of unconfirmed write results kept for each client. */
 export const ONCE_OUTCOMES_MAX = 4096;
 
 /** Maximum number of entries in one `put_many`. */
@@ -316,8 +316,8 @@ export const FAULT_DELAY_MS_MAX = 60_000;
 export const FAULT_SKEW_MS_MAX = 86_400_000;
 
 /**
- * Maximum number of extra connections beyond the connection limit. They serve peers and status requests, and
- * deliver errors to rejected clients.
+ * Maximum number of extra connections beyond the connection limit. The extra connections serve peers and
+ * status requests, and deliver errors to rejected clients.
  */
 export const CONNECTIONS_BEYOND_MAX = 64;
 

@@ -100,8 +100,8 @@ export interface Changes {
   /** The cursor after these changes. */
   readonly next: string;
   /**
-   * The replica may lack the latest changes, because it has lost contact with the leader of a strong keyspace
-   * or its disk is full.
+   * The replica may lack the latest changes. Either the replica has lost contact with the leader of a strong
+   * keyspace, or the replica's disk is full.
    */
   readonly maybe_stale?: true;
 }
@@ -111,7 +111,7 @@ export interface PeerStatus {
   readonly id: string;
   readonly address: string;
   readonly alive: boolean;
-  /** Milliseconds since `alive` last changed; if it never did, since this replica started. */
+  /** Milliseconds since `alive` last changed, or since this replica started if `alive` never changed. */
   readonly changed_ms_ago?: number;
   /**
    * The replicas that can reach the peer although this replica cannot. If there are any, the peer is probably
@@ -134,7 +134,8 @@ export interface PeerStatus {
   /** Number of keys that differed in the last comparison, which may have ended early. */
   readonly differed?: number;
   /**
-   * Whether anti-entropy compares only `some` or `none` of the shared keyspaces. Absent if it compares all.
+   * Whether anti-entropy compares only `some` or `none` of the shared keyspaces. Absent if all shared
+   * keyspaces are compared.
    */
   readonly compared?: "some" | "none";
   /**
@@ -157,9 +158,9 @@ export interface PeerStatus {
 export interface RepairedPeer {
   readonly id: string;
   /**
-   * The outcome of the pass. `agreed`: all differences that the pass found were repaired; `compared`: a dry
-   * run ended; `unmended`: some differences could not be repaired; `failed`: the pass was aborted, or did not
-   * begin; `busy`: one of the replicas was busy.
+   * The outcome of the pass. `agreed`: all differences that the pass found were repaired. `compared`: a dry
+   * run ended. `unmended`: some differences could not be repaired. `failed`: the pass was aborted, or did not
+   * begin. `busy`: one of the replicas was busy.
    */
   readonly end: "agreed" | "compared" | "unmended" | "failed" | "busy";
   readonly reason?: string;
@@ -253,7 +254,9 @@ export interface GroupStatus {
     readonly id: string;
     /** Set on a member that receives the log but has no vote yet. */
     readonly learner?: true;
-    /** Only on the leader: the last entry on the member's disk, and the time since it last answered. */
+    /**
+     * Only on the leader: the last entry on the member's disk, and the time since the member's last answer.
+     */
     readonly match?: number;
     readonly heard_ms_ago?: number;
   }[];
@@ -265,7 +268,7 @@ export interface GroupStatus {
     /** The reason for the election, which only its winner reports; see `ElectionCause`. */
     readonly cause?: string;
   };
-  /** With `outside`: the other replicas, except those that have confirmed that they belong to no group. */
+  /** With `outside`: the other replicas, except those that have confirmed belonging to no group. */
   readonly waits_for?: readonly string[];
 }
 
@@ -327,7 +330,7 @@ export interface Status {
   readonly counters: Readonly<Record<string, number>>;
 }
 
-/** The placement that a keyspace had when it was dropped. Disk and wire format: only append. */
+/** The last placement of a dropped keyspace. Disk and wire format: only append. */
 export interface Dropped {
   readonly partitioner: "all" | "byte-ordered" | "consistent-hash";
   readonly replication: number;

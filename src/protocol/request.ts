@@ -66,7 +66,7 @@ export type Request =
     readonly keyspace?: string;
     readonly key: WireKey;
     readonly value: string;
-    /** The value expires after this time; absent if it never does. */
+    /** The value expires after this time; absent if the value never expires. */
     readonly ttl_ms?: number;
     readonly level?: Level;
     readonly trace?: true;
@@ -214,8 +214,8 @@ export function isAboutConfig(request: Request): request is ConfigRequest {
 export type KeyRequest = Extract<Request, { op: "put" | "get" | "delete" }>;
 
 /**
- * In strong keyspaces, the leader answers these requests. Other replicas forward them, except reads at `ONE`,
- * which they usually answer if they have a copy.
+ * In strong keyspaces, the leader answers these requests. Other replicas forward the requests to the leader.
+ * However, a replica that has a copy usually answers reads at `ONE` itself.
  */
 export type StrongRequest = LoggedRequest | Extract<Request, { op: "scan" | "register" | "transfer" }>;
 

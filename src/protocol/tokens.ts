@@ -74,13 +74,13 @@ export function encodeSession({ stamp, vector, logs = {}, expiredMs }: Session):
 
 /**
  * Whether the token may have dropped the session's log index for this strong keyspace for lack of space.
- * Indexes are dropped only when the encoded `logs` is long, and it stays long afterwards.
+ * Indexes are dropped only when the encoded `logs` is long, and `logs` stays long afterwards.
  */
 export function mayLackLog({ logs = {} }: Session, keyspace: string): boolean {
   return !Object.hasOwn(logs, keyspace) && encodeVector(logs).length > LOGS_CHARS_MIN - LOG_CHARS_MAX;
 }
 
-/** Parses a session token; "" is a new session. Undefined if it is invalid. */
+/** Parses a session token; "" is a new session. Undefined if the token is invalid. */
 export function parseSession(token: string): Session | undefined {
   if (token === "") return NEW_SESSION;
   const [, digits, entries, logEntries, time] =
@@ -119,9 +119,9 @@ export function cutContext(vector: Vector): Vector {
 }
 
 /**
- * Shortens the vector of a session so that it fits into a token. Returns the same vector if it fits. The new
- * vector covers at least the same writes: one entry covers all writes of an origin, and if there are too many
- * origins, `UNNAMED` replaces the oldest ones.
+ * Shortens the vector of a session to fit into a token. A vector that already fits is returned unchanged. The
+ * new vector covers at least the same writes: one entry covers all writes of an origin. If there are too many
+ * origins, `UNNAMED` replaces the oldest origins.
  */
 export function cutSession(vector: Vector): Vector {
   if (isShort(vector)) return vector;
@@ -151,7 +151,10 @@ export function encodeContext(keyspace: string, key: string | number, vector: Ve
   return `${keyHash(keyspace, key)}-${encodeVector(vector)}`;
 }
 
-/** Parses a context token; "" is an empty context. Undefined if it is invalid or belongs to another key. */
+/**
+ * Parses a context token; "" is an empty context. Undefined if the token is invalid or belongs to another
+ * key.
+ */
 export function parseContext(token: string, keyspace: string, key: string | number): Vector | undefined {
   if (token === "") return {};
   const [, hash, entries] = /^([0-9a-f]{16})-(.*)$/.exec(token) ?? [];

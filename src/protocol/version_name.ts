@@ -1,7 +1,7 @@
 /** Versions as clients see them. @module */
 import { wallMsOf } from "../versions/stamp.ts";
 
-/** Describes a version by its stamp, origin and wall-clock time, and its expiry time if it has one. */
+/** Describes a version by its stamp, origin and wall-clock time, and its expiry time, if any. */
 export function versionName(
   { stamp, origin, expires }: { readonly stamp: number; readonly origin: string; readonly expires?: number },
 ): VersionName {
@@ -15,6 +15,6 @@ export interface VersionName {
   readonly origin: string;
   /** The time of the stamp, which may be ahead of the writer's wall clock. */
   readonly wall_ms: number;
-  /** The wall-clock time at which the value expires or has expired; absent if it never does. */
+  /** The wall-clock time at which the value expires or has expired; absent if the value never expires. */
   readonly expires_ms?: number;
 }

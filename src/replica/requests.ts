@@ -105,8 +105,8 @@ export class Requests {
   }
 
   /**
-   * The failure with which this replica refuses most requests while it is starting or after a peer has
-   * rejected it; otherwise undefined.
+   * The failure with which this replica refuses most requests during startup or after being rejected by a
+   * peer; otherwise undefined.
    */
   get refusal(): Failure | undefined {
     if (this.#rejection !== undefined) return failures.rejected(this.#rejection);

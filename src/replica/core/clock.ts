@@ -2,8 +2,8 @@
  * The replica's hybrid logical clock: its stamps never repeat and never decrease, even after a crash.
  *
  * Every stamp is below a ceiling that is stored on disk (HAZARD H6); after a restart the clock starts at that
- * ceiling. The clock requests a higher ceiling in advance. If the clock reaches the old ceiling first, it
- * issues no stamps until the new ceiling is on disk.
+ * ceiling. The clock requests a higher ceiling in advance. If the clock reaches the old ceiling first, no
+ * stamps are issued until the new ceiling is on disk.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -11,8 +11,8 @@ import { mark } from "../../base/mark.ts";
 import { type Stamp, STAMP_MAX, stampOf } from "../../versions/stamp.ts";
 
 /**
- * How far a new ceiling is above the stamps that it must cover. The ceiling is raised when half of this
- * headroom is used. A restart skips the unused stamps.
+ * How far a new ceiling is above the stamps to be covered. The ceiling is raised when half of this headroom
+ * is used. A restart skips the unused stamps.
  */
 const LEAD = stampOf(1000);
 
@@ -52,7 +52,7 @@ export class Clock {
    */
   recover(ceiling: Stamp | undefined): void {
     // Caps the ceiling at a valid stamp. Why: peers ignore heartbeats with invalid stamps, and this replica
-    // may have data that they lack.
+    // may have data that the peers lack.
     this.#ceiling = Math.min(ceiling ?? 0, STAMP_MAX - 1);
     if (this.#ceiling > 0) mark("clock: started at the ceiling on disk");
     this.#last = Math.max(this.#last, this.#ceiling);

@@ -19,12 +19,13 @@ const NAME = "clock";
 
 /**
  * The offset of the reference clock from the local clock. The reference is the median of the local clock and
- * the peer clocks given by `offsets`; with an even count, it is the lower middle clock. With a single peer,
- * the reference is that peer's clock, since neither clock is known to be right. Requires: at least one
- * offset.
+ * the peer clocks given by `offsets`. With an even count, the reference is the lower middle clock. With a
+ * single peer, the reference is that peer's clock, since neither clock is known to be right. Requires: at
+ * least one offset.
  *
  * The median includes the local clock. Why: otherwise, if one of three clocks is wrong, the other two
- * replicas would each see one right and one wrong clock, and could warn about their own clocks.
+ * replicas would each see one right and one wrong clock. Both replicas could then warn about their own
+ * clocks.
  */
 export function referenceClockMs(offsets: readonly number[]): number {
   if (offsets.length === 1) return offsets[0]!;

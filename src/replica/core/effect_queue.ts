@@ -1,6 +1,6 @@
 /**
- * Collects the effects that a replica requests while it handles one event (a step), and passes store results
- * to their callbacks.
+ * Collects the effects that a replica requests while handling one event (a step), and passes store results to
+ * their callbacks.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -22,7 +22,7 @@ import { Traces } from "./traces.ts";
 /** The first id of internal requests; further ids count down. Hosts never use ids this low. */
 const INTERNAL_IDS_BEGIN = -(2 ** 52);
 
-/** The time of the current step, and the effects that it has requested so far. */
+/** The time of the current step, and the effects requested so far in that step. */
 export class EffectQueue {
   /** The time of the current step. */
   now: Now = { monotonicMs: 0, wallMs: 0 };

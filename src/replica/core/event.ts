@@ -1,4 +1,4 @@
-/** The events that a replica receives, and the effects that it requests. @module */
+/** The events that a replica receives, and the effects that the replica requests. @module */
 import type { Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { StoreResult, StoreWrite } from "../../ports.ts";
@@ -21,7 +21,7 @@ export type Event =
    * commits the collected writes.
    */
   | { readonly kind: "turn" }
-  /** The replica is about to stop: a leader transfers its leadership if it can, and all watches end. */
+  /** The replica is about to stop: a leader transfers its leadership if possible, and all watches end. */
   | { readonly kind: "leaving" }
   /**
    * A peer rejects this process because another process uses the same replica id. `reason` is the peer's

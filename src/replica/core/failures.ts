@@ -286,7 +286,7 @@ export function notLogged(
   return isOpen ? { ...failure, definite: false } : failure;
 }
 
-/** The reason why a replica did not answer a request: its link broke, or it was silent for too long. */
+/** The reason why a replica did not answer a request: its link broke, or the replica was silent too long. */
 export function lostText(id: ReplicaId): string {
   return `${id} is no longer reachable`;
 }

@@ -1,6 +1,6 @@
 /**
- * Decides whether a replica has memory for new writes. The guard adds recent writes to the memory use that
- * the host last reported, so that it notices a burst between two reports.
+ * Decides whether a replica has memory for new writes. To notice a burst between two reports, the guard adds
+ * recent writes to the memory use that the host last reported.
  * @module
  */
 import type { StoreWrite } from "../../ports.ts";
@@ -38,8 +38,8 @@ const KEY_BYTES = 800;
 const COPIES_IN_FLIGHT = 3;
 
 /**
- * A leader that is low on memory transfers leadership only after it has been leader for this long. Why:
- * otherwise replicas that are low on memory would keep passing leadership to each other.
+ * A leader that is low on memory transfers leadership only after leading for this long. Why: otherwise
+ * replicas that are low on memory would keep passing leadership to each other.
  */
 const LEAD_MS_MIN = 30_000;
 
@@ -95,7 +95,7 @@ export class MemoryGuard {
     return this.#refused[need] = this.usedBytes >= share * limitBytes;
   }
 
-  /** Whether a leader should transfer its leadership because it has no memory for puts. */
+  /** Whether a leader should transfer its leadership for lack of memory for puts. */
   isLeadOver(ledMs: number): boolean {
     return ledMs >= LEAD_MS_MIN && this.refuses("put");
   }

@@ -78,7 +78,7 @@ function parsePrefix(keyspace: Keyspace, prefix: string): Result<ByteString, Fai
   });
 }
 
-/** Limits for a page of a scan, so that it fits into a message. */
+/** The limits that make a page of a scan fit into a message. */
 export function pageBounds({ limit }: Pick<ScanRange, "limit">, valueBytesMax: number): PageBounds {
   return { countMax: limit, bytesMax: Math.min(valueBytesMax, SCAN_PAGE_BYTES_MAX) + PAGE_SLACK_BYTES };
 }

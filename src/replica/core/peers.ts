@@ -25,7 +25,10 @@ const NONE: readonly ReplicaId[] = [];
 
 interface Peer {
   readonly member: Member;
-  /** The newest protocol version that the member supported when it last connected; undefined until then. */
+  /**
+   * The newest protocol version that the member supported at its last connection; undefined before the first
+   * connection.
+   */
   version: number | undefined;
   /** The member's known epochs, newest last. Invariant: stored on disk, because heartbeats report them. */
   epochs: readonly string[];
@@ -95,7 +98,7 @@ export class Peers {
     readonly account: () => CollectionAccount | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
-    /** Whether the peer still needs a heartbeat confirming that it has all writes of this replica. */
+    /** Whether a heartbeat must still confirm to the peer that the peer has all writes of this replica. */
     readonly isUninformed: (id: ReplicaId) => boolean;
     readonly entropy: Entropy;
     readonly warnings: Warnings;
@@ -197,7 +200,7 @@ export class Peers {
     this.#sendHeartbeat(this.#peers.get(id)!);
   }
 
-  /** Whether the peer has been silent for two heartbeat intervals although it should have sent something. */
+  /** Whether the peer has been silent for two heartbeat intervals although a message was due. */
   isSilent(id: ReplicaId): boolean {
     const silentMs = this.#detector.silentMs(id, this.#queue.now.monotonicMs);
     return silentMs >= 2 * this.#config.settings.heartbeatIntervalMs;
@@ -205,7 +208,7 @@ export class Peers {
 
   /**
    * For `status`, asks the live peers whether they can reach the peers that this replica cannot. Calls `then`
-   * when they have answered or a short timeout has passed, or at once if there is nothing to ask.
+   * when the live peers have answered or a short timeout has passed, or at once if there is nothing to ask.
    */
   askReach(then: () => void): void {
     const ids = this.ids();
@@ -305,11 +308,12 @@ export class Peers {
 
   /**
    * The wall-clock time that decides whether keys have expired. This time is normally the local clock. If
-   * most live peers are behind, or most are ahead, by more than `clock_skew_max_ms`, it is the median of
-   * their clocks. If no peer is live, the clocks of dead peers are used. A single peer's clock is used only
-   * if it is behind.
+   * most live peers are behind, or most are ahead, by more than `clock_skew_max_ms`, the median of their
+   * clocks is used. If no peer is live, the clocks of dead peers are used. A single peer's clock is used only
+   * if that clock is behind.
    *
-   * `agreedWallMs` is an arrow function, not a method. Why: it is passed to other functions as a callback.
+   * `agreedWallMs` is an arrow function, not a method. Why: `agreedWallMs` is passed to other functions as a
+   * callback.
    */
   readonly agreedWallMs = (): number => {
     const { wallMs, monotonicMs } = this.#queue.now;
@@ -329,8 +333,8 @@ export class Peers {
     const skewMaxMs = this.#config.settings.clockSkewMaxMs;
     const upperMs = clocks[clocks.length >> 1]!;
     if (wallMs - upperMs > skewMaxMs) return upperMs;
-    // A single peer's clock is not used if it is ahead. Why: either of the two clocks may be wrong, and an
-    // early expiry loses data.
+    // A single peer's clock is not used if that clock is ahead. Why: either of the two clocks may be wrong,
+    // and an early expiry loses data.
     const lowerMs = clocks[clocks.length - 1 >> 1]!;
     return clocks.length > 1 && lowerMs - wallMs > skewMaxMs ? lowerMs : wallMs;
   };

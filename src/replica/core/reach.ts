@@ -1,6 +1,6 @@
 /**
- * Collects, for `status`, the reports of live peers on whether they can reach the peers that this replica
- * cannot. A peer that others can reach is probably not down.
+ * Collects, for `status`, reports on whether live peers can reach the peers that this replica cannot. A peer
+ * that others can reach is probably not down.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";

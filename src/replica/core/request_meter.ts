@@ -1,6 +1,6 @@
 /**
  * Counts requests by operation, level and outcome, and measures their duration. The meter is called twice for
- * every request, so it avoids building strings.
+ * every request, and therefore avoids building strings.
  * @module
  */
 import type { Result } from "../../base/failure.ts";
@@ -18,7 +18,7 @@ export type Outcome = "ok" | ErrorCode;
 /** The number of requests with the same operation, level and outcome. */
 export interface RequestCount {
   readonly op: string;
-  /** The level of the requests; empty if they have none, or if it is unknown. */
+  /** The level of the requests; empty if the requests have no level, or if the level is unknown. */
   readonly level: Level | "";
   readonly outcome: Outcome;
   readonly count: number;

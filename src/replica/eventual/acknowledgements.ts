@@ -75,7 +75,7 @@ export interface FrameOptions {
   readonly replicas: readonly ReplicaId[];
   /** The coordinator, one of `replicas`. A write is done only after the coordinator has stored the frame. */
   readonly self: ReplicaId;
-  /** Whether the frame is stored locally before it is sent (HAZARD H10). */
+  /** Whether the frame is stored locally before being sent (HAZARD H10). */
   readonly isStoredFirst: boolean;
   /** Whether replicas that miss the frame may get hints. */
   readonly hasHints: boolean;

@@ -93,7 +93,7 @@ export class Copies {
   }
 
   /**
-   * Stores the versions that a peer sends. A stamp is accepted even if it is far ahead of the local clock
+   * Stores the versions that a peer sends. Even a stamp that is far ahead of the local clock is accepted
    * (HAZARD H9).
    */
   onWrite(from: ReplicaId, message: WriteMessage): void {

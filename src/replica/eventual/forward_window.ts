@@ -33,8 +33,8 @@ export class ForwardWindow {
   }
 
   /**
-   * Marks a request as seen, and returns whether it is new. Returns false if the request is too old to tell.
-   * A request whose `life` has been evicted counts as new.
+   * Marks a request as seen, and returns whether the request is new. Returns false if the request is too old
+   * to tell. A request whose `life` has been evicted counts as new.
    */
   isFirst(peer: string, { life: number, round }: { readonly life: number; readonly round: number }): boolean {
     const life = this.#lifeOf(peer, number);

@@ -2,15 +2,15 @@
  * Forwards requests to another coordinator and returns its answers to the clients.
  *
  * If a coordinator rejects a write without applying it, another replica coordinates the write if possible,
- * preferably this replica. If a coordinator rejects a get, this replica coordinates the get, provided that it
- * can reach enough replicas. If the coordinator of a get is silent or dies, the get is also sent to another
- * coordinator, if possible.
+ * preferably this replica. If a coordinator rejects a get, this replica coordinates the get, provided that
+ * enough replicas are reachable. If the coordinator of a get is silent or dies, the get is also sent to
+ * another coordinator, if possible.
  *
  * A write is not retried after a timeout. Why: a silent coordinator may have performed the write (HAZARD
  * H15). A retry would create a second version, which may overwrite a write that another client made after
  * reading the first version. A coordinator that has not been heard from very recently must therefore answer a
- * heartbeat before it is sent a write. If it does not answer, another replica coordinates the write. If there
- * is no other replica, the write is sent anyway.
+ * heartbeat before being sent a write. If the coordinator does not answer, another replica coordinates the
+ * write. If there is no other replica, the write is sent anyway.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -63,7 +63,9 @@ interface Pending {
   readonly silent: ReplicaId[];
   /** The time when the current coordinator was asked. */
   askedMs: number;
-  /** The number of ticks since the write began to wait for a heartbeat; undefined if it does not wait. */
+  /**
+   * The number of ticks since the write began to wait for a heartbeat; undefined if the write is not waiting.
+   */
   heldTicks: number | undefined;
   /** The best answer to a get so far, kept while this replica looks for a better answer. */
   setAside: ForwardedAnswer | undefined;
@@ -83,8 +85,8 @@ export function mustForward(op: KeyRequest["op"]): boolean {
 /**
  * Whether this replica may coordinate writes of a key with these replicas. In keyspaces with siblings, a
  * replica that may lack keys must not coordinate writes. Why: another replica could get the new version
- * without an earlier version of the same origin. Then a reader would replace siblings that it has not seen
- * (HAZARD H10).
+ * without an earlier version of the same origin. Then a reader would replace siblings without having seen
+ * them (HAZARD H10).
  */
 export function mayWrite(
   { selfId, isRecovering }: Core,
@@ -134,7 +136,7 @@ export class Forwards {
     const { selfId, counted, queue } = this.#core;
     const isBound = mustForward(op);
     const isSpread = keyspace.config.coordination === "spread";
-    // If memory is low, forward the put. The other replica rejects it if it is also low on memory.
+    // If memory is low, forward the put. The other replica rejects the put if its own memory is also low.
     const isShort = op === "put" && queue.memory.refuses("put");
     if (!isSpread && !isBound && !isShort) return selfId;
     const replicas = keyspace.replicasOf(key);
@@ -244,8 +246,8 @@ export class Forwards {
   }
 
   /**
-   * Retries gets on another coordinator when the current coordinator is silent, usually before it is declared
-   * dead.
+   * Retries gets on another coordinator when the current coordinator is silent, usually before the silent
+   * coordinator is declared dead.
    */
   #leaveSilent(): void {
     const { queue, config, peers, counted } = this.#core;
@@ -302,8 +304,8 @@ export class Forwards {
 
   /**
    * Whether this replica may get a better answer by coordinating the get itself. After a failure, this
-   * replica must reach enough replicas for the level. After a possibly stale answer, it must reach a replica
-   * that did not contribute to that answer.
+   * replica must reach enough replicas for the level. After a possibly stale answer, this replica must reach
+   * a replica that did not contribute to that answer.
    */
   #reachesMore(forward: Forward, reply: ForwardedAnswer): boolean {
     const found = foundIn(reply);

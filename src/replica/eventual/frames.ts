@@ -203,7 +203,7 @@ export class Frames {
       if (frame.isStoredFirst) {
         // All siblings are sent. Why: a context holds only the latest stamp that its reader saw from each
         // origin. A replica with a version must therefore have every earlier, unreplaced version of the same
-        // origin. Otherwise a reader could replace siblings that it has not seen (HAZARD H10).
+        // origin. Otherwise a reader could replace siblings without having seen them (HAZARD H10).
         this.#versions.release(request, record.length);
         const all = decodeRecord(held!);
         write.beside = all.filter((other) => compareVersions(other, version) !== 0);
@@ -438,7 +438,7 @@ export class Frames {
   #onFinished(frame: Frame): void {
     this.#frames.delete(frame.number);
     if (frame.hasHints && frame.isOnDisk(frame.self)) {
-      // The deletion is stored with the next frame. Why: it then needs no separate sync.
+      // The deletion is stored with the next frame. Why: the deletion then needs no separate sync.
       this.#removals.push({ key: owedKey(frame.firstStamp), value: NOTHING });
     }
     this.#endTraces(frame, [], { isStored: true, dropped: new Map() });

@@ -45,7 +45,8 @@ export class NewVersions {
   }
 
   /**
-   * The time at which the TTL starts. It is never earlier than the latest expiry that the session has seen.
+   * The time at which the TTL starts. This time is never earlier than the latest expiry that the session has
+   * seen.
    */
   #nowMs({ session }: Causal, stamp: Stamp): number {
     const { peers, queue } = this.#core;
@@ -71,7 +72,7 @@ export class NewVersions {
     });
   }
 
-  /** Reserves room for a version whose record has this size, before it is stored. */
+  /** Reserves room for a version whose record has this size, before the version is stored. */
   reserve({ keyspace, key }: Writing, bytes: number): void {
     this.#room.reserve(keyspace.storeKey(key), bytes);
   }

@@ -1,4 +1,4 @@
-/** The state of one coordinated read, and of its reply while it waits for read repair. @module */
+/** The state of one coordinated read, and of its reply while the reply waits for read repair. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import type { Vector } from "../../versions/version.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -42,7 +42,7 @@ export interface PendingRead {
   readonly required: number;
   /** Whether the session of the read may have seen versions that this replica lacks. */
   readonly needsFresh: boolean;
-  /** The vector of the session, if it is sent to the replicas. */
+  /** The vector of the session, if the vector is sent to the replicas. */
   readonly vector: Vector | undefined;
   readonly deadlineMs: number;
   isReplied: boolean;

@@ -26,13 +26,13 @@ export interface ReadRoundOptions {
   /** The number of answers that the level needs. */
   readonly required: number;
   /**
-   * Whether the answers together must include all writes that the reader's session has seen. Until they are
-   * known to include these writes, the read waits for all reachable replicas (HAZARD H12).
+   * Whether the answers together must include all writes that the reader's session has seen. Until the
+   * answers are known to include these writes, the read waits for all reachable replicas (HAZARD H12).
    */
   readonly needsFresh?: boolean;
   /** The number of entries in the session's vector; absent if the replicas do not receive the vector. */
   readonly entryCount?: number;
-  /** The coordinator, if it has a copy. Its answer is always required. */
+  /** The coordinator, if the coordinator has a copy. The coordinator's answer is always required. */
   readonly self?: string;
   /** How concurrent versions are resolved. */
   readonly resolution?: Resolution;
@@ -78,8 +78,8 @@ export class ReadRound {
   }
 
   /**
-   * Records the answer of a replica. Later answers from the same replica are ignored, unless it was asked
-   * again.
+   * Records the answer of a replica. Later answers from the same replica are ignored, unless the replica was
+   * asked again.
    *
    * `counts` is false for a recovering replica (HAZARD H7). `covered` lists the entries of the session's
    * vector whose writes the replica has. `floor` is set only if the answer has no versions: all versions up

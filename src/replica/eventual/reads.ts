@@ -473,14 +473,14 @@ export class Reads {
     );
   }
 
-  /** Notes that the local copy needs no repair. The caller continues the read if it is unfinished. */
+  /** Notes that the local copy needs no repair. The caller continues an unfinished read. */
   #noteKnown({ blocking }: Pending): void {
     const { selfId } = this.#core;
     blocking?.repaired.add(selfId);
     if (!this.#core.isRecovering()) blocking?.counted.add(selfId);
   }
 
-  /** Notes that the local copy cannot be repaired. The caller continues the read if it is unfinished. */
+  /** Notes that the local copy cannot be repaired. The caller continues an unfinished read. */
   #noteRefused(pending: Pending, { message }: Failure): void {
     const { selfId } = this.#core;
     pending.refusal = `${selfId} refused: ${message}`;

@@ -42,9 +42,9 @@ export interface ScanRoundOptions {
   readonly replicas: readonly (readonly string[])[];
   /** The number of answers that the level needs from each replica set. */
   readonly required: number;
-  /** The former replicas of keys in the range, if they must answer too. */
+  /** The former replicas of keys in the range, if those replicas must answer too. */
   readonly former?: readonly Quorum[];
-  /** The replicas whose answers are always required, such as the coordinator if it is asked. */
+  /** The replicas whose answers are always required, such as the coordinator when its own copy is read. */
   readonly needed?: readonly string[];
   readonly replicasOf: (key: ByteString) => readonly string[];
   readonly resolution: Resolution;
@@ -118,7 +118,7 @@ export class ScanRound {
     return { entries, more: end !== undefined, last: end };
   }
 
-  /** The last key that all pages cover; undefined if they cover all keys. */
+  /** The last key that all pages cover; undefined if the pages cover all keys. */
   #end(): ByteString | undefined {
     let end: ByteString | undefined;
     for (const { entries, more } of this.#pages.values()) {

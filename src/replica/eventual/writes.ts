@@ -63,8 +63,8 @@ export class Writes {
   }
 
   /**
-   * Starts a write, unless the key would exceed its sibling limits. Parked requests are checked again when
-   * they resume.
+   * Starts a write, unless the key would exceed its sibling limits. Parked requests are checked again on
+   * resuming.
    */
   #admit(request: WriteRequest, parkedUntilMs: number): void {
     const refusal = request.keyspace.config.siblings ? this.#versions.checkRoom(request) : undefined;

@@ -1,6 +1,6 @@
 /**
  * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other
- * tombstone. Each replica sweeps its own copies once it can trust its clock, and sends no messages.
+ * tombstone. Each replica sweeps its own copies once its clock can be trusted, and sends no messages.
  * @module
  */
 import { mark } from "../../base/mark.ts";

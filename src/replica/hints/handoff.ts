@@ -1,6 +1,6 @@
 /**
- * Hinted handoff (Dynamo, section 4.6): sends missed writes to a replica once it is live, and removes each
- * hint when the replica has stored the write.
+ * Hinted handoff (Dynamo, section 4.6): sends missed writes to a replica once the replica is live. Each hint
+ * is removed when the replica has stored the write.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -125,7 +125,7 @@ export class HintedHandoff {
     }
   }
 
-  /** Resets the delivery to a replica that died, so that it restarts at the first hint. */
+  /** Resets the delivery to a replica that died, so that the delivery restarts at the first hint. */
   onDied(id: ReplicaId): void {
     const delivery = this.#deliveryTo(id);
     delivery.isWaiting = false;

@@ -16,13 +16,13 @@ export interface WriteCommand {
   readonly value?: string;
   /** The stamp that the leader assigned; greater than the stamps of all earlier commands. */
   readonly stamp: Stamp;
-  /** The wall-clock time at which the value expires; absent if it never does. */
+  /** The wall-clock time at which the value expires; absent if the value never expires. */
   readonly expires?: number;
   /** The write is applied only if this condition holds. */
   readonly expect?: Expectation;
   /**
-   * Identifies a write that must be applied only once, even if it appears in the log several times (HAZARD
-   * H19).
+   * Identifies a write that must be applied only once, even if the log contains the write several times
+   * (HAZARD H19).
    */
   readonly once?: Once;
 }
@@ -65,7 +65,7 @@ export interface HeldValue {
   readonly stamp: Stamp;
   /** The leader that assigned the stamp. */
   readonly origin: Origin;
-  /** The wall-clock time at which the value expires; absent if it never does. */
+  /** The wall-clock time at which the value expires; absent if the value never expires. */
   readonly expires?: number | undefined;
 }
 
@@ -76,7 +76,7 @@ export interface OperationOutcome {
   /** The version that a get found; absent for writes, which have the version of the transaction. */
   readonly stamp?: Stamp;
   readonly origin?: Origin;
-  /** The wall-clock time at which the value expires; absent if it never does. */
+  /** The wall-clock time at which the value expires; absent if the value never expires. */
   readonly expires?: number;
   /** Whether the key had no value before a put or an increment. */
   readonly isNew?: true;
@@ -129,7 +129,7 @@ export type Outcome =
 
 /**
  * The result of a proposal. After `lost`, `full` or `short`, the proposal will never be applied. After
- * `unknown`, it may or may not be applied.
+ * `unknown`, the proposal may or may not be applied.
  */
 export type Decision =
   | {

@@ -37,7 +37,7 @@ export interface WrittenMessage {
   readonly round: number;
   /** Entries that were already superseded, by index. */
   readonly superseded?: readonly Superseded[];
-  /** Refused entries, by index. If the sender refuses the whole write, it answers with `refused` instead. */
+  /** Refused entries, by index. A sender that refuses the whole write answers with `refused` instead. */
   readonly refused?: readonly RefusedEntry[];
   /** The sender is recovering, so the acknowledgement does not count towards any level. */
   readonly recovering?: true;
@@ -254,8 +254,8 @@ export interface GiveMessage {
   readonly keyspace: string;
   readonly entries: readonly Entry[];
   /**
-   * The expected epoch of the receiver's data directory. A receiver with a different epoch must refuse the
-   * versions, because it cannot tell which of them were deleted.
+   * The expected epoch of the receiver's data directory. A receiver with a different epoch cannot tell which
+   * of the versions were deleted, and must therefore refuse the versions.
    */
   readonly epoch?: string;
 }

@@ -3,7 +3,7 @@
  * answers do not count towards consistency levels (HAZARD H7).
  *
  * A replica with a new data directory is `recovering`: keys may be missing, and its answers do not count.
- * Each data directory has an id, its epoch. Each peer reports the epochs that it has seen for this replica,
+ * Each data directory has an id, its epoch. Each peer reports the epochs seen so far for this replica,
  * and whether the cluster may have changed since its bootstrap. The first condition that becomes true
  * decides:
  * - There are no peers, or a majority of them report neither another epoch nor a change: the replica is new,
@@ -79,7 +79,7 @@ interface Source {
   readonly rounds: Set<number>;
   askedMs: number;
   isDone: boolean;
-  /** Whether the peer has reported that it has all keys that the layout assigns to it. */
+  /** Whether the peer has reported having all its assigned keys under the layout. */
   isWhole: boolean;
   /** Whether the peer started without the keyspace, or with outdated copies of it, and so may lack writes. */
   isNew: boolean;
@@ -192,12 +192,12 @@ export class Filling {
     this.#decide();
   }
 
-  /** Whether this replica's answers do not count towards any level, because it may lack writes. */
+  /** Whether this replica may lack writes, so that its answers do not count towards any level. */
   get isRecovering(): boolean {
     return !this.#counts;
   }
 
-  /** Whether this replica may still lack keys of a keyspace because they were lost or are newly assigned. */
+  /** Whether this replica may still lack lost or newly assigned keys of a keyspace. */
   lacksKeysOf(keyspace: Keyspace): boolean {
     return this.#state !== "filled" && this.#moves.get(keyspace)?.fetches === "first";
   }
@@ -216,7 +216,7 @@ export class Filling {
     };
   }
 
-  /** Whether this replica does not yet know if it must fetch its keys. */
+  /** Whether this replica has yet to decide whether to fetch its keys. */
   get isUndecided(): boolean {
     return this.#state === "undecided";
   }
@@ -286,7 +286,7 @@ export class Filling {
     }
   }
 
-  /** Stores a page, and then requests the next one if it is needed. */
+  /** Stores a page, and then requests the next page if needed. */
   onFilled(peer: ReplicaId, message: FilledMessage): void {
     const source = this.#sources.find((candidate) =>
       candidate.peer === peer && candidate.rounds.has(message.round)

@@ -61,7 +61,7 @@ export interface PassResult {
   readonly reason: string;
   /**
    * The epoch of the peer's data directory, and the smaller of the two replicas' promises (see `Promises`)
-   * when the pass began; undefined if the peer did not answer or reported no epoch.
+   * when the pass began. Undefined if the peer did not answer or reported no epoch.
    */
   readonly agreement: Agreement | undefined;
 }

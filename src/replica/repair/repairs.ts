@@ -1,5 +1,5 @@
 /**
- * Anti-entropy in one replica: starts passes with peers when they are due, answers the passes of peers, and
+ * Anti-entropy in one replica: starts the passes with peers that are due, answers the passes of peers, and
  * reports whether the copies agree. `AntiEntropy` is the schedule, `RepairPass` is one pass, and
  * `RepairAnswers` answers the passes of peers.
  * @module
@@ -54,7 +54,7 @@ export class Repairs {
   readonly #complete: Pick<Completeness, "ownUntil">;
   readonly #onAgreed: (peer: ReplicaId, until: Stamp) => void;
   readonly #isAwaited: (peer: ReplicaId) => boolean;
-  /** The unanswered `repair` requests of clients, in the order in which they are handled. */
+  /** The unanswered `repair` requests of clients, in processing order. */
   readonly #runs: RepairRun[] = [];
 
   constructor(options: {
@@ -222,8 +222,8 @@ export class Repairs {
 
   /**
    * The peers with which this replica may start a pass now. In each pair, the replica with the lower id
-   * usually starts the passes. A replica also starts passes if it lacks data or its hints for the peer are
-   * waiting for a pass. No up-to-date replica starts a pass with a recovering replica. Instead, the
+   * usually starts the passes. A replica also starts passes if the replica lacks data or its hints for the
+   * peer are waiting for a pass. No up-to-date replica starts a pass with a recovering replica. Instead, the
    * recovering replica runs one pass at a time, to avoid receiving keys several times.
    */
   #peersToCompare(): ReplicaId[] {

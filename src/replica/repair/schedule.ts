@@ -1,6 +1,6 @@
 /**
- * The schedule of anti-entropy (Dynamo, section 4.7): decides when a pass with a peer is due, which peer may
- * run a pass with this replica, and how fast keys may be transferred.
+ * The schedule of anti-entropy (Dynamo, section 4.7). The schedule decides when a pass with a peer is due,
+ * which peer may run a pass with this replica, and how fast keys may be transferred.
  *
  * In each pair, the replica with the lower id usually starts the passes. Once a pass has found differences,
  * both replicas usually refuse other passes until that pass ends. So a replica seldom receives the same
@@ -30,8 +30,8 @@ const BURST_MS = 250;
 const REST_MS_MAX = 1000;
 
 /**
- * The outcome of a pass. `agreed`: all differences were repaired, or a dry run succeeded; `unmended`: some
- * differences could not be repaired; `failed`: the pass was interrupted or refused; `busy`: one of the
+ * The outcome of a pass. `agreed`: all differences were repaired, or a dry run succeeded. `unmended`: some
+ * differences could not be repaired. `failed`: the pass was interrupted or refused. `busy`: one of the
  * replicas was busy.
  */
 export type PassEnd = "agreed" | "unmended" | "failed" | "busy";

@@ -13,7 +13,7 @@ import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 
-/** A batch ends once it has this many keys, but never within a cell. */
+/** A batch ends after this many keys, but never within a cell. */
 const BATCH_COUNT = 256;
 
 /** The limits of a batch of entries. */
@@ -21,20 +21,20 @@ const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
 
 /**
  * The pause between two searches for keys to delete. Why: a delete may have failed on a full disk, and a key
- * that expires while it is being deleted may leave a tombstone.
+ * that expires while being deleted may leave a tombstone.
  */
 const SEARCH_INTERVAL_MS = 1000;
 
 /**
- * A marker value that removes the record with which it is merged. The marker appears only in the write-ahead
- * log. Disk format: only append.
+ * A marker value that removes a record when merged with that record. The marker appears only in the
+ * write-ahead log. Disk format: only append.
  */
 const DROP = new Uint8Array([3]);
 
 /** A value that removes an entry of a strong keyspace. */
 const NOTHING = new Uint8Array();
 
-/** Whether the bytes remove the record with which they are merged. */
+/** Whether the bytes remove a record when merged with that record. */
 export function isDrop(bytes: Uint8Array): boolean {
   return bytes[0] === DROP[0];
 }

@@ -3,9 +3,10 @@
  * peer is told its span (HAZARD H12).
  *
  * The span ends before the oldest unfinished write that the peer has not acknowledged, and does not grow
- * while there are hints for the peer. Some missing writes are not recorded anywhere: writes whose hint was
- * dropped, writes in a keyspace without hints, writes that a wiped peer had acknowledged, and writes that
- * were sent before a crash and lost on the local disk. After such a loss, a new span begins.
+ * while there are hints for the peer. Some missing writes are not recorded anywhere. Such writes include
+ * writes whose hint was dropped, writes in a keyspace without hints, and writes that a wiped peer had
+ * acknowledged. Writes that were sent before a crash and lost on the local disk are not recorded either.
+ * After such a loss, a new span begins.
  *
  * Invariant: a reported span remains valid, even after either replica restarts, as long as the peer keeps its
  * data directory.

@@ -74,9 +74,7 @@ export class Completeness {
     /** The stamp up to which the local copies of a keyspace provably have all writes. */
     readonly provenOf: (keyspace: string) => Stamp;
     readonly outstanding: Outstanding;
-    /**
-     * Whether this replica is still fetching keys of a keyspace because they were lost or are newly assigned.
-     */
+    /** Whether this replica is still fetching lost or newly assigned keys of a keyspace. */
     readonly lacksKeysOf: (keyspace: Keyspace) => boolean;
   }) {
     const { selfId, epoch, peerIds, keyspaces } = options;
@@ -193,8 +191,8 @@ export class Completeness {
     let index = 0;
     for (const name in vector) {
       // While keys are being fetched, only writes coordinated by this process count as covered. Why: this
-      // replica stores each write that it coordinates, but other spans are valid only for the keys that were
-      // assigned to this replica when the spans were reported.
+      // replica stores each write that this process coordinates. Other spans are valid only for the keys that
+      // were assigned to this replica when the spans were reported.
       const isTrue = !lacksKeys || this.#isFromThisRun(name);
       if (isTrue && this.#covers(name, vector[name]!, proven)) covered.push(index);
       index++;
@@ -219,8 +217,8 @@ export class Completeness {
 
   /**
    * Adds versions that a client has written or read to the vector of its session, and removes entries whose
-   * writes are provably on all replicas. Why: the vector is stored with each later write of the session, so
-   * it should stay small.
+   * writes are provably on all replicas. Why: the vector is stored with each later write of the session, and
+   * should therefore stay small.
    */
   readonly addSeen = (vector: Vector, versions: Held): Vector => {
     let joined = vector;

@@ -2,8 +2,8 @@
  * For each origin, the spans of stamps in which this replica has all of the origin's writes to eventual
  * keyspaces.
  *
- * A span covers the writes with `after` < stamp <= `until`. The replica has all such writes that it should
- * store, or newer versions. A span remains valid as long as the data directory exists, except while the
+ * A span covers the writes with `after` < stamp <= `until`. The replica has all such writes to its assigned
+ * keys, or newer versions. A span remains valid as long as the data directory exists, except while the
  * replica fetches newly assigned keys.
  * @module
  */

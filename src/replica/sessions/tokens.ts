@@ -105,9 +105,9 @@ export function afterWrite(
   },
 ): CausalAnswer {
   if (causal === UNTOLD) return NO_TOKENS;
-  // A context includes all versions of an origin up to a stamp. So the context must not include this version
-  // if it would also include versions that the client has not seen: a sibling with the same origin, or a
-  // version of that origin that only the writer of a sibling had seen.
+  // A context includes all versions of an origin up to a stamp. So this version is left out if the context
+  // would then also include versions that the client has not seen. An unseen version is a sibling with the
+  // same origin, or a version of that origin that only the writer of a sibling had seen.
   const isAlone = beside.every(({ origin, seen }) =>
     origin !== version.origin && isSeenBy(version, seen?.[version.origin])
   );
@@ -164,7 +164,7 @@ function expiredMsOf({ expiredMs = 0 }: Session, versions: Held): Pick<Session, 
   return latestMs === 0 ? {} : { expiredMs: latestMs };
 }
 
-/** Shortens a vector so that it fits into a token. */
+/** Shortens a vector to fit into a token. */
 function cut(vector: Vector, shorten: (vector: Vector) => Vector): Vector {
   const kept = shorten(vector);
   if (kept !== vector) mark("causality: token cut to the latest entries");

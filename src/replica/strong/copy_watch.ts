@@ -4,9 +4,9 @@
  * (HAZARD H29).
  *
  * The state of a majority of voters counts as correct, even if the leader's state differs. A member is
- * excluded if its state differs or it has lost entries that it acknowledged. That member rejoins as a new
- * member with the same data directory, and copies the state from the others. Without a majority there is no
- * way to tell which copy is wrong, and no member is excluded.
+ * excluded if its state differs or its log has lost entries that the member acknowledged. That member rejoins
+ * as a new member with the same data directory, and copies the state from the others. Without a majority
+ * there is no way to tell which copy is wrong, and no member is excluded.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -117,7 +117,7 @@ export class CopyWatch {
     witness?.onContradiction(self, self, "the stored values do not match their hash");
   }
 
-  /** Excludes this member, because its log has lost entries that it had acknowledged. */
+  /** Excludes this member, because its log has lost entries that the member had acknowledged. */
   onEntriesLost(raft: Raft<Command>, lost: { readonly index: number; readonly last: number }): void {
     if (this.#options.identity.isDamaged) return;
     this.#options.logger.onEntriesLost(lost);

@@ -1,6 +1,6 @@
 /**
- * Bootstraps a Raft group: the first replica of a keyspace asks all other replicas whether they belong to a
- * group, and creates a group if none does. During a move the former replicas are asked too.
+ * Bootstraps a Raft group: the first replica of a keyspace creates a group if all other replicas answer that
+ * they belong to no group. During a move the former replicas are asked too.
  *
  * All of these replicas must answer. Why: if the first replica is new or has lost its data directory, a group
  * may already exist, and its members do not answer. Skipping a replica could therefore create a second group
@@ -42,8 +42,8 @@ export class Founding {
   next(others: ReadonlyMap<ReplicaId, MemberName | undefined>, nowMs: number): FoundingStep {
     if (this.isUnderWay) return { kind: "wait" };
     const names = [...others.values()].filter((name) => name !== undefined);
-    // The member names are compared too. Why: a replica that has lost its data directory since it answered is
-    // a different member.
+    // The member names are compared too. Why: a replica that has lost its data directory since answering is a
+    // different member.
     const areFree = [...others].every(([id, name]) => name !== undefined && this.#free.get(id) === name);
     if (areFree) return { kind: "found", names };
     if (nowMs - this.#askedMs < ASK_MS) return { kind: "wait" };

@@ -1,7 +1,7 @@
 /**
  * One strong keyspace on one replica: a member of the Raft group that orders the commands of clients.
  *
- * The first replica of the keyspace creates the group, after all others have answered that they have none. A
+ * The first replica of the keyspace creates the group, after all others have reported having no group. A
  * member belongs to one data directory. A replica that returns with another directory is a new member, which
  * copies the state and then replaces the old member (HAZARD H17).
  * @module
@@ -271,7 +271,7 @@ export class Group {
     this.#waits.addApplied(index, this.appliedIndex, then, waiting);
   }
 
-  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns false if that is impossible. */
+  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns false if none can start. */
   transfer(to: ReplicaId | undefined): boolean {
     const target = this.#raft?.log.membership.voters.find((voter) => replicaOf(voter) === to);
     if (to !== undefined && target === undefined) return false;
@@ -297,7 +297,7 @@ export class Group {
     });
   }
 
-  /** Creates the group if this is the first replica and all others have reported that they have no group. */
+  /** Creates the group if this replica is the first replica and all others have reported having no group. */
   #createGroup(): void {
     if (this.#core.selfId !== this.#replicas[0]) return;
     const names = new Map(this.#others.map((id) => [id, directoryOf(this.#options, id)]));

@@ -32,7 +32,8 @@ export class Groups {
   }) {
     const { core, clock, entropy, witness, acceptLoss, log } = options;
     this.#selfId = core.selfId;
-    // Former replicas keep their group too. Why: the group needs their votes until it has replaced them.
+    // Former replicas keep their group too. Why: the group needs their votes until those replicas are
+    // replaced.
     const held = [...options.keyspaces].filter((keyspace) =>
       keyspace.config.mode === "strong" &&
       (keyspace.isHeldBy(core.selfId) || keyspace.formerReplicas.includes(core.selfId) ||
@@ -96,7 +97,7 @@ export class Groups {
     for (const group of this.#groups.values()) group.endTurn();
   }
 
-  /** Tries to transfer the leadership of every group that this replica leads, because it is about to stop. */
+  /** Before this replica stops, tries to transfer the leadership of every group that the replica leads. */
   handOver(): void {
     for (const group of this.#groups.values()) group.transfer(undefined);
   }

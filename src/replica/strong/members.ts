@@ -1,4 +1,4 @@
-/** Changes the members of a group one step at a time, until they match the configuration. @module */
+/** Changes the members of a group one step at a time, until the members match the configuration. @module */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Withholds log entries and snapshots from members whose quartet version is too old to understand them.
- * During a rolling upgrade, each member receives this content once it has been upgraded.
+ * During a rolling upgrade, each member receives this content after being upgraded.
  * @module
  */
 import { mark } from "../../base/mark.ts";

@@ -9,7 +9,7 @@ export interface Sent {
   readonly to: ReplicaId;
   readonly round: number;
   readonly atMs: number;
-  /** The leader that this replica knew when it forwarded the request. */
+  /** The leader that this replica knew when forwarding the request. */
   readonly leader: ReplicaId | undefined;
 }
 

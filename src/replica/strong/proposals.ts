@@ -49,7 +49,8 @@ export class Proposals {
   }
 
   /**
-   * Adds `then` as a listener if the same write is already pending in the same term. Returns whether it was.
+   * Adds `then` as a listener if the same write is already pending in the same term. Returns whether the
+   * write was pending.
    */
   join(term: number, proposal: Proposal, then: Listener): boolean {
     const name = nameOf(proposal);
@@ -141,7 +142,7 @@ export class GroupWaits {
     this.endReads([...this.#reads.keys()], { isRead: false });
   }
 
-  /** Runs `then` when the entry at `index` is applied, or at once if it is already applied. */
+  /** Runs `then` when the entry at `index` is applied, or at once if the entry is already applied. */
   addApplied(index: number, appliedIndex: number, then: () => void, waiting: Waiting): void {
     const wait = { index, then };
     waiting.stopWaiting = () => void this.#applied.delete(wait);

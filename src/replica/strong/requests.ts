@@ -287,7 +287,7 @@ export class StrongRequests {
     this.#attempt(pending);
   }
 
-  /** Answers a get or scan from the local state, once it includes the entries that the session has seen. */
+  /** Answers a get or scan from the local state, once the state has the entries that the session has seen. */
   #answerLocally(pending: Pending, group: Group, seen: number): void {
     pending.isLocal = true;
     group.onceApplied(seen, () => {

@@ -89,7 +89,9 @@ export class AppliedState {
      * applies while a member is catching up.
      */
     readonly keptBytesMax: number;
-    /** Whether a member may need the entries after a snapshot that it is receiving or has received. */
+    /**
+     * Whether a member that is receiving or has received a snapshot may need the entries after the snapshot.
+     */
     readonly isCatchingUp: () => boolean;
     /** Called when changes are on disk. The log may drop the entries up to `keptFrom`. */
     readonly onStored: (keptFrom: number) => void;
@@ -224,8 +226,8 @@ export class AppliedState {
   }
 
   /**
-   * Stores the changes. `done` runs when they are on disk, or as soon as a full disk or an incoming snapshot
-   * prevents the write.
+   * Stores the changes. `done` runs when the changes are on disk, or as soon as a full disk or an incoming
+   * snapshot prevents the write.
    */
   storeNow(done: () => void = () => {}): void {
     if (this.#isIncomplete || this.#again !== undefined) return done();

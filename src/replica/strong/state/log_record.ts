@@ -27,15 +27,15 @@ export const JSON_BYTES_PER_UNIT_MAX = 6;
 /** An upper bound for the stored size of a delete without its key. */
 const STORE_KEY_BYTES = 64;
 
-/** Entries as they are stored, with the term of the entry before them. */
+/** Entries in their stored form, with the term of the preceding entry. */
 export interface LogRecord {
   readonly previousTerm: number;
   readonly entries: readonly Entry<Command>[];
 }
 
 /**
- * An upper bound for the stored size of an entry and of the changes that it makes. Why: computing the exact
- * size is too slow.
+ * An upper bound for the stored size of an entry and of the changes that the entry makes. Why: computing the
+ * exact size is too slow.
  */
 export function entryBytes({ command }: Entry<Command>): number {
   if (command?.op === "expire") {
@@ -65,7 +65,7 @@ function textChars(transaction: Transaction): number {
   return chars;
 }
 
-/** Buffer in which small records are encoded before they are copied. */
+/** Buffer in which small records are encoded before being copied. */
 const SCRATCH = new Uint8Array(256 * 1024);
 
 /** Encodes entries. */

@@ -33,7 +33,7 @@ export class LogStamps {
   }
 }
 
-/** The local wall clock; undefined if it is too far ahead of the other replicas (HAZARD H9). */
+/** The local wall clock; undefined if that clock is too far ahead of the other replicas (HAZARD H9). */
 export function trustedWallMs(
   { config, peers, queue }: Pick<Core, "config" | "peers" | "queue">,
 ): number | undefined {

@@ -1,7 +1,9 @@
 /**
- * Tracks the registered clients of a strong keyspace and the outcomes of their writes, so that a repeated
- * write gets the stored outcome and is not applied again (Raft thesis, 6.3). Clients and outcomes are part of
- * the state machine: only the log decides when a client is forgotten, never a clock (HAZARD H19).
+ * Tracks the registered clients of a strong keyspace and the outcomes of their writes. A repeated write gets
+ * the stored outcome and is not applied again (Raft thesis, 6.3).
+ *
+ * Clients and outcomes are part of the state machine: only the log decides when a client is forgotten, never
+ * a clock (HAZARD H19).
  * @module
  */
 import { mark } from "../../../base/mark.ts";

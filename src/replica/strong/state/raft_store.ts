@@ -9,9 +9,9 @@
  * "c" client                       a client with exactly-once writes (JSON)
  * "o" client 00 sequence           the outcome of one write by that client (JSON)
  * ```
- * Values are stored like those of any keyspace. Except while a snapshot is stored, they change atomically
- * with "a", so a restart continues after the applied index. "a" also holds the number of values and their
- * hash, if known.
+ * Values are stored like those of any keyspace. Except while a snapshot is stored, the values change
+ * atomically with "a", so a restart continues after the applied index. "a" also holds the number of values
+ * and their hash, if known.
  * @module
  */
 import { type ByteString, decodeText, encodeText, utf8ByteString } from "../../../base/bytes.ts";
@@ -44,7 +44,7 @@ export interface MemberRecord extends HardState {
   readonly group: string;
   /** Identifies the last forced recovery: later ones have greater numbers. Absent before the first. */
   readonly generation?: number;
-  /** The number of times that this data directory's member was replaced; absent if it never was. */
+  /** The number of times that this data directory's member was replaced; absent if the number is 0. */
   readonly life?: number;
   /** Set if the member's data is corrupt or lacks acknowledged entries. Such a member is excluded. */
   readonly isDamaged?: true;

@@ -42,7 +42,7 @@ export class SnapshotSender {
   readonly #bytesMax: number;
   readonly #outgoing = new Map<MemberName, Outgoing>();
   #lastId = 0;
-  /** The time when a member last completed a snapshot, or reported that it needs none. */
+  /** The time when a member last completed a snapshot, or reported needing no snapshot. */
   #endedMs = -Infinity;
 
   constructor(options: {

@@ -55,13 +55,13 @@ export class StateMachine {
     this.#history = history;
   }
 
-  /** The number of keys; undefined while they are being counted after startup. */
+  /** The number of keys; undefined while the keys are being counted after startup. */
   get size(): number | undefined {
     return this.#values.totals?.count;
   }
 
   /**
-   * The hash of the state; undefined while it is being computed after startup. Equal states have equal
+   * The hash of the state; undefined while the hash is being computed after startup. Equal states have equal
    * hashes, regardless of their history.
    */
   get hash(): number | undefined {
@@ -78,7 +78,7 @@ export class StateMachine {
     return slot && this.#values.get(slot);
   }
 
-  /** A page of the values, in the form in which they are stored. */
+  /** A page of the values, in their stored form. */
   scan(range: EntryRange): EntryPage {
     return this.#values.scan(range);
   }
@@ -112,7 +112,7 @@ export class StateMachine {
     return { values: this.#values.takeChanges(), ...this.#clients.takeChanges() };
   }
 
-  /** Releases the changes that `takeChanges` last returned, now that they are on disk. */
+  /** Releases the changes that `takeChanges` last returned, now that the changes are on disk. */
   onStored(): void {
     this.#values.onStored();
   }

@@ -69,7 +69,7 @@ export function evaluate(command: TransactionCommand, origin: Origin, get: Get):
   return { outcome: { kind: "transacted", succeeded, ...version, results }, writes };
 }
 
-/** An upper bound for the stored size of the transaction's results if it is applied now. */
+/** An upper bound for the stored size of the transaction's results if the transaction is applied now. */
 export function resultBytesMax(transaction: TransactionCommand, get: Get): number {
   if (transaction.once === undefined) return 0;
   const operations = [...transaction.then, ...transaction.else];

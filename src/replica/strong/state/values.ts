@@ -1,6 +1,7 @@
 /**
- * The values of a strong keyspace at the applied index. Changes stay in memory until they are on disk; other
- * values are read from the store, and then cached unless they are large.
+ * The values of a strong keyspace at the applied index. Changes stay in memory until written to disk.
+ *
+ * Other values are read from the store and then cached. Large values are not cached.
  *
  * ```
  * get ─▶ slot ─▶ changed ─▶ being stored ─▶ store
@@ -57,7 +58,7 @@ const SLOTS_MAX = 32_768;
 /** The maximum length of a value that a slot keeps. */
 const KEPT_CHARS_MAX = 1024;
 
-/** The limits of one page of the startup check. Why: the replica is blocked while it reads a page. */
+/** The limits of one page of the startup check. Why: reading a page blocks the replica. */
 const CHECK_PAGE = { countMax: 512, bytesMax: 128 * 1024, passedMax: 2048 };
 
 /** All values of one keyspace. */
@@ -97,8 +98,8 @@ export class StateValues {
   }
 
   /**
-   * Checks the next page of stored values. After the last page, corrects the totals, and returns true if they
-   * were wrong.
+   * Checks the next page of stored values. After the last page, corrects the totals, and returns true if the
+   * totals were wrong.
    */
   checkNext(): boolean {
     const check = this.#check;
@@ -219,7 +220,7 @@ export class StateValues {
     return this.#storing;
   }
 
-  /** Releases the changes that `takeChanges` last returned, now that they are on disk. */
+  /** Releases the changes that `takeChanges` last returned, now that the changes are on disk. */
   onStored(): void {
     this.#storing = new Map();
   }
@@ -269,7 +270,7 @@ function firstOf(
   return end < 0 ? { entries, more } : { entries: entries.slice(0, end), more: true };
 }
 
-/** Keeps a value in memory unless it is large. */
+/** Keeps a value in memory unless the value is large. */
 function keep(slot: KeySlot, held: HashedValue | undefined): void {
   slot.isRead = held === undefined || held.value.length <= KEPT_CHARS_MAX;
   slot.held = slot.isRead ? held : undefined;
