@@ -18,7 +18,7 @@ export class GroupWatch<C> implements RaftWitness<C> {
   readonly #onWrong: (sentence: string) => void;
   readonly #onEntry: (entry: Entry<C>) => void;
   readonly #leaders = new Map<number, MemberName>();
-  /** Committed entries as they were first reported, each with the term of the member that reported it. */
+  /** Committed entries as first reported, each with the term of the reporting member. */
   readonly #committed = new Map<number, { readonly entry: Entry<C>; readonly term: number }>();
   #lastCommitted = 0;
   /** The last compared index of each log. A restarted member has a new log. */

@@ -23,7 +23,7 @@ export interface Finding {
   readonly sentence: string;
   readonly operations: readonly Operation[];
   readonly keyspace?: string;
-  /** The history that contains the violation. Set when it may differ from the keyspace's final history. */
+  /** The history with the violation. Set when that history may differ from the keyspace's final history. */
   readonly history?: History;
 }
 

@@ -119,8 +119,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts all replicas, and waits until they are ready and connected. Throws an error if startup takes more
-   * than ten simulated seconds, and `TypeError` for invalid options.
+   * Starts all replicas, and waits until every replica is ready and connected. Throws an error if startup
+   * takes more than ten simulated seconds, and `TypeError` for invalid options.
    */
   static async start(options: SimClusterOptions = {}): Promise<SimCluster> {
     requireFields("SimCluster.start", options, START_FIELDS);

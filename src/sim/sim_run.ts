@@ -191,7 +191,7 @@ export class SimRun {
         keyspace,
         operations: operations.map((operation) => this.#withLive(operation, placed)),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
-        // expect read and write quorums to overlap where they did not.
+        // expect an overlap between read and write quorums that did not overlap.
         copies: this.#copies.get(keyspace)!,
         replicas: this.replicas.map(({ id }) => id),
         diskLosses: this.nemesis.diskLosses,
@@ -222,7 +222,7 @@ export class SimRun {
     const isSpread = placed.config.coordination === "spread" ||
       mustForward(operation.op === "get" ? "get" : "put") && !holders.includes(operation.coordinator);
     // A possibly stale answer that arrives before the timeout usually means that the coordinator has heard
-    // from every replica that it can reach.
+    // from every reachable replica.
     const mustHearAll = operation.maybeStale === true &&
       operation.endedMs - operation.invokedMs < requestTimeoutMs;
     const live = this.disturbances.liveFor(operation, {

@@ -17,9 +17,9 @@
  *   in replay.
  * - Reads must not show data that a crash can still lose (H2). So the memtable changes only after the sync.
  * - Corruption can look like an incomplete write at the end of the log (H3): see `recovery.ts`. An idle log
- *   is sealed with a frame without writes, which proves that the frame before it was synced.
+ *   is sealed with a frame without writes, which proves that the previous frame was synced.
  * - Recovery may read data that is only in the page cache (H5). So `open` writes the entries that are only in
- *   the log to a table before it returns. A failed sync is never retried. Instead, the engine stops.
+ *   the log to a table before returning. A failed sync is never retried. Instead, the engine stops.
  * - Derived data must match the entries. So both change together, here and in replay, and a table contains
  *   both as of the same moment.
  * - A full disk usually does not stop the engine: writes get `disk_full`, and `tick` checks whether there is
@@ -384,7 +384,7 @@ export class Engine implements Store {
   #answer(batch: readonly Pending[], results: readonly StoreResult[]): void {
     // Failed background work may have halted the engine during this commit.
     if (this.#state === "halted") return;
-    // The flag is cleared before the callbacks. Why: `Store.isCommitting` must be false while they run.
+    // The flag is cleared first. Why: `Store.isCommitting` must be false while the callbacks run.
     this.#isCommitting = false;
     for (let i = 0; i < batch.length; i++) batch[i]!.done(results[i]!);
   }
@@ -404,8 +404,8 @@ export class Engine implements Store {
   }
 
   /**
-   * Creates the next segment, unless it exists, and records it in the manifest. Returns false if the disk is
-   * full, or was full during a recent attempt.
+   * Creates the next segment if necessary, and records the segment in the manifest. Returns false if the disk
+   * is full, or was full during a recent attempt.
    */
   async #prepare(): Promise<boolean> {
     if (!this.#mayPrepare) {
@@ -456,8 +456,8 @@ export class Engine implements Store {
   }
 
   /**
-   * Appends a frame without writes, which proves that the frame before it was synced. Without this proof a
-   * flipped bit in the last frame with writes could look like an incomplete write, and recovery would drop
+   * Appends a frame without writes, which proves that the previous frame was synced. Without this proof a
+   * flipped bit in the last frame with writes could look like an incomplete write. Recovery would then drop
    * acknowledged writes (HAZARD H3).
    */
   async #sealIdleLog(): Promise<void> {

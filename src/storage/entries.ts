@@ -51,7 +51,7 @@ export class Entries implements StoreView {
   readonly #merge: Merge;
   #derive: Derivation | undefined;
   /**
-   * The derived entries as they were last saved. Why: reading all of them again at each flush would take too
+   * The derived entries as last saved. Why: reading all derived entries again at each flush would take too
    * long.
    */
   #savedDerived: ReadonlyMap<ByteString, Uint8Array> | undefined;
@@ -133,7 +133,7 @@ export class Entries implements StoreView {
     const { begin, end, passedMax = Infinity } = range;
     const cursor = this.from(this.#gaps.skip(begin));
     let passed = 0;
-    // Stops one key before the limit. Why: `readPage` ends the page at the last key that it may skip.
+    // Stops one key before the limit. Why: `readPage` ends the page at the last key that may be skipped.
     while (
       passed < passedMax - 1 && cursor.key !== undefined && cursor.key < end && cursor.value === DELETED
     ) {

@@ -9,7 +9,7 @@ export const FILE_HEADER_BYTES = 8;
 
 /**
  * The only format version that this build reads and writes. A new version also needs a new manifest format,
- * so that earlier builds refuse the directory before they read its tables.
+ * so that earlier builds refuse the directory before reading its tables.
  */
 const FORMAT = 1;
 

@@ -102,7 +102,7 @@ export async function openIdentity(
  * Returns the owner that the identity files name, or undefined if the directory is unused. `names` lists the
  * files in the directory.
  *
- * Throws `DirectoryError` if the owner is not `who`, and `CorruptionError` if no copy of the identity is
+ * Throws `DirectoryError` if the owner is not `who`. Throws `CorruptionError` if no copy of the identity is
  * valid, if valid copies differ, or if the directory has a store but no identity.
  */
 export function checkOwner(

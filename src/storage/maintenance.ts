@@ -88,7 +88,7 @@ export interface MaintenanceCounters {
 /** Cached values that are computed from the tables. Why: most commits need these values. */
 interface Outlook {
   readonly levels: Levels;
-  /** The memtable is flushed when it replaces or removes more than this many bytes of older values. */
+  /** The memtable is flushed when its entries replace or remove more than this many bytes of older values. */
   readonly hiddenBytesMax: number;
   readonly isJobDue: boolean;
 }
@@ -128,7 +128,7 @@ export class Maintenance {
   readonly #obsolete: Table[] = [];
   /** The names of unfinished tables that could not be removed because the disk was full. */
   readonly #left: string[] = [];
-  /** Wakes the callers of `room`, so that they check again when a background task ends. */
+  /** Callbacks that wake the callers of `room` for another check when a background task ends. */
   #waiting: (() => void)[] = [];
 
   constructor(options: MaintenanceOptions) {
@@ -256,7 +256,7 @@ export class Maintenance {
     this.#wake();
   }
 
-  /** Cancels all background tasks, and resolves when they have ended. */
+  /** Cancels all background tasks, and resolves when the tasks have ended. */
   async close(): Promise<void> {
     this.stop();
     await this.#flushing;

@@ -47,7 +47,7 @@ export interface Manifest {
   readonly checkpoint?: number;
 }
 
-/** Reads the manifest of a directory; undefined if it has none. */
+/** Reads the manifest of a directory; undefined if the directory has no manifest. */
 export async function readManifest(disk: Disk, names: readonly string[]): Promise<Manifest | undefined> {
   if (!names.includes(MANIFEST)) return undefined;
   const result = await readSealed(disk, MANIFEST, "manifest", FORMAT);

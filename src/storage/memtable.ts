@@ -1,4 +1,4 @@
-/** The memtable: the newest entries, in memory, until they are written to a table. @module */
+/** The memtable: holds the newest entries in memory until the entries are written to a table. @module */
 import type { ByteString } from "../base/bytes.ts";
 import type { Cursor } from "./cursor.ts";
 import { DELETED } from "./deleted.ts";
@@ -10,7 +10,7 @@ import { type KeyCursor, SortedKeys } from "./sorted_keys.ts";
  */
 export const ENTRY_MEMORY_BYTES = 300;
 
-/** Keys are sorted when this many new ones are waiting, or when they are read in order. */
+/** Keys are sorted when this many new keys are waiting, or when the keys are read in order. */
 const UNSORTED_MAX = 1024;
 
 /** The entry of one key. Why: with one object per key, an overwrite needs only one lookup. */
@@ -20,7 +20,7 @@ export interface Slot {
   readonly value: Uint8Array;
   /** True only if the key has no older entry. Removing such a key needs no `DELETED` marker. */
   readonly isNew: boolean;
-  /** Whether the key was written again after it was added. */
+  /** Whether the key was written again after being added. */
   readonly isRewritten: boolean;
 }
 

@@ -1,9 +1,9 @@
 /**
  * The entries of a store at one point in time, which can be read in pages while writes continue.
  *
- * A snapshot keeps the memtables and tables that existed when it was taken. Of these, only the current
- * memtable still changes. The snapshot saves the old value of each key that changes in that memtable, which
- * takes at most about as much memory as one memtable.
+ * A snapshot keeps the memtables and tables that existed when the snapshot was taken. Of these, only the
+ * current memtable still changes. The snapshot saves the old value of each key that changes in that memtable.
+ * The saved values take at most about as much memory as one memtable.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";

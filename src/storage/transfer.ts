@@ -49,7 +49,7 @@ export async function readAll(
   return readPart(file, offset, Math.min(bytesMax, Math.max(0, await file.size() - offset)));
 }
 
-/** Removes a file. Returns false if it does not exist. */
+/** Removes a file. Returns false if the file does not exist. */
 export async function removeIfThere(disk: Disk, name: string): Promise<boolean> {
   if (!(await disk.list()).includes(name)) return false;
   await disk.remove(name);

@@ -1,11 +1,11 @@
 /**
- * The handshake: each side checks the other's hello and, if there is a secret, its proof that it knows the
- * secret (HAZARD H23). The functions are pure: the caller passes in nonces and the keyed hash.
+ * The handshake: each side checks the other's hello and, if there is a secret, the other's proof of knowing
+ * the secret (HAZARD H23). The functions are pure: the caller passes in nonces and the keyed hash.
  *
- * The proof is HMAC-SHA256(secret, text) in hex; the text is the JSON of `["quartet", protocol, prover, role,
+ * The proof is HMAC-SHA256(secret, text) in hex. The text is the JSON of `["quartet", protocol, prover, role,
  * cluster, listener id, dialler id, listener nonce, dialler nonce]`. The nonces prevent replay. Prover and
- * role prevent the use of a proof by the other side or in another role. The ids and the cluster prevent its
- * use between other replicas or in another cluster.
+ * role prevent the use of a proof by the other side or in another role. The ids and the cluster prevent the
+ * use of a proof between other replicas or in another cluster.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -31,7 +31,7 @@ import type {
 /** A hash function keyed with the cluster's secret. Returns the hash of a string in hex. */
 export type Hmac = (text: string) => string;
 
-/** The identity of this replica in a handshake, and the settings that it checks the other side against. */
+/** The identity of this replica in a handshake, and the settings against which the other side is checked. */
 export interface Self {
   readonly id: ReplicaId;
   readonly cluster: string;
@@ -40,7 +40,9 @@ export interface Self {
   /** Whether the configuration comes from the environment instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly memberIds: ReadonlySet<ReplicaId>;
-  /** Returns the fields that identify this process. Why: they change when a peer rejects this replica. */
+  /**
+   * Returns the fields that identify this process. Why: the fields change when a peer rejects this replica.
+   */
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */
   readonly hmac?: Hmac;
@@ -225,7 +227,7 @@ function versionProblem(
   };
 }
 
-/** Checks the welcome that this replica received from a peer that it dialled. */
+/** Checks the welcome that this replica received after dialling a peer. */
 export function peerWelcomeProblem(
   self: Self,
   server: ServerHello,

@@ -60,13 +60,13 @@ export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly epoch: string;
   /** 32 hex digits, drawn at random for this connection. */
   readonly nonce: string;
-  /** Whether the other side must prove that it knows the secret. */
+  /** Whether the other side must prove knowledge of the secret. */
   readonly auth: boolean;
   /** Limit on the bytes of one line. */
   readonly line_bytes_max: number;
 }
 
-/** The first line that a replica sends after it has dialled a peer. */
+/** The first line that a replica sends after dialling a peer. */
 export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly role: "peer";
   readonly cluster: string;
@@ -85,7 +85,7 @@ export interface ClientHello {
   readonly proof?: string;
 }
 
-/** The server's answer to a hello that it accepts. */
+/** The server's answer to an accepted hello. */
 export interface Welcome {
   readonly proof?: string;
   /** The settings that all members must share; present for peers. */
@@ -196,7 +196,7 @@ function parseClaim({ run_id, address, uptime_ms }: Fields): Result<ProcessClaim
   return ok(present({ run_id, address, uptime_ms }));
 }
 
-/** Parses a welcome from JSON; undefined if it is malformed. */
+/** Parses a welcome from JSON; undefined if the JSON is malformed. */
 export function parseWelcome(input: unknown): Welcome | undefined {
   if (!isFields(input) || !isFields(input.welcome)) return undefined;
   const { proof, digest } = input.welcome;

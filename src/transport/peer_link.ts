@@ -42,13 +42,13 @@ export interface LinkContext {
   /** Calls `wake` once after `delayMs`. The returned function cancels the call. */
   after(delayMs: number, wake: () => void): () => void;
   onState(member: Member, state: "up" | "down", version?: number): void;
-  /** Called when bytes arrive from the peer, or when it closes the connection. */
+  /** Called when bytes arrive from the peer, or when the peer closes the connection. */
   onHeard(id: ReplicaId): void;
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   onSkipped(from: ReplicaId, count: number): void;
-  /** Called when the peer rejects this process, because it has accepted another process with the same id. */
+  /** Called when the peer rejects this process after accepting another process with the same id. */
   onRejected(reason: string): void;
-  /** The peer, if it is connected to this replica, and the approximate time at which it last sent bytes. */
+  /** The peer, if connected to this replica, and the approximate time at which the peer last sent bytes. */
   callerOf(member: Member): (Caller & { readonly heardMs: number }) | undefined;
   /** Sets a warning for the operator, or clears it if `text` is undefined. */
   onWarning(name: string, text: string | undefined): void;
@@ -61,8 +61,8 @@ const REDIAL_MIN_MS = 20;
 /** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
 const SILENCE_MIN_MS = 500;
 /**
- * At most this much of the time between two sweeps counts as silence. Why: while this process is suspended,
- * it cannot receive anything from its peers.
+ * At most this much of the time between two sweeps counts as silence. Why: a suspended process cannot receive
+ * anything from its peers.
  */
 const SWEEP_MAX_MS = 400;
 const READ_BYTES_MAX = 64 * 1024;
@@ -93,7 +93,7 @@ export class PeerLink {
   #lastReason = "";
   /** The time of the first failure since the link was last up; undefined if there was no failure. */
   #failingSinceMs: number | undefined;
-  /** The hello that the last dial received, if it came from the expected peer. */
+  /** The hello that the last dial received, if the hello came from the expected peer. */
   #server: ServerHello | undefined;
 
   constructor(member: Member, context: LinkContext) {
@@ -220,7 +220,7 @@ export class PeerLink {
     this.#wake();
   }
 
-  /** Dials the peer's address once. Returns the hello of the replica that answers, if it is the peer. */
+  /** Dials the peer's address once. Returns the answering replica's hello, if that replica is the peer. */
   async #callBack(): Promise<ServerHello | undefined> {
     const { self } = this.#context;
     const timeoutMs = this.#callBackTimeoutMs;
@@ -272,7 +272,7 @@ export class PeerLink {
     return Math.min(CALL_BACK_MS_MAX, this.#dialTimeoutMs / 2);
   }
 
-  /** Dials once, and serves the connection until it ends. Returns the reason why it ended. */
+  /** Dials once, and serves the connection to its end. Returns the reason why the connection ended. */
   async #connectAndServe(): Promise<string> {
     const timeoutMs = this.#dialTimeoutMs;
     this.#server = undefined;
@@ -313,7 +313,7 @@ export class PeerLink {
     if (problem !== undefined) return `${problem.code}: ${problem.message}`;
     this.#server = server.value;
     const nonce = this.#context.drawNonce();
-    // Extends the deadline. Why: the peer may dial this replica's address before it answers.
+    // Extends the deadline. Why: the peer may dial this replica's address before answering.
     this.#deadlineMs = this.#context.nowMs() + this.#dialTimeoutMs + this.#callBackTimeoutMs;
     channel.outbox.pushLine(encodeHello(peerHello(self, server.value, nonce)));
     channel.flush();

@@ -213,8 +213,8 @@ export class TcpTransport {
   }
 
   /**
-   * Queues a message, or drops it if it cannot be sent. Responses use the inbound connection from the peer,
-   * and other messages use the outgoing link.
+   * Queues a message. A message that cannot be sent is dropped. Responses use the inbound connection from the
+   * peer, and other messages use the outgoing link.
    */
   send(envelope: Envelope): void {
     const { message } = envelope;
@@ -328,8 +328,8 @@ export class TcpTransport {
   }
 
   /**
-   * Refuses a connection without reading. Why: a socket without a pending read is released as soon as it
-   * closes.
+   * Refuses a connection without reading. Why: closing a socket without a pending read releases the socket at
+   * once.
    */
   #turnAway(socket: Deno.TcpConn): void {
     this.counters.refused++;

@@ -60,7 +60,7 @@ export interface TransportLog {
 
 /** Event counters since startup, which the replica's status reports. */
 export interface TransportCounters {
-  /** Messages not sent because the peer was down or too slow, or because they exceeded `line_bytes_max`. */
+  /** Messages that exceeded `line_bytes_max`, or were not sent because the peer was down or too slow. */
   dropped: number;
   /** Messages from peers that this version could not parse. */
   skipped: number;

@@ -21,7 +21,7 @@ export class WarningLog {
     this.#nowMs = nowMs;
   }
 
-  /** Logs the warning, unless it or `WARNINGS_MAX` others were logged recently. */
+  /** Logs the warning, unless the same warning or `WARNINGS_MAX` others were logged recently. */
   warn(text: string, fields: Readonly<Record<string, string>>): void {
     const nowMs = this.#nowMs();
     const warning = `${text} ${fields.reason}`;

@@ -37,7 +37,7 @@ const HEADER_BYTES = 2;
 const FIRST_STAMP = HEADER_BYTES + 1;
 const FIRST_ORIGIN = FIRST_STAMP + 8;
 
-/** Buffer in which small records are encoded before they are copied. */
+/** Buffer in which small records are encoded before being copied. */
 const SCRATCH = new Uint8Array(16 * 1024);
 const SCRATCH_VIEW = new DataView(SCRATCH.buffer);
 
@@ -156,8 +156,8 @@ function originAt(bytes: Uint8Array, at: number): Origin {
   }
   const own = bytes.slice(at, at + 1 + bytes[at]!);
   const text = String.fromCharCode(...own.subarray(1));
-  // An incomplete origin, as at the end of a truncated record, is not cached. Why: it would match every
-  // origin of the same length that begins with these bytes.
+  // An incomplete origin, as at the end of a truncated record, is not cached. Why: the cache entry would
+  // match every origin of the same length that begins with these bytes.
   if (own.length === 1 + own[0]!) origins[originIndex++ % ORIGINS_MAX] = { text, bytes: own };
   return text;
 }

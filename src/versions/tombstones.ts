@@ -13,7 +13,8 @@ function removableFrom({ stamp, expires }: Version): Stamp {
 }
 
 /**
- * The earliest stamp at which a tombstone in the record can be removed; undefined if it has no tombstones.
+ * The earliest stamp at which a tombstone in the record can be removed; undefined if the record has no
+ * tombstones.
  */
 export function oldestTombstone(record: Uint8Array): Stamp | undefined {
   // A fast path: most records have one version, and this function runs for every write.

@@ -25,8 +25,8 @@ export interface Version {
   readonly value?: string;
   /**
    * The earlier writes of this key that the writer had seen. Only this field decides whether a version
-   * descends from another. The vector is transitive unless entries were dropped (`clockEntriesMax`): if it
-   * covers a version, it also covers that version's `seen`.
+   * descends from another. The vector is transitive unless entries were dropped (`clockEntriesMax`): a vector
+   * that covers a version also covers that version's `seen`.
    */
   readonly seen?: Vector;
   /**
@@ -35,11 +35,12 @@ export interface Version {
    */
   readonly deps?: Vector;
   /**
-   * The wall-clock time in milliseconds at which the value expires; absent if it never does. In eventual
-   * keyspaces, an expired version counts as a delete, and keeps this field after its value is removed.
+   * The wall-clock time in milliseconds at which the value expires; absent if the value never expires. In
+   * eventual keyspaces, an expired version counts as a delete, and keeps this field after its value is
+   * removed.
    */
   readonly expires?: number;
-  /** Fields of the stored record that this build does not recognise. They are preserved unchanged. */
+  /** Fields of the stored record that this build does not recognise. These fields are preserved unchanged. */
   readonly extra?: ByteString;
 }
 
@@ -112,7 +113,8 @@ export function contextOf(versions: readonly Version[]): Vector {
 const VECTOR_ENTRIES_MAX = 1024;
 
 /**
- * Parses a vector from untrusted JSON; undefined if it is invalid. `isName` checks the names of its entries.
+ * Parses a vector from untrusted JSON; undefined if the vector is invalid. `isName` checks the names of the
+ * vector's entries.
  */
 export function parseVector(value: unknown, isName: (name: unknown) => boolean): Vector | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
@@ -137,8 +139,8 @@ function isExtra(value: unknown): value is ByteString {
 }
 
 /**
- * Parses a version from untrusted JSON; undefined if it is invalid, for example because of a lone surrogate
- * (HAZARD H25).
+ * Parses a version from untrusted JSON; undefined if the version is invalid, for example because of a lone
+ * surrogate (HAZARD H25).
  */
 export function parseVersion(input: unknown): Version | undefined {
   if (typeof input !== "object" || input === null) return undefined;

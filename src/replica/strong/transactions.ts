@@ -10,7 +10,7 @@ import type { StrongAsked } from "./asked.ts";
 /** The maximum size of the result of an increment, in bytes. */
 const COUNTER_ROOM = 256;
 
-/** The reason why a transaction is invalid; undefined if it is valid. */
+/** The reason why a transaction is invalid; undefined for a valid transaction. */
 export function transactionProblem(
   keyspace: Keyspace,
   transaction: Transaction,

@@ -14,7 +14,7 @@ import type { KeyspaceLeaves } from "../merkle/leaves.ts";
 import { encodeCollect } from "./collect_record.ts";
 import type { ComparedSpace } from "./proof.ts";
 
-/** A batch of removals ends when it exceeds this size. */
+/** The size above which a batch of removals ends. */
 const BATCH_BYTES_MAX = 16 * 1024;
 
 /** The approximate size of a removal in the write-ahead log, without its key. */

@@ -1,15 +1,18 @@
 /**
- * Runs tombstone collection on one replica: makes promises while all members are live, receives the promises
- * of its peers, computes the floor of each keyspace, and removes the tombstones up to that floor.
- * `replica/tombstones/proof.ts` defines promises and floors.
+ * Runs tombstone collection on one replica. `replica/tombstones/proof.ts` defines promises and floors.
+ *
+ * The replica makes promises while all members are live, and receives the promises of its peers. The replica
+ * then computes the floor of each keyspace, and removes the tombstones up to that floor.
  *
  * A new data directory may replace a directory that took part in a proof. Unless the cluster is new, the
- * replica then rejects writes to keyspaces with tombstone collection until it knows the promises of all other
- * replicas of these keyspaces. Why: an old hint could bring back a deleted value. The replica then adopts the
- * greatest known promise, and only afterwards do its answers count towards consistency levels.
+ * replica then rejects writes to keyspaces with tombstone collection. Why: an old hint could bring back a
+ * deleted value. Writes are rejected until the promises of all other replicas of these keyspaces are known.
+ * The replica then adopts the greatest known promise, and only afterwards do its answers count towards
+ * consistency levels.
  *
  * A replica that was not a member while others collected tombstones is *left out*: its promise is below a
- * floor, so its answers do not count towards any consistency level, and no peer runs anti-entropy with it.
+ * floor. The answers of such a replica do not count towards any consistency level, and no peer runs
+ * anti-entropy with that replica.
  * @module
  */
 import { mark } from "../../base/mark.ts";

@@ -1,9 +1,9 @@
 /**
- * The promise of this replica, and the floors up to which it may remove tombstones.
+ * The promise of this replica, and the floors up to which the replica may remove tombstones.
  *
  * The promise is a stamp: the replica assigns only greater stamps. In keyspaces that collect tombstones, the
- * replica accepts versions up to the promise only through anti-entropy, or while it fetches missing keys
- * (`replica/repair/filling.ts`). The promise is on disk before it is reported, and a floor is on disk before
+ * replica accepts versions up to the promise only through anti-entropy, or while fetching missing keys
+ * (`replica/repair/filling.ts`). The promise is on disk before being reported. A floor is on disk before
  * tombstones up to that floor are removed (HAZARD H14).
  * @module
  */
@@ -171,13 +171,13 @@ export class Promises {
     const floor = collectsTombstones(keyspace.config) ? this.floorOf(keyspace.name) : limit;
     const isKnown = versions.every(({ stamp }) => stamp > limit || stamp <= floor);
     if (fresh.length > 0 && isKnown) return { kind: "store", versions: fresh };
-    // A put must not be acknowledged if it is not stored.
+    // A put that is not stored must not be acknowledged.
     if (isKnown && cause !== "put") {
       mark("promises: late version already known");
       return { kind: "known" };
     }
     // The write is refused instead of getting a new stamp. Why: some replicas may have stored the write with
-    // the old stamp, so it would be applied twice.
+    // the old stamp, so the write would be applied twice.
     mark("promises: old write refused");
     const oldest = Math.min(...versions.map(({ stamp }) => stamp));
     return { kind: "refused", failure: failures.promised(this.#selfId, oldest, limit) };

@@ -2,12 +2,13 @@
  * Decides when a tombstone may be removed: when every replica provably has the tombstone and all earlier
  * versions (HAZARD H14).
  *
- * **Idea.** A member *promises* a stamp P: from then on the member assigns no stamp up to P, and accepts no
- * version up to P from a put, a hint or a read repair. Such old versions reach it only through anti-entropy
- * passes, or while it fetches missing keys. Once these keys are fetched, the member's versions up to P change
- * only through passes. When two members have promised, and then a pass between them ends in agreement, each
- * has all versions of the other up to the smaller promise. The *floor* of a keyspace is the minimum of all
- * members' promises and of the agreements between all pairs that share its keys:
+ * **Idea.** A member *promises* a stamp P. From then on the member assigns no stamp up to P, and accepts no
+ * version up to P from a put, a hint or a read repair. Such old versions reach the member only through
+ * anti-entropy passes, or while the member fetches missing keys. Once these keys are fetched, the member's
+ * versions up to P change only through passes. When two members have promised, and then a pass between them
+ * ends in agreement, each member has all versions of the other up to the smaller promise. The *floor* of a
+ * keyspace is the minimum of all members' promises and of the agreements between all pairs that share its
+ * keys:
  *
  * ```
  * r1 promised 90 ──pass with r2 agreed──> pair r1 r2: 80          floor = min(90, 80, 95, 80, 80, 70) = 70
@@ -15,29 +16,30 @@
  * r3 promised 95 ──pass of r1 and r3, begun when r3 had promised 70──> pair r1 r3: 70
  * ```
  *
- * **Proof.** Let V be all versions up to the floor that any replica had when it promised.
- * Each replica with a version in V has since had a pass with every other replica of the key, so all of them
- * have V, or later versions. No other version up to the floor can appear: such puts are refused and never
- * acknowledged, and passes bring only V. Hence (1) no replica lacks an acknowledged write up to the floor,
- * and (2) any version up to the floor that still arrives is known or was replaced, and can be ignored. A
- * replica that ignores these versions can remove its tombstones up to the floor.
+ * **Proof.** Let V be all versions up to the floor that any replica had at the time of its promise. Each
+ * replica with a version in V has since had a pass with every other replica of the key, so all replicas of
+ * the key have V, or later versions. No other version up to the floor can appear: such puts are refused and
+ * never acknowledged, and passes bring only V. Hence (1) no replica lacks an acknowledged write up to the
+ * floor. Also, (2) any version up to the floor that still arrives is known or was replaced, and can be
+ * ignored. A replica that ignores these versions can remove its tombstones up to the floor.
  *
- * A read may ask one replica before a delete reaches it, and another replica after the tombstone was removed
- * there (HAZARD H30). By (2) a replica without a copy of a key ignores every version up to its floor. So such
- * a replica sends its floor with the answer: any version up to the floor on another replica was deleted.
+ * A read may ask one replica before a delete arrives there, and another replica after the tombstone was
+ * removed there (HAZARD H30). By (2) a replica without a copy of a key ignores every version up to its floor.
+ * So such a replica sends its floor with the answer: any version up to the floor on another replica was
+ * deleted.
  *
  * **Pitfalls.**
- * - A promise must survive a crash, so it is stored before it is reported. All versions accepted earlier
- *   reach the disk first (the write-ahead log keeps the order).
+ * - A promise must survive a crash, so the promise is stored before being reported. All versions accepted
+ *   earlier reach the disk first (the write-ahead log keeps the order).
  * - All members must promise, not only the replicas of one key: the floor applies to the whole keyspace, and
  *   the other members may coordinate writes to other keys.
- * - The directory that replaces a wiped one has no promises and no agreements, because all of them are
- *   recorded with the old epoch. The replica usually accepts no writes until it knows the promises of its
- *   peers (`replica/tombstones/collecting.ts`).
- * - A replica may have keys that belonged to it under an earlier configuration. No pass compares them, so the
- *   floor of the keyspace does not rise until these keys are removed.
- * - The floor cannot rise above the last promise of a dead member. This limit is intended, and `status` shows
- *   it.
+ * - The directory that replaces a wiped directory has no promises and no agreements, because both are
+ *   recorded with the old epoch. The replica usually accepts no writes until the promises of its peers are
+ *   known (`replica/tombstones/collecting.ts`).
+ * - A replica may have keys that belonged to it under an earlier configuration. No pass compares these keys,
+ *   so the floor of the keyspace does not rise until these keys are removed.
+ * - The floor cannot rise above the last promise of a dead member. This limit is intended, and is shown by
+ *   `status`.
  *
  * **References.** DeCandia et al., "Dynamo" (2007) does not describe deletes. Cassandra's `gc_grace_seconds`
  * relies on repairs that finish in time. Here the floor rises only as far as passes have proved.
@@ -110,7 +112,7 @@ export class CollectionProof {
   }
 
   /**
-   * The members that keep the floor at 0, because they have no valid report, are recovering, or hold keys
+   * The members that keep the floor at 0. Such a member has no valid report, is recovering, or holds keys
    * that belong to other replicas.
    */
   heldBackBy(space: ComparedSpace): readonly string[] {

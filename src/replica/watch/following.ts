@@ -17,13 +17,13 @@ import { notKnownTo } from "../core/failures.ts";
 import type { ForwardedMessage } from "../messages/copies.ts";
 import type { ChangedState } from "./history.ts";
 
-/** The longest time for which a followed replica waits for changes before it answers. */
+/** The longest time for which a followed replica waits for changes before answering. */
 const WAIT_MS = 2000;
 
 /** A followed replica. */
 interface Followed {
   readonly replica: ReplicaId;
-  /** The cursor from the replica's last answer; undefined until it has answered. */
+  /** The cursor from the replica's last answer; undefined before the first answer. */
   next: string | undefined;
   /** The number that identifies the pending request. */
   round: number;

@@ -1,6 +1,7 @@
 /**
- * The recent changes of one keyspace, oldest first. Each change has a revision. Several changes may have the
- * same revision if they happened together.
+ * The recent changes of one keyspace, oldest first.
+ *
+ * Each change has a revision. Changes that happened together may have the same revision.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";

@@ -2,8 +2,9 @@
  * The changes of an eventual keyspace on one replica: the keys whose stored versions have changed. If a key
  * changes several times, a watcher may get only the key's latest state.
  *
- * A client may watch any key. If this replica does not store some keys, it follows other replicas that do. A
- * followed replica reports only changes to its own data, so changes are never forwarded in a loop.
+ * A client may watch any key. For keys that are not stored locally, this replica follows other replicas that
+ * store them. A followed replica reports only changes to its own data, so changes are never forwarded in a
+ * loop.
  * @module
  */
 import { equalBytes, utf8ByteString } from "../../base/bytes.ts";
@@ -96,7 +97,7 @@ export class StoredChanges implements ChangeSource {
       const { key } = writes[i]!;
       if (!key.startsWith(this.#begin) || !isChange(changes[i]!)) continue;
       // Only keys that belong to this replica are reported. Why: during a move, a replica also stores keys
-      // that it does not own yet, and deletes keys that it no longer owns.
+      // that do not belong to it yet, and deletes keys that no longer belong to it.
       const replicas = this.#keyspace.replicasOf(keyOfDataKey(key));
       if (replicas.includes(this.#core.selfId)) this.#add(key, undefined);
     }

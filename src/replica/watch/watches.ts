@@ -6,8 +6,8 @@
  * then sends the next request with the cursor from the reply. A slow client therefore uses no memory beyond
  * the history, which all watches of a keyspace share.
  *
- * If this replica has no copy of a strong keyspace, or no longer has the changes after the cursor, it tries
- * to forward a client's watch: another member may still have these changes.
+ * This replica may have no copy of a strong keyspace, or may no longer have the changes after the cursor. The
+ * replica then tries to forward a client's watch, because another member may still have these changes.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -299,7 +299,7 @@ export class Watches {
     waiting.add(watch);
   }
 
-  /** The next changes for a watch, and the last revision that they cover. */
+  /** The next changes for a watch, and the last revision that these changes cover. */
   #read(watch: Watch, source: ChangeSource): { readonly changes: Change[]; readonly revision: number } {
     const { keyspace, from, checked } = watch;
     const { valueBytesMax } = this.#core.config.settings;

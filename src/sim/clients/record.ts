@@ -31,7 +31,7 @@ export interface Asked {
    * the versions are unknown.
    */
   readonly context?: readonly HistoryVersion[];
-  /** The session of the request, if it has one. */
+  /** The session of the request, if any. */
   readonly session?: string;
 }
 

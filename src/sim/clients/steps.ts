@@ -81,8 +81,8 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
       trace: random.chance(profile.tracePerMille),
       coordinator: isFirst || random.chance(profile.wanderPerMille) ? random.pick(replicas) : "",
     };
-    // Requests come in bursts with pauses in between, because requests conflict most often if they are sent
-    // at nearly the same time.
+    // Requests come in bursts with pauses in between. Why: requests conflict most often when sent at nearly
+    // the same time.
     atMs += Math.max(1, Math.round(random.below(1000) / 500 * meanMs * (random.chance(800) ? 0.25 : 4)));
   }
 }

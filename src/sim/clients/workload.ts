@@ -38,7 +38,7 @@ interface SimClient {
 
 /** The clients of one run. */
 export class Workload {
-  /** Completed operations by keyspace, in the order in which they ended. */
+  /** Completed operations by keyspace, in order of completion. */
   readonly operations = new Map<string, Operation[]>();
   /** Traced operations. The answer to a traced request may be delayed after its consistency level is met. */
   readonly traced = new Set<Operation>();
@@ -76,7 +76,7 @@ export class Workload {
   }
 
   /**
-   * Sends one request, and records the operation when it ends. `done` also receives the answer. Unless
+   * Sends one request, and records the operation on completion. `done` also receives the answer. Unless
    * `isBlind` is set, a write may include the versions or the value that its client knows. Requires: the
    * client has no other request in progress.
    */

@@ -12,11 +12,11 @@ import type { SimWorld } from "../world/sim_world.ts";
 const LOOK_MS = 100;
 
 /**
- * How long a disturbance may still have effects after it ends: reconnects, missing heartbeats, full queues.
+ * How long the effects of a disturbance may last after its end: reconnects, missing heartbeats, full queues.
  */
 const GRACE_MS = 2500;
 
-/** The maximum number of sequential messages that a request needs if it is not forwarded. */
+/** The maximum number of sequential messages for a request that is not forwarded. */
 const WAYS_MAX = 6;
 
 /** The time that disks and queues may add to a request. */

@@ -186,8 +186,7 @@ function drawFault(
         replicas: [victim],
         bytes: random.pick([random.below(64), random.below(3000), FULL_BY_SIZE_BYTES, FULL_BY_SIZE_BYTES]),
         growthBytes: random.pick([0, random.below(3000), random.below(60_000)]),
-        // Some faults last several seconds. Why: a WAL needs more space only after it has filled its
-        // segments.
+        // Some faults last several seconds. Why: a WAL needs more space only after its segments are full.
         forMs: random.chance(700) ? 500 + random.below(3000) : 4000 + random.below(4000),
       };
     case "failed_sync":

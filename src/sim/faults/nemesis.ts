@@ -47,7 +47,7 @@ export class Nemesis {
   readonly #options: NemesisOptions;
   /** Faults that wait for an acknowledged write. Each acknowledged write triggers one fault. */
   readonly #armed: Fault[] = [];
-  /** Faults that wait for syncs on the first replica that they name, with the number of syncs left. */
+  /** Faults that wait for syncs on the first replica in their list, with the number of syncs left. */
   #awaitingSync: { readonly fault: Fault; count: number }[] = [];
   /** Incremented by `heal`, which thereby cancels the scheduled starts and ends of faults. */
   #era = 0;
@@ -295,7 +295,7 @@ export class Nemesis {
     this.diskLosses.push({ replica: id, atMs: this.#options.world.queue.nowMs });
   }
 
-  /** Starts a replica after a delay, unless it was started or stopped in the meantime. */
+  /** Starts a replica after a delay, unless the replica was started or stopped in the meantime. */
   #startAfter(replica: SimReplica, ms: number): void {
     const { life } = replica;
     this.#options.world.queue.after(ms, () => {

@@ -196,7 +196,7 @@ function drawCluster(
     const isDrawnSiblings = standing.chance(SIBLINGS_PER_MILLE);
     const siblings = options.siblings ?? isDrawnSiblings;
     const drawnCount = random.pick([1, 2, 4, 8, 60, 250]);
-    // A keyspace with siblings has few keys. Why: clients must often write keys that they have already read.
+    // A keyspace with siblings has few keys. Why: clients must often write keys after reading them.
     const count = siblings ? Math.min(drawnCount, 8) : drawnCount;
     const keys = isText
       ? Array.from({ length: count }, (_, index) => TEXT_KEYS[index] ?? `key ${index}`)

@@ -1,6 +1,6 @@
 /**
  * Generates random changes to a cluster's members and replication factors. Replicas join, leave or are
- * replaced, and some changes are cancelled or superseded soon after they begin.
+ * replaced, and some changes are cancelled or superseded soon after their start.
  * @module
  */
 import type { Random } from "../../base/random.ts";

@@ -246,8 +246,8 @@ export interface Step {
   readonly valueChars: number;
   readonly escaped: boolean;
   /**
-   * Whether the write ignores earlier reads: it sends no causal context in a keyspace with siblings, and is
-   * not a compare-and-set in a strong keyspace.
+   * Whether the write ignores earlier reads. Such a write sends no causal context in a keyspace with
+   * siblings, and is not a compare-and-set in a strong keyspace.
    */
   readonly isBlind: boolean;
   readonly trace: boolean;

@@ -2,7 +2,8 @@
 import { assert } from "../../base/assert.ts";
 
 /**
- * The list of immediate events is cleared once all of them have run and it has at least this many entries.
+ * The list of immediate events is cleared once all events have run and the list has at least this many
+ * entries.
  */
 const IMMEDIATE_MAX = 256;
 

@@ -15,8 +15,9 @@ let dueCount = 0;
 /**
  * Resolves when all promises that can settle have settled.
  *
- * Uses `setImmediate`. Why: it is the cheapest way to run after all microtasks. A `MessageChannel` callback
- * can overtake a chain of more than three awaits, which would make runs nondeterministic.
+ * Uses `setImmediate`. Why: `setImmediate` is the cheapest way to run after all microtasks. A
+ * `MessageChannel` callback can overtake a chain of more than three awaits, which would make runs
+ * nondeterministic.
  */
 export function settle(): Promise<void> {
   return new Promise((resolve) => {

@@ -7,7 +7,7 @@ import { CorruptionError } from "../../storage/corruption.ts";
 /** The damage in one data directory. */
 export class SimDamage {
   readonly #files = new Set<string>();
-  /** Tables in which the replica has detected damage. They are replaced at the next startup. */
+  /** Tables in which the replica has detected damage. These tables are replaced at the next startup. */
   readonly noticed: string[] = [];
 
   /** Records a damaged file. */

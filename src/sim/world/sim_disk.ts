@@ -147,7 +147,7 @@ export class SimDisk implements Disk {
     });
   }
 
-  /** See `Disk`. The process holds the lock until it dies. */
+  /** See `Disk`. The lock is held until the process dies. */
   lock(_name: string): Promise<boolean> {
     const isFree = !this.#isLocked;
     this.#isLocked = true;

@@ -33,7 +33,7 @@ export class SimInode {
   #size = 0;
   #durable: Uint8Array<ArrayBuffer> = new Uint8Array();
   #durableSize = 0;
-  /** Unsynced sectors, each with the earlier contents that it has had since the last sync. */
+  /** Unsynced sectors, each with its earlier contents since the last sync. */
   readonly #dirty = new Map<number, Uint8Array<ArrayBuffer>[]>();
   #captureCount = 0;
   /** The syncs in progress. */
@@ -41,7 +41,7 @@ export class SimInode {
   /** For each sector, the number of the last sync that wrote it to disk. */
   readonly #durableSync = new Map<number, number>();
   #settledCount = 0;
-  /** For each sector, the count of completed syncs when it was last synced. */
+  /** For each sector, the count of completed syncs when the sector was last synced. */
   readonly #settledAt = new Map<number, number>();
 
   /** The size of the cached file. */

@@ -9,9 +9,7 @@ import type { SimWorld } from "./sim_world.ts";
 /** A process on the network. */
 export interface SimEndpoint {
   readonly isUp: boolean;
-  /**
-   * Identifies the current incarnation of the process. Incremented when the process starts and when it exits.
-   */
+  /** Identifies the current incarnation of the process. Incremented when the process starts or exits. */
   readonly life: number;
   /** Receives messages. `line` is their encoded text. */
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void;
@@ -55,7 +53,7 @@ export class SimNetwork {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Adds a process. While the process is up, it tries to connect to all other processes. */
+  /** Adds a process. A process that is up tries to connect to all other processes. */
   join(id: ReplicaId, endpoint: SimEndpoint): void {
     const index = this.#endpoints.size;
     [...this.#endpoints.keys()].forEach((other, otherIndex) => {
@@ -82,7 +80,7 @@ export class SimNetwork {
     link.slowMs = Math.max(0, link.slowMs + byMs);
   }
 
-  /** Breaks the connection from one process to another, if it is open. Its in-flight messages are lost. */
+  /** Breaks the open connection from one process to another, if any. Messages in flight on it are lost. */
   reset(from: ReplicaId, to: ReplicaId): void {
     const link = this.#link(from, to);
     if (!link.isUp) return;

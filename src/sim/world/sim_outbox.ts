@@ -1,4 +1,4 @@
-/** Buffers the messages that a simulated replica sends while it handles one batch of events. @module */
+/** Buffers the messages that a simulated replica sends while handling one batch of events. @module */
 import type { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Envelope, isAnswer, type Message } from "../../replica/core/envelope.ts";

@@ -293,7 +293,7 @@ export class SimReplica implements SimEndpoint {
     else for (const asker of askers) asker.onLost();
   }
 
-  /** Pauses the process as SIGSTOP does. Messages and requests wait until it resumes. */
+  /** Pauses the process as SIGSTOP does. Messages and requests wait until the process resumes. */
   pause(): void {
     if (this.#isUp) this.#isPaused = true;
   }

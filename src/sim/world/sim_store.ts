@@ -14,8 +14,8 @@ interface ShownVersion {
   readonly stamp: number;
   readonly origin: string;
   /**
-   * Whether removal of this version has started, because it is a tombstone or its key has moved. The key may
-   * then be missing, even if the process has died since (HAZARD H14).
+   * Whether removal of this version has started, because the version is a tombstone or its key has moved. The
+   * key may then be missing, even if the process has died since (HAZARD H14).
    */
   readonly mayBeCollected?: true;
 }

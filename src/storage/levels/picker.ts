@@ -2,10 +2,10 @@
  * Chooses the next compaction from the sizes and key ranges of the tables. Does no I/O.
  *
  * **Idea.** The last level usually holds most of the data. Each earlier level is limited to a tenth of the
- * size of the next level. The last level whose limit is at most `baseBytes` is the base level: level 0 is
- * merged into it, and the levels in between are usually empty. So a byte is rewritten a few times per level,
- * and overwritten values take about a tenth of the space. Small entries can hide (replace or remove) large
- * old values, so the size limit of a level also applies to the bytes that it hides.
+ * size of the next level. The last level whose limit is at most `baseBytes` is the base level. Level 0 is
+ * merged into the base level, and the levels in between are usually empty. So a byte is rewritten a few times
+ * per level, and overwritten values take about a tenth of the space. Small entries can hide (replace or
+ * remove) large old values, so the size limit of a level also applies to the bytes that the level hides.
  *
  * **References.** O'Neil et al., "The Log-Structured Merge-Tree" (1996); Dong et al., "Optimizing Space
  * Amplification in RocksDB" (2017), on deriving level sizes from the size of the last level.
@@ -13,7 +13,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 
-/** Each level may be this many times larger than the level before it. */
+/** Each level may be this many times larger than the previous level. */
 const FACTOR = 10;
 
 /** Number of tables at which level 0 is merged. */
@@ -64,7 +64,7 @@ export function pickJob<T extends TableSpan>(
   return jobs.reduce((best, job) => costOf(job) < costOf(best) ? job : best);
 }
 
-/** Level 0 is compacted when it replaces or removes more than this many bytes of older tables. */
+/** Level 0 is compacted when its entries replace or remove more than this many bytes of older tables. */
 export function hiddenBytesMax(
   levels: readonly (readonly TableSpan[])[],
   { baseBytes }: { readonly baseBytes: number },
@@ -124,7 +124,7 @@ function costOf({ upper, lower }: Job<TableSpan>): number {
 }
 
 /**
- * The total size of the tables, or the bytes of older values that they replace or remove, whichever is
+ * The total size of the tables, or the bytes of older values that the tables replace or remove, whichever is
  * greater.
  */
 function weightOf(tables: readonly TableSpan[]): number {

@@ -19,7 +19,7 @@ import { writeAll, writeWhatFits } from "../transfer.ts";
 
 /** The file name that earlier versions used for a free segment. */
 export const SPARE = "spare";
-/** File name of a new segment while it is being filled with zeros. */
+/** File name of a new segment that is still being filled with zeros. */
 export const UNFINISHED_SEGMENT = "segment.tmp";
 
 const LOG_PREFIX = "log-";
@@ -117,7 +117,7 @@ export class Wal {
     return this.#current?.position;
   }
 
-  /** Number of the next segment, if it is prepared. */
+  /** Number of the next segment, if that segment is prepared. */
   get prepared(): number | undefined {
     return this.#next?.number;
   }
@@ -143,14 +143,14 @@ export class Wal {
   }
 
   /**
-   * Whether it is time to retry `prepare`. Called on each tick after the disk was too full for the next
+   * Whether a retry of `prepare` is due. Called on each tick after the disk was too full for the next
    * segment.
    */
   mayRetry(): boolean {
     return this.#next !== undefined || this.#free.length > 0 || --this.#restTicks < 0;
   }
 
-  /** Creates the next segment durably, unless it exists. Throws `DiskFullError`. */
+  /** Creates the next segment durably, unless that segment exists. Throws `DiskFullError`. */
   prepare(): Promise<void> {
     if (this.#next) return Promise.resolve();
     this.#preparing ??= this.#makeNext().finally(() => this.#preparing = undefined);

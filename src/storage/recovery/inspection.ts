@@ -16,13 +16,13 @@ import { Table } from "../table/table.ts";
 import { tableName } from "../table/table_writer.ts";
 import { logName, logNumbers } from "../log/wal.ts";
 
-/** Memory limit for the caches. It does not apply to the entries that are replayed from the WAL. */
+/** Memory limit for the caches. The limit does not apply to the entries that are replayed from the WAL. */
 const MEMORY_BYTES = 64 * 1024 * 1024;
 
 /**
  * Opens the store, with the entries of the log in memory. The caller closes the tables. Throws
- * `CorruptionError` if the manifest, the log, or the header or footer of a table is damaged. The blocks of
- * tables are checked when they are read.
+ * `CorruptionError` if the manifest, the log, or the header or footer of a table is damaged. Each block of a
+ * table is checked when the block is read.
  */
 export async function readStore(disk: Disk, merge: Merge): Promise<Entries> {
   const entries = new Entries({ merge, memoryBytes: MEMORY_BYTES });

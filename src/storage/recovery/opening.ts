@@ -62,7 +62,7 @@ export interface Opened {
   readonly nextTable: number;
 }
 
-/** The most that an entry can grow when it is rewritten, for example when a legacy record becomes a hint. */
+/** The most that a rewrite can enlarge an entry, for example when a legacy record becomes a hint. */
 const REWRITE_BYTES_MAX = 64;
 
 /** Opens a data directory. Throws the same errors as `Engine.open`. */
@@ -178,8 +178,8 @@ class Spill {
   }
 
   /**
-   * Writes the memtable, which has the frames up to `applied`, unless it is empty. Removes free segments if
-   * the disk is full.
+   * Writes the memtable, which has the frames up to `applied`. Does nothing if the memtable is empty. Removes
+   * free segments if the disk is full.
    */
   async write(applied: number): Promise<void> {
     const { disk, bitsPerKey } = this.#options;
@@ -223,7 +223,7 @@ class Spill {
 
 /**
  * Refuses to start if the segments are too small for an existing entry. Why: otherwise the replica would stop
- * when it writes the entry again, and would stop again after each restart.
+ * when rewriting the entry, and would stop again after each restart.
  */
 function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
   const entryBytes = Math.max(0, ...entries.levels.all.map(({ footer }) => footer.entryBytesMax));
@@ -253,7 +253,7 @@ async function replaceManifest(disk: Disk, manifest: Manifest, free: number[]): 
   }
 }
 
-/** Renames the damaged tables that were replaced, so that they can be examined. */
+/** Renames the damaged tables that were replaced, to keep them for examination. */
 async function setAsideUnnamed(
   disk: Disk,
   before: Manifest | undefined,

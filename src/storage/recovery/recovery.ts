@@ -91,7 +91,7 @@ export async function recover(
     if (entries.isFull) await onFull(replay.sequence - 1);
   }
   const { sequence } = replay;
-  // Includes segments without frames. Why: if the process stops before it replaces the manifest, the next
+  // Includes segments without frames. Why: if the process stops before replacing the manifest, the next
   // recovery needs these segments.
   const named = logSegments.filter((number) =>
     replay.segments.includes(number) || number <= (manifest.last ?? 0)
@@ -99,7 +99,7 @@ export async function recover(
   return { manifest, sequence, segments: named, nextSegment, lost, damages };
 }
 
-/** Returns a function that opens all tables and throws if it finds damage. */
+/** Returns a function that opens all tables and throws on finding damage. */
 function openAll(disk: Disk): NonNullable<RecoveryOptions["openTables"]> {
   return async (entries, numbers) => {
     const tables = await entries.open(disk, numbers.flat());
@@ -251,7 +251,7 @@ class Replay {
     // `tag`, a search could mistake values in recycled segments for later frames.
     if (this.sequence === this.#manifest.end) return;
     let isCut = last.reader.looksStarted(end, this.sequence);
-    // If the missing frame did not fit in `last`, it was the first one of the next segment.
+    // A missing frame that did not fit in `last` was the first frame of the next segment.
     const [place, offset] = isCut || !next ? [last, end] : [next, FILE_HEADER_BYTES];
     isCut ||= place.reader.looksStarted(offset, this.sequence);
     let frameCount = 0;

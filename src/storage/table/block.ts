@@ -2,8 +2,8 @@
  * Encodes and decodes blocks, without I/O. A table consists of blocks, each with its own checksum.
  *
  * A data block holds sorted entries; the index of a table has the same form. A key is stored without the
- * prefix that it shares with the previous key. Every 16th key is stored whole, and the end of the block lists
- * the offsets of these keys for a binary search.
+ * prefix shared with the previous key. Every 16th key is stored whole, and the end of the block lists the
+ * offsets of these keys for a binary search.
  *
  * FORMAT.md shows the byte layout. Disk format: only append.
  * @module

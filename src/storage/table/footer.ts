@@ -66,7 +66,7 @@ export function encodeFooter(table: number, footer: Footer): Uint8Array {
   return bytes;
 }
 
-/** The length of the footer, from the last bytes of the file; undefined if they are damaged. */
+/** The length of the footer, from the last bytes of the file; undefined if these bytes are damaged. */
 export function footerLength(tail: Uint8Array): number | undefined {
   if (tail.length !== TAIL_BYTES) return undefined;
   const view = new DataView(tail.buffer, tail.byteOffset, TAIL_BYTES);

@@ -46,7 +46,7 @@ export class Table {
   readonly bytes: number;
   /**
    * Approximate bytes of values in older tables that this table replaces or removes. The number is not stored
-   * on disk, so it is 0 after a restart.
+   * on disk, and is therefore 0 after a restart.
    */
   hiddenBytes = 0;
   readonly #file: DiskFile;

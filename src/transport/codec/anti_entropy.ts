@@ -28,7 +28,7 @@ import {
 
 const HASHES = /^(?:[A-Za-z0-9_-]{11})*$/;
 
-/** Parses an anti-entropy message; undefined if it is malformed. */
+/** Parses an anti-entropy message; undefined if the message is malformed. */
 export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessage | undefined {
   switch (input.type) {
     case "compare":

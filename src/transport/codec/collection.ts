@@ -8,7 +8,7 @@ const NAMES_MAX = 1024;
 
 const LAYOUT = /^[0-9a-f]{16}$/;
 
-/** Parses a report; undefined if it is malformed. */
+/** Parses a report; undefined if the report is malformed. */
 export function parseCollection(input: unknown): CollectionAccount | undefined {
   if (!isFields(input)) return undefined;
   const { layout, promise, floors, foreign, wants, agreed } = input;

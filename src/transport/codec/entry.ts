@@ -7,7 +7,7 @@ import type { Entry } from "../../replica/messages/copies.ts";
 import { parseVersion, type Version } from "../../versions/version.ts";
 import { isFields, isWireKey } from "./fields.ts";
 
-/** Parses the versions of one key; undefined if they are malformed. */
+/** Parses the versions of one key; undefined if the input is malformed. */
 export function parseVersions(input: unknown): readonly Version[] | undefined {
   if (!Array.isArray(input) || input.length > SIBLINGS_TOGETHER_MAX) return undefined;
   const versions: Version[] = [];
@@ -19,7 +19,7 @@ export function parseVersions(input: unknown): readonly Version[] | undefined {
   return versions;
 }
 
-/** Parses up to `countMax` keys with their versions; undefined if they are malformed. */
+/** Parses up to `countMax` keys with their versions; undefined if the input is malformed. */
 export function parseEntries(input: unknown, countMax: number): readonly Entry[] | undefined {
   if (!Array.isArray(input) || input.length > countMax) return undefined;
   const entries: Entry[] = [];

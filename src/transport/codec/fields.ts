@@ -24,7 +24,7 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Parses JSON, which may begin with a byte-order mark. Returns undefined if it is malformed. */
+/** Parses JSON, which may begin with a byte-order mark. Returns undefined if the JSON is malformed. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text.startsWith("\uFEFF") ? text.slice(1) : text);

@@ -18,8 +18,8 @@ export function encodeForwarded({ round, reply }: ForwardedMessage): string {
 }
 
 /**
- * Parses a forwarded request; undefined if it is malformed or has no keyspace. A request for one key must
- * also have a consistency level, unless it is a watch.
+ * Parses a forwarded request; undefined if the request is malformed or has no keyspace. Except for a watch, a
+ * request for one key must also have a consistency level.
  */
 export function parseForward(round: number, { life, request: input }: Fields): ForwardMessage | undefined {
   if (!isCount(life) || !isFields(input)) return undefined;

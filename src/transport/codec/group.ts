@@ -18,7 +18,7 @@ import { isTransaction } from "./transaction.ts";
 /** Maximum number of client records in one snapshot chunk. */
 const CLIENTS_MAX = 1024;
 
-/** Parses a message of a Raft group; undefined if it is malformed. */
+/** Parses a message of a Raft group; undefined if the message is malformed. */
 export function parseGroupMessage(
   { keyspace, group, generation, from, to, body, copy, damaged }: Fields,
 ): GroupMessage | undefined {

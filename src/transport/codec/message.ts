@@ -1,6 +1,6 @@
 /**
- * Encodes and parses messages between replicas, with one JSON array of messages per line. The codec is
- * hand-written, because it runs for every write on every replica of the key.
+ * Encodes and parses messages between replicas, with one JSON array of messages per line. The codec runs for
+ * every write on every replica of the key, and is therefore hand-written.
  *
  * Wire format: only append. Most unknown fields are ignored, and messages that cannot be parsed are skipped.
  * @module
@@ -115,8 +115,8 @@ export function roundTripMessages(messages: readonly Message[], lineBytesMax: nu
 const ASCII_LINE = /^[\x20-\x7e]*\n$/;
 
 /**
- * Parses lines as their receiver would, and asserts that they contain `count` messages. Used by the simulator
- * and tests.
+ * Parses lines as their receiver would, and asserts that the lines contain `count` messages. Used by the
+ * simulator and tests.
  */
 export function carryLine(line: string, lineBytesMax: number, count: number): readonly Message[] {
   // An ASCII line is not converted to bytes and back. Why: the conversion takes a third of the time.
@@ -129,7 +129,7 @@ export function carryLine(line: string, lineBytesMax: number, count: number): re
   return carried;
 }
 
-/** Parses a message from untrusted JSON; undefined if it is malformed. */
+/** Parses a message from untrusted JSON; undefined if the message is malformed. */
 export function parseMessage(input: unknown): Message | undefined {
   if (!isFields(input)) return undefined;
   if (input.type === "heartbeat" || input.type === "heartbeat_ack") return parseHeartbeat(input.type, input);

@@ -4,7 +4,7 @@
  */
 import { decodeText } from "../../base/bytes.ts";
 
-/** A line without its newline, or null if it is not valid UTF-8. */
+/** A line without its newline, or null if the line is not valid UTF-8. */
 export type Line = string | null;
 
 /** The lines that one chunk of input completed. */

@@ -51,7 +51,7 @@ export function parseScanRequest(input: Fields): Result<Request, Failure> {
   );
 }
 
-/** Parses the changes in a reply; undefined if they are malformed. */
+/** Parses the changes in a reply; undefined if the reply is malformed. */
 export function decodeChanges(
   { replica, keyspace, changes, next, maybe_stale }: Fields,
 ): Changes | undefined {
@@ -60,7 +60,7 @@ export function decodeChanges(
   return present({ replica, keyspace, changes, next, maybe_stale: flag(maybe_stale) });
 }
 
-/** Parses the page in a reply; undefined if it is malformed. */
+/** Parses the page in a reply; undefined if the page is malformed. */
 export function decodePage(input: Fields): Page | undefined {
   const { coordinator, keyspace, required, copies, entries, more, last } = input;
   const level = LEVELS.find((name) => name === input.level);
@@ -71,7 +71,7 @@ export function decodePage(input: Fields): Page | undefined {
   return present({ coordinator, keyspace, level, required, copies, entries, more, last });
 }
 
-/** Parses a peer's request for one page of a scan; undefined if it is malformed. */
+/** Parses a peer's request for one page of a scan; undefined if the request is malformed. */
 export function parseScanMessage(round: number, input: Fields): ScanMessage | undefined {
   const { keyspace, prefix, after, limit, keys_only } = input;
   if (!isName(keyspace) || !isOptional(prefix, isText) || !isPageCount(limit)) return undefined;
@@ -79,7 +79,7 @@ export function parseScanMessage(round: number, input: Fields): ScanMessage | un
   return present({ type: "scan", round, keyspace, prefix, after, limit, keys_only: flag(keys_only) });
 }
 
-/** Parses a page from a peer; undefined if it is malformed. */
+/** Parses a page from a peer; undefined if the page is malformed. */
 export function parseScannedMessage(round: number, input: Fields): ScannedMessage | undefined {
   const { more, recovering, floor } = input;
   const entries = parseEntries(input.entries, PAGE_COUNT_MAX);

@@ -117,7 +117,7 @@ function decodeAnswers(input: unknown): Result<Reply, Failure>[] | undefined {
   return answers;
 }
 
-/** Decodes the answer to one put of `put_many`; undefined if it is malformed. */
+/** Decodes the answer to one put of `put_many`; undefined if the answer is malformed. */
 function decodeAnswer(input: Fields): Result<Reply, Failure> | undefined {
   if (input.ok !== true) return decodeFailure(input);
   const receipt = decodeReceipt(input);
@@ -139,7 +139,7 @@ function repeated(
   });
 }
 
-/** The receipt of a successful write, if it has a version that does not expire. */
+/** The receipt of a successful write, if the receipt has a version that does not expire. */
 function receiptOfWrite(answer: Result<Reply, Failure> | undefined): Receipt | undefined {
   if (!answer?.ok || answer.value.kind !== "written") return undefined;
   const { receipt } = answer.value;
@@ -181,8 +181,8 @@ function encodeReceipt(receipt: Receipt): string {
 type RareField = Exclude<keyof Receipt, HeadField | "version">;
 
 /**
- * The receipt fields that follow `version`. They are listed as the keys of a record. Why: the type checker
- * then reports a missing field.
+ * The receipt fields that follow `version`. The fields are listed as the keys of a record. Why: the type
+ * checker then reports a missing field.
  */
 const RARE_FIELDS = Object.keys(
   {
@@ -235,8 +235,8 @@ function encodeFailure(id: WireId | null | undefined, failure: Failure): string 
 }
 
 /**
- * Decodes a reply from parsed JSON; undefined if it is malformed. If only the id is readable, returns an
- * `internal` failure for the request with that id.
+ * Decodes a reply from parsed JSON; undefined if the reply is malformed. If only the id is readable, returns
+ * an `internal` failure for the request with that id.
  */
 export function decodeReply(input: unknown): ParsedReply | undefined {
   if (!isFields(input)) return undefined;

@@ -14,7 +14,7 @@ import { decodeReply, type ParsedReply } from "./reply.ts";
 
 /**
  * The text of a receipt up to its version, and the decoded receipt. Callers get copies of the receipt's
- * lists, because they may modify them.
+ * lists. Why: a caller may modify the lists.
  */
 interface Head {
   readonly text: string;
@@ -86,7 +86,7 @@ export class ReplyReader {
     };
   }
 
-  /** Returns the cached copy of an origin, and caches the origin if it is new. */
+  /** Returns the cached copy of an origin. A new origin is added to the cache first. */
   #originOf(text: string): string {
     let origin = this.#origins.get(text);
     if (origin === undefined) {

@@ -1,6 +1,7 @@
 /**
- * Parses client requests; the parser is hand-written because it runs for every request. A failure usually
- * names the invalid field and the allowed values.
+ * Parses client requests. A failure usually names the invalid field and the allowed values.
+ *
+ * The parser runs for every request, and is therefore hand-written.
  *
  * Wire format: only append.
  * @module
@@ -55,7 +56,10 @@ import { isTtl, parseTransaction } from "./transaction.ts";
  */
 export type WireId = number | string;
 
-/** One request of a line, or the reason why it is malformed. `id` is null if the id could not be read. */
+/**
+ * One request of a line, or the reason why the request is malformed. `id` is null if the id could not be
+ * read.
+ */
 export type ParsedRequest =
   | { readonly isRequest: true; readonly id: WireId; readonly request: Request }
   | { readonly isRequest: false; readonly id: WireId | null; readonly failure: Failure };
@@ -181,7 +185,10 @@ const FORWARDABLE: readonly unknown[] = [
   ...["put", "get", "delete", "increment", "txn", "scan", "watch", "register", "transfer"],
 ];
 
-/** Parses a forwarded request, which has no id; undefined if it is malformed or must not be forwarded. */
+/**
+ * Parses a forwarded request, which has no id; undefined if the request is malformed or must not be
+ * forwarded.
+ */
 export function parseForwardable(input: Fields): ForwardedRequest | undefined {
   if (!FORWARDABLE.includes(input.op)) return undefined;
   const request = parseOperation(input);

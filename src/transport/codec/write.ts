@@ -39,7 +39,7 @@ function shortForm({ keyspace, key, versions }: NamedEntry, origin: Origin): rea
   return value === undefined ? [keyspace, key, stamp] : [keyspace, key, stamp, value];
 }
 
-/** Parses a write from untrusted JSON; undefined if it is malformed. */
+/** Parses a write from untrusted JSON; undefined if the JSON is malformed. */
 export function parseWrite(round: number, input: Fields): WriteMessage | undefined {
   const { cause, origin, entries, after } = input;
   if (cause !== "put" && cause !== "repair" && cause !== "hint") return undefined;
@@ -68,7 +68,7 @@ function parseNamedEntry(input: unknown, origin: Origin): NamedEntry | undefined
   return { keyspace, key, versions: [{ stamp, origin, value }] };
 }
 
-/** Parses an acknowledgement from untrusted JSON; undefined if it is malformed. */
+/** Parses an acknowledgement from untrusted JSON; undefined if the JSON is malformed. */
 export function parseWritten(round: number, input: Fields): WrittenMessage | undefined {
   const { superseded, refused } = input;
   if (superseded === undefined && refused === undefined && input.recovering === undefined) {

@@ -1,9 +1,9 @@
 /**
- * Shares the replica's single thread among its clients: limits the bytes of answers per turn of the event
- * loop, and serves clients with small answers first. This module knows neither connections nor requests.
+ * Shares the replica's single thread among its clients. This module knows neither connections nor requests.
  *
- * Why: Deno seldom polls for new input while it has other work, so a client with a small request would
- * otherwise wait for all large answers to other clients.
+ * The bytes of answers per turn of the event loop are limited, and clients with small answers are served
+ * first. Why: Deno seldom polls for new input while other work is pending. A client with a small request
+ * would otherwise wait for all large answers to other clients.
  * @module
  */
 import type { ErrorCode } from "../../protocol/error_codes.ts";
@@ -20,8 +20,8 @@ const REQUEST_BYTES = 512;
 /** While only one client sends requests, answers up to this size usually do not count towards the limit. */
 const SHORT_BYTES = 1024;
 /**
- * Limit on the expected bytes of large answers in flight. Some of these requests are waiting for other
- * replicas, and use no CPU time while they wait.
+ * Limit on the expected bytes of large answers in flight. Some of the requests are waiting for other
+ * replicas, and use no CPU time meanwhile.
  */
 const LARGE_BYTES_MAX = 1024 * 1024;
 /** Initial limit on the requests in flight from new clients, whose answer sizes are not known yet. */
@@ -63,7 +63,7 @@ export class AnswerTurns {
   #largeBytes = 0;
   /**
    * The number of requests in flight from new clients, and the limit on that number. The limit grows when
-   * such a request gets a small answer, and is reset when it gets a large answer.
+   * such a request gets a small answer, and is reset by a large answer.
    */
   #freshCount = 0;
   #freshMax = FRESH_MAX;

@@ -47,7 +47,7 @@ export class Claims {
   };
   /** The identity of this replica in handshakes. */
   readonly self: Self;
-  /** See `ClaimsOptions`. `TcpTransport.serve` reuses this id when it switches to a new replica instance. */
+  /** See `ClaimsOptions`. `TcpTransport.serve` reuses this id when switching to a new replica instance. */
   readonly runId: string;
   readonly #options: TransportOptions;
   readonly #connected: Connected;
@@ -101,7 +101,8 @@ export class Claims {
 
   /**
    * Called when the outbound link to `id` comes up or breaks. Closes the inbound connection from `id` if the
-   * two lead to different processes. If the process that opened the connection is alive, it reconnects.
+   * link and the connection lead to different processes. The process that opened the connection reconnects if
+   * still alive.
    */
   onLink(id: ReplicaId): void {
     const answering = this.#connected.links.get(id)?.runId;

@@ -8,7 +8,7 @@ import type { InboundConnection } from "./inbound_connection.ts";
 /** Minimum time between two rounds of closing connections to free file descriptors. */
 const SHORTAGE_MS = 1000;
 
-/** Closes connections when there are too many, or when they hold too much memory. */
+/** Closes connections when their number or their memory use is too high. */
 export class ConnectionRoom {
   readonly #options: () => TransportOptions;
   readonly #connections: Set<InboundConnection>;

@@ -3,7 +3,7 @@ import type { Member } from "../../config/cluster.ts";
 import type { Socket } from "./line_channel.ts";
 import { isSilent, type Obstacle } from "./obstruction.ts";
 
-/** Tracks the connection attempts in progress, so that they can be aborted. */
+/** Tracks the connection attempts in progress, so that the attempts can be aborted. */
 export class Dials {
   readonly #attempts = new Set<AbortController>();
 
@@ -32,7 +32,7 @@ export class Dials {
   }
 }
 
-/** Rejects with the signal's reason when it aborts. */
+/** Rejects with the signal's reason when the signal aborts. */
 function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) =>
     signal.addEventListener("abort", () => reject(signal.reason), { once: true })

@@ -50,11 +50,14 @@ export interface InboundContext {
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   /** Starts a request. Requires: `expected` is passed to `turns.end` with the answer. */
   onRequest(connection: InboundConnection, id: WireId, request: Request, expected: Expected): void;
-  /** Called when a hello was refused with this failure, unless it is `peerRefusal` or `CHANGED`. */
+  /** Called when a hello was refused with this failure, unless the failure is `peerRefusal` or `CHANGED`. */
   onRefused(failure: Failure): void;
-  /** Called when messages were skipped because they could not be parsed. */
+  /** Called when messages that could not be parsed were skipped. */
   onSkipped(from: ReplicaId, count: number): void;
-  /** Reports a change to the memory held for clients. May close this connection if it holds the most. */
+  /**
+   * Reports a change to the memory held for clients. May close the connection that holds the most memory,
+   * including this connection.
+   */
   onHeld(bytes: number): void;
   halt(cause: unknown): void;
 }
@@ -164,7 +167,7 @@ export class InboundConnection {
     return this.#channel.isLingering;
   }
 
-  /** Serves the connection until it is closed. Rejects only for bugs. */
+  /** Serves the connection until the connection is closed. Rejects only for bugs. */
   async run(): Promise<void> {
     this.#channel.outbox.pushLine(encodeHello(this.#hello));
     this.#channel.flush();

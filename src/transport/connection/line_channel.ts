@@ -37,7 +37,7 @@ const encoder = new TextEncoder();
 const READ_BYTES_MIN = 2 * 1024;
 const WRITE_BYTES_MIN = 2 * 1024;
 /**
- * Longer output is encoded and written in chunks, so that it needs no large buffer. A chunk has room for
+ * Longer output is encoded and written in chunks, so that no large buffer is needed. A chunk has room for
  * hundreds of small answers, because each write costs as much as several requests.
  */
 const WRITE_BYTES_MAX = 128 * 1024;
@@ -83,8 +83,8 @@ export class LineChannel {
   #isAwaited = false;
   /** Resolves the waiting call of `read`. */
   #received: (input: Input) => void = () => {};
-  // These callbacks are fields. Why: they run for every read and write, and a new closure each time would
-  // create garbage.
+  // These callbacks are fields. Why: the callbacks run for every read and write, and a new closure each time
+  // would create garbage.
   readonly #onRead = (count: number | null): void => {
     this.#isReading = false;
     try {

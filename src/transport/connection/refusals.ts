@@ -6,8 +6,8 @@ import type { Reply } from "../../protocol/reply.ts";
 import { isRead } from "../codec/forward.ts";
 
 /**
- * The answer to a client that does not read its answers. The failure is definite, because it replaces only
- * the answers to read requests.
+ * The answer to a client that does not read its answers. The failure is definite, because only the answers to
+ * read requests are replaced with this failure.
  */
 export const OVERLOADED: Result<Reply, Failure> = fail({
   code: "overloaded",

@@ -9,7 +9,7 @@ import type { Request } from "../../protocol/request.ts";
 import type { ParsedRequest } from "../codec/request.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "./answer_turns.ts";
 
-/** Limit on a new client's requests in flight. It is lifted by the first answer or by `sweep`. */
+/** Limit on a new client's requests in flight. The first answer or `sweep` lifts the limit. */
 const FIRST_REQUESTS_MAX = 16;
 
 /** How a request counts towards the limits of its connection. */
@@ -113,8 +113,8 @@ export class RequestQueue {
 
   /**
    * Called periodically. Lifts `FIRST_REQUESTS_MAX` if no request has been answered yet, and returns whether
-   * it did so. Why: requests that are still in flight are waiting for other replicas, and cost this replica
-   * little.
+   * this call lifted the limit. Why: requests that are still in flight are waiting for other replicas, and
+   * cost this replica little.
    */
   sweep(): boolean {
     if (this.#inFlightCount === 0 || this.#expected !== undefined) return false;
