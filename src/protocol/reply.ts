@@ -27,7 +27,7 @@ export interface Receipt {
   readonly version?: VersionName;
   /** Set if a put or increment created the key, according to the coordinator's copy. */
   readonly created?: true;
-  /** In keyspaces with siblings: the number of other versions that the coordinator has after the write. */
+  /** The number of siblings of the new version on the coordinator; absent if there are none. */
   readonly beside?: number;
   /** For a put or delete: a newer version that a replica already had, which wins over this write. */
   readonly superseded_by?: VersionName;

@@ -262,7 +262,7 @@ export class Entries implements StoreView {
     return { removed: [], added, level: 0 };
   }
 
-  /** Opens tables. */
+  /** Opens the tables with these numbers. */
   async open(disk: Disk, numbers: readonly number[]): Promise<Table[]> {
     const tables: Table[] = [];
     try {

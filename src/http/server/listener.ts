@@ -80,7 +80,7 @@ export class Listener {
       return;
     }
     if (this.#isClosed) return;
-    // The accepted connections stay open.
+    // Closing the listener does not close the accepted connections.
     if (this.#server.listening) this.#server.close();
     this.#server = this.#makeServer();
     await this.#listen(this.#port);

@@ -9,7 +9,7 @@ import { isWrite, type Request } from "../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
 
-/** The live replicas of a key. The answers of `uncounted` do not count towards levels. */
+/** The replicas of a key that are up. Only the answers of `live` count towards levels. */
 interface Standing {
   readonly live: readonly ReplicaId[];
   readonly uncounted: readonly ReplicaId[];
