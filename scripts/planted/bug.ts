@@ -27,6 +27,6 @@ export interface Bug {
    * transfer tests in `tests/sim` trigger the bug instead.
    */
   readonly isRare?: true;
-  /** The test file that finds the bug. Set if the simulator does not run the changed code, or hides the bug. */
+  /** The test file that finds the bug. Set if the simulator skips the changed code or hides the bug. */
   readonly test?: string;
 }

@@ -3,8 +3,8 @@
  * the configuration are numbered.
  *
  * A change that moves keys, or adds or removes replicas, has up to two steps, during which the previous
- * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key store
- * the key in both steps, and anti-entropy synchronizes their copies:
+ * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key
+ * store the key in both steps, and anti-entropy synchronizes their copies:
  * - `copy`: the former replicas count towards consistency levels.
  * - `hand over`: the new replicas count. The former replicas may have writes that the new ones lack, so reads
  *   at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).

@@ -78,8 +78,8 @@ export class Saves {
   }
 
   /**
-   * Begins a save of everything that is neither on disk nor being written: the entries from `first` to `last`,
-   * and `state`. Undefined if there is nothing to write.
+   * Begins a save of everything that is neither on disk nor being written: the entries from `first` to
+   * `last`, and `state`. Undefined if there is nothing to write.
    */
   next(state: HardState, last: number): NextSave | undefined {
     if (this.#isDiskFull) return undefined;

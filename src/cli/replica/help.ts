@@ -9,7 +9,7 @@ import { VIEW_ENVIRONMENT } from "./view_start.ts";
 
 /** Flags of `quartet replica`. */
 export const REPLICA_FLAGS: Flags = {
-  config: { value: "FILE", help: "cluster file (default: cluster.toml, or the file of --local)" },
+  config: { value: "FILE", help: "cluster file (default: cluster.toml, else the file that --local wrote)" },
   id: { value: "ID", help: "id of this replica in the cluster file" },
   data: { value: "DIR", help: "data directory (default: data/ID beside the cluster file)" },
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
@@ -100,7 +100,7 @@ FILES
 ${
     rowLines([
       ["cluster.toml", "the cluster file: replicas, addresses, keyspaces, settings"],
-      [LOCAL_FILE, "the cluster file of --local"],
+      [LOCAL_FILE, "the cluster file that --local writes"],
       ["data/ID", "data directory: log, tables and identity; created if it does not exist"],
       ["data/ID.TIME", "old data directory after --rebuild; remove it when the replica is refilled"],
       ["data/IP_PORT/view.json", "members that were added or removed since the start with VIEW"],

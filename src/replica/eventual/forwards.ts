@@ -292,7 +292,7 @@ export class Forwards {
   }
 
   /**
-   * Picks a live replica in round-robin order. Each replica list has its own order. Why: requests that
+   * Picks a live replica in round-robin order. Each replica list has its own counter. Why: requests that
    * alternate between two keys must still reach all replicas.
    */
   #nextOf(keyspace: Keyspace, replicas: readonly ReplicaId[], live: readonly ReplicaId[]): ReplicaId {

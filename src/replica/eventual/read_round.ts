@@ -183,7 +183,7 @@ export class ReadRound {
     return this.#answers.size + this.#failed.size === this.all.length && this.#again.size === 0;
   }
 
-  /** The replicas in `asked` whose answers are awaited, including those that were asked again, in id order. */
+  /** The replicas in `asked` whose answers are awaited, in id order. Includes repeated requests. */
   waiting(): string[] {
     const isOpen = (id: string): boolean => !this.#answers.has(id) && !this.#failed.has(id);
     return this.#options.asked.filter((id) => this.#again.has(id) || isOpen(id));

@@ -86,7 +86,7 @@ export class Promises {
   }
 
   /**
-   * Raises the promise to `stamp`, if `stamp` is greater. New stamps then exceed the promise, and `onKept`
+   * Raises the promise to `stamp`, if `stamp` is greater. New stamps then exceed the promise. `onKept`
    * runs when the promise and all previously accepted writes are on disk.
    */
   make(stamp: Stamp, onKept: () => void): void {

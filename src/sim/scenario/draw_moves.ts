@@ -68,7 +68,7 @@ export function drawMoves(
     atMs += PAUSE_MS + random.below(PAUSE_MS / 2);
     const next = change(atMs, draw());
     const isInterrupted = random.chance(INTERRUPTED_PER_MILLE);
-    // The second change cancels or replaces the first change.
+    // Sometimes a second change cancels or replaces the first change.
     content = isInterrupted
       ? change(atMs + random.below(INTERRUPTED_MS_MAX), random.chance(500) ? content : draw())
       : next;

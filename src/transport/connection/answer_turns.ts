@@ -58,7 +58,7 @@ export class AnswerTurns {
   #client: Waiting["begin"] | undefined;
   #isShared = false;
   /**
-   * Expected bytes of the large answers in flight. `sweep` resets the total if none of them has completed.
+   * Expected bytes of the large answers in flight. `sweep` resets the total after a time without answers.
    */
   #largeBytes = 0;
   /**

@@ -156,7 +156,7 @@ Deno.test("verify refuses directories that no replica has written, and tells why
   );
   assertStringIncludes(
     await said(other.path),
-    "DIR is not the data directory of a replica: it has 000005.ldb, CURRENT, LOCK, …; name another",
+    "DIR is not the data directory of a replica: it has 000005.ldb, CURRENT, LOCK, …; specify another",
   );
   assertStringIncludes(await said(other.file("nothing")), "DIR does not exist");
   assertStringIncludes(await said(other.file("LOCK")), "DIR is not a directory");

@@ -42,7 +42,7 @@ import { decodeLogRecord, encodeLogRecord, entryBytes, type LogRecord } from "./
 export interface MemberRecord extends HardState {
   /** The id of the group. */
   readonly group: string;
-  /** Identifies the last forced recovery: later ones have greater numbers. Absent before the first. */
+  /** Identifies the last forced recovery, if there was one. A later recovery has a greater generation. */
   readonly generation?: number;
   /** The number of times that this data directory's member was replaced; absent if the number is 0. */
   readonly life?: number;
