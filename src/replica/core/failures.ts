@@ -453,7 +453,8 @@ export function noLeader(
 }
 
 /**
- * A request to a strong keyspace got no result. A write may have been logged; other requests have no effect.
+ * A request to a strong keyspace got no result. A write may have been logged; other requests change no
+ * values.
  */
 export function strongTimeout(leader: ReplicaId, request: Request, why: string): Failure {
   const { op } = request;

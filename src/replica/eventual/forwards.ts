@@ -381,8 +381,8 @@ export class Forwards {
   }
 
   /**
-   * Rejects a write that no live replica can coordinate. The write was never sent, so the failure is
-   * definite.
+   * Rejects a write that no live replica can coordinate. No coordinator has applied the write, so the
+   * failure is definite.
    */
   #refuseUnsent(pending: Pending): void {
     mark("forwards: all coordinators died before a write was sent");

@@ -118,7 +118,7 @@ export class Frames {
     );
     if (
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
-      // With siblings, a frame has at most one write per key. Why: each write carries all its siblings.
+      // One write per key. Why: each write carries all its siblings, so the frame would grow quadratically.
       isStoredFirst &&
         frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX

@@ -1,7 +1,8 @@
 /**
  * The commands in the log of a strong keyspace, and their results. Wire and disk format: only append.
  *
- * All replicas apply the same commands, so a result must not depend on the replica or on the time.
+ * All replicas apply the same commands in the same order, so a result must not depend on the replica or on
+ * the time.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";

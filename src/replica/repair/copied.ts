@@ -1,7 +1,7 @@
 /**
- * Counts the keys that this replica copies during a move, while its copies do not yet count towards
- * consistency levels. Each step of a move restarts the replica, so the counts are stored on disk until a
- * later step assigns new keys to this replica.
+ * Counts the keys that this replica copies during a move, while its copies of them do not count towards
+ * consistency levels. Each step of a move restarts the replica, so the counts are stored on disk. The counts
+ * are kept until this replica has such copies in a later step.
  * @module
  */
 import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";
@@ -65,7 +65,7 @@ export class Copied {
     } else if (this.#move !== undefined) this.#counts = { ...this.#counts, move: this.#move };
   }
 
-  /** Counts a new record from a peer, if the move assigns its key to this replica. */
+  /** Counts a new record from a peer, if the local copy of its key does not count towards any level. */
   add(keyspace: Keyspace, key: ByteString, record: Uint8Array): void {
     if (this.#move === undefined || !keyspace.isGainedBy(this.#selfId, key)) return;
     const { monotonicMs } = this.#queue.now;
