@@ -84,7 +84,8 @@ export class Caller {
   }
 
   /**
-   * Returns a caller with its own coordinator. Both callers share connections until the connections close.
+   * Returns a caller with its own coordinator. Both callers share connections, so closing either caller
+   * closes the connections of both.
    */
   beside(): Caller {
     const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);

@@ -3,7 +3,7 @@
  * does no I/O: the caller passes the time, and a `Link` carries the requests, over TCP or inside the
  * simulator.
  *
- * A client keeps using one coordinator. The client fails over to the next replica only if connecting to the
+ * A client keeps using one coordinator. The client fails over automatically only if connecting to the
  * coordinator failed, or if the coordinator is out of service (`elsewhere`). In both cases the request had no
  * effect. All other failures are returned without another attempt.
  * @module

@@ -164,7 +164,7 @@ export async function recoverVote<Value>(
   const number = chosen.number + 1;
   const prepare = (ballot: Ballot) =>
     Promise.all(others.map((voter) => askCurrent(ask, voter, { kind: "prepare", number, ballot }, chosen)));
-  // This ballot is the lowest possible, so a voter with a promise refuses it and reports that promise.
+  // This ballot is the lowest, so a voter with any other promise refuses it and reports that promise.
   const asked = await prepare({ round: 0, by: "" });
   if (asked.includes(undefined)) return undefined;
   const promisedRounds = asked.map((answer) => answer?.promised?.round ?? 0);

@@ -21,7 +21,7 @@ const TEST_INTERVAL = 200;
 
 /** Tracks whether the syncs of one disk are fast or slow. */
 export class SyncPace {
-  /** The number of consecutive slow syncs. A fast sync resets the count. */
+  /** The number of slow syncs that count against the disk. A fast sync resets the count. */
   #slowCount = 0;
   /** The number of small syncs that must still run on another thread before the disk is tested again. */
   #restCount = 0;

@@ -20,8 +20,8 @@ export interface Heartbeat {
    */
   readonly recovering: boolean;
   /**
-   * At startup, the sender's data layout differed from the cluster's bootstrap layout or was out of date. A
-   * new replica may therefore lack data that the other replicas have.
+   * At startup, the sender had a stored layout that did not date from the cluster's bootstrap, or was out of
+   * date. A new replica may therefore lack data that the other replicas have.
    */
   readonly settled?: true;
   /**

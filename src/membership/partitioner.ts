@@ -31,8 +31,8 @@ export const BYTE_CELLS = 256;
 export const HASH_CELLS = 65_536;
 
 /**
- * Tokens per member. Never change the number: keys would move. Why: with 128 tokens, the members' shares
- * differ by only about 10 %.
+ * Tokens per member. With 128 tokens, the members' shares differ by about 10 %. Never change the number. Why:
+ * keys would move.
  */
 const VIRTUAL_NODES = 128;
 
