@@ -40,11 +40,11 @@ const BASE_MEMTABLES = 16;
 const TABLES_MAX = 128;
 
 /**
- * The bytes that a compaction step processes for each byte written to the WAL since the previous step.
+ * The bytes that a compaction step processes for each byte written to the WAL in the preceding pause.
  * `urgent` applies when level 0 has many tables.
  */
 const COMPACTION_PACE = { usual: 20, urgent: 50 };
-/** The bytes that a flush step processes for each byte written to the WAL since the previous step. */
+/** The bytes that a flush step processes for each byte written to the WAL in the preceding pause. */
 const FLUSH_PACE = 10;
 
 /**
@@ -371,7 +371,7 @@ export class Maintenance {
   }
 
   /**
-   * Removes obsolete tables. A table that a snapshot still reads is removed on a later tick.
+   * Removes obsolete tables. Later ticks try again if a snapshot still reads a table or the disk is full.
    *
    * Only one removal runs at a time. Why: `close` must wait for every removal, because the next startup may
    * remove the same files.

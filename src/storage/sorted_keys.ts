@@ -22,8 +22,8 @@ export class SortedKeys {
     if (key > chunk[chunk.length - 1]!) chunk.push(key);
     else chunk.splice(lowerBound(chunk, key), 0, key);
     if (chunk.length < CHUNK_KEYS_MAX) return;
-    // A new greatest key starts a new chunk. Why: with splits in the middle, ascending keys would leave all
-    // chunks half full.
+    // A full chunk is split in the middle, unless the new key is the greatest of the set. Why: with splits in
+    // the middle, ascending keys would leave all chunks half full.
     const isLast = index === chunks.length - 1 && chunk[chunk.length - 1] === key;
     chunks.splice(index + 1, 0, chunk.splice(isLast ? chunk.length - 1 : chunk.length / 2));
   }

@@ -41,7 +41,7 @@ export interface Self {
   readonly isFromEnvironment?: boolean;
   readonly memberIds: ReadonlySet<ReplicaId>;
   /**
-   * Returns the fields that identify this process. Why: the fields change when a peer rejects this replica.
+   * Returns the current fields that identify this process. The fields change if a peer rejects this replica.
    */
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */

@@ -1,6 +1,6 @@
 /**
- * The changes of a strong keyspace on one replica, in log order. The Raft group adds changes to its history
- * when applying an entry.
+ * The changes of a strong keyspace on one replica: every change, in log order. The Raft group adds changes to
+ * its history when applying an entry.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";

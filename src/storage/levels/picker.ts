@@ -57,7 +57,7 @@ export function pickJob<T extends TableSpan>(
   }
   if (urgency < 1) return undefined;
   // Level 0 is not always merged into `base`. Why: after many deletes, levels between 0 and `base` may still
-  // have tables. These tables are older than level 0, so level 0 must not be merged into a deeper level.
+  // have tables. These tables are older than level 0, so level 0 must not be merged past these levels.
   const used = levels.findIndex((tables, level) => level > 0 && tables.length > 0);
   if (urgent === 0) return jobOf(levels[0]!, levels, used < 0 ? base : Math.min(used, base));
   const jobs = levels[urgent]!.map((table) => jobOf([table], levels, urgent + 1));
