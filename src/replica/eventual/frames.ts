@@ -118,7 +118,7 @@ export class Frames {
     );
     if (
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
-      // One write per key. Why: each write carries all its siblings, so the frame would grow quadratically.
+      // With siblings, a key appears once. Why: each write carries all siblings, so growth is quadratic.
       isStoredFirst &&
         frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX
