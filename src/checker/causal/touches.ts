@@ -183,8 +183,8 @@ class Sources {
 
 /**
  * Whether `later` read or wrote an older version than `earlier`; undefined if the versions needed to decide
- * are missing. With siblings, an older get is a get that returned neither a version that `earlier` read or
- * wrote nor a replacement of that version.
+ * are missing. With siblings, a get is older if any version that `earlier` read or wrote is missing from the
+ * result, and the result has no replacement of that version.
  */
 export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   // A get also finds nothing after a deletion.
@@ -197,6 +197,6 @@ export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   if (later.operation.op === "get") {
     return later.descent.uncovered(later.versions, earlier.versions) !== undefined;
   }
-  // A put with a context becomes a sibling of all versions that remain, and so is never older.
+  // A put with a context is never older. Why: the put is a sibling of all versions that it does not replace.
   return !later.descent.hasContexts && compareVersions(greatest!, earlier.versions[0]!) < 0;
 }

@@ -184,7 +184,10 @@ export class LiveMembers implements LiveView {
     return fail({ code: "not_found", message });
   }
 
-  /** Forwards a change to the live member with the lowest id, other than `address`, which queues it. */
+  /**
+   * Queues a change at the live member with the lowest id, other than `address`. That member may be this
+   * member.
+   */
   async #order(type: "add" | "remove", address: string): Promise<Result<ChangedView, Failure>> {
     const live = [this.#self, ...this.#alive].filter((member) => member !== address);
     for (const maker of viewOf(0, live, undefined).members) {

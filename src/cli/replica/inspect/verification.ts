@@ -32,7 +32,7 @@ export class Verification {
   /** The owner of the directory; undefined until the owner is known. */
   owner: Owner | undefined;
 
-  /** `onRead` is called with the number of bytes after each read. */
+  /** `onRead` is called with the size in bytes of each entry that is read from a table or checkpoint. */
   constructor(directory: StoppedDirectory, onRead: (bytes: number) => void) {
     this.#directory = directory;
     this.#onRead = onRead;
