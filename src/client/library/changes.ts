@@ -13,7 +13,7 @@ export interface WatchOptions {
   readonly prefix?: string;
   /**
    * "0" begins with the current state, as if each key had just changed. Without `after`, the watch begins
-   * with the next change.
+   * with the next change. A cursor from `onProgress` continues an earlier watch.
    */
   readonly after?: string;
   /** Ends the watch. */
@@ -23,6 +23,18 @@ export interface WatchOptions {
    * may have been missed. The application should then discard all cached keys.
    */
   readonly onReset?: () => void;
+  /** Called after the application has handled a batch of changes, and every few seconds without changes. */
+  readonly onProgress?: (progress: WatchProgress) => void;
+  /** Called when no replica can serve the watch. The watch keeps trying, and then calls `onProgress` again. */
+  readonly onFailure?: (error: QuartetError) => void;
+}
+
+/** The position of a watch. */
+export interface WatchProgress {
+  /** The cursor after all changes so far. Pass it as `after` to continue the watch, also in another process. */
+  readonly next: string;
+  /** Set if changes may come late, because the replica has lost the leader or has a full disk. */
+  readonly maybe_stale?: true;
 }
 
 /**
@@ -32,7 +44,7 @@ export interface WatchOptions {
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
-  { onReset, signal, ...options }: WatchOptions,
+  { onReset, onProgress, onFailure, signal, ...options }: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
   const end = new AbortController();
   if (signal?.aborted) end.abort();
@@ -48,20 +60,24 @@ export function watchChanges(
       return result;
     },
     pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    onFailure: (failure) => onFailure?.(new QuartetError(failure)),
   }, { keyspace, ...options, signal: end.signal });
-  return changesOf(batches, batches.next(), { onReset, onEnd: () => end.abort() });
+  return changesOf(batches, batches.next(), { onReset, onProgress, onEnd: () => end.abort() });
 }
 
 async function* changesOf(
   batches: ReturnType<typeof watchKeys>,
   first: ReturnType<typeof batches.next>,
-  { onReset, onEnd }: { readonly onReset: (() => void) | undefined; readonly onEnd: () => void },
+  { onReset, onProgress, onEnd }: Pick<WatchOptions, "onReset" | "onProgress"> & {
+    readonly onEnd: () => void;
+  },
 ): AsyncGenerator<Change, void, void> {
   try {
     let next = await first;
     for (; !next.done; next = await batches.next()) {
       if (next.value.isReset) onReset?.();
       yield* next.value.changes;
+      onProgress?.({ next: next.value.next, ...(next.value.isStale && { maybe_stale: true }) });
     }
     if (next.value !== undefined) throw new QuartetError(next.value);
   } finally {

@@ -13,7 +13,7 @@ export {
   type WriteOptions,
 } from "./kv_client.ts";
 export type { CallOptions } from "./calls.ts";
-export type { WatchOptions } from "./changes.ts";
+export type { WatchOptions, WatchProgress } from "./changes.ts";
 export { QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";
