@@ -70,6 +70,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
         file,
         keyspace,
         timeoutMs,
+        mayRepeat: true,
       });
     } finally {
       caller.close();

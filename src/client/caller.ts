@@ -73,6 +73,11 @@ export class Caller {
     });
   }
 
+  /** The default time limit of a request. */
+  get timeoutMs(): number {
+    return this.#timeoutMs;
+  }
+
   /** The replica that is tried first for the next request. */
   get coordinator(): string {
     return this.#client.coordinator;

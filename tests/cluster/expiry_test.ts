@@ -1,5 +1,6 @@
 /** Tests of values that expire on real processes: command line, console, HTTP and restarts. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { connect } from "../../src/client/library/connect.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 import { eventually } from "../harness/eventually.ts";
 
@@ -61,3 +62,40 @@ clusterTest("Wrong expiry times are rejected before anything is sent", OPTIONS, 
   const text = await cluster.client("get", "a", "--ttl", "5s");
   assertMatch(text.stderr, /get takes no --ttl; it belongs to put, cas/);
 });
+
+clusterTest(
+  "The library and HTTP change and remove an expiry time, in each kind of keyspace",
+  { ...OPTIONS, http: true },
+  async (cluster) => {
+    const [{ host, httpPort }] = cluster.places as [LocalCluster["places"][number]];
+    for (const keyspace of ["main", "ledger", "carts"]) {
+      await using kv = await connect({ config: cluster.config, keyspace });
+      const post = async (key: string, query: string): Promise<number> => {
+        const url = `http://${host}:${httpPort}/v1/keyspaces/${keyspace}/keys/${key}/expire${query}`;
+        const response = await fetch(url, { method: "POST" });
+        await response.body?.cancel();
+        return response.status;
+      };
+      /** The value, the number of siblings and the hours left. */
+      const state = async (): Promise<unknown[]> => {
+        const { value, siblings, version: { expires_ms } } = (await kv.entry("a"))!;
+        return [value, siblings?.length, expires_ms && Math.round((expires_ms - Date.now()) / 3_600_000)];
+      };
+      await kv.put("a", "1");
+      await kv.session().expire("a", 3_600_000);
+      assertEquals(await state(), ["1", undefined, 1], keyspace);
+      assertEquals(await post("a", "?ttl=never"), 200);
+      assertEquals(await state(), ["1", undefined, undefined], keyspace);
+      assertEquals(await post("a", "?ttl=2h"), 200);
+      assertEquals(await state(), ["1", undefined, 2], keyspace);
+      await kv.expire("a", null);
+      assertEquals(await state(), ["1", undefined, undefined], keyspace);
+      assertEquals(await kv.expire("missing", 1000), undefined);
+      assertEquals([await post("missing", "?ttl=1s"), await post("a", ""), await post("a", "?ttl=0")], [
+        404,
+        400,
+        400,
+      ]);
+    }
+  },
+);

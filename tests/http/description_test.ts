@@ -196,6 +196,9 @@ Deno.test("The OpenAPI document describes all fields of responses, also rare one
     ["POST", `${ledger}/txn?trace=true&session=`, txn],
     ["POST", `${ledger}/txn`, txn],
     ["POST", `${ledger}/keys/n/increment?by=5&session=`],
+    ["POST", `${ledger}/register?client=till`],
+    ["POST", `${ledger}/keys/n/expire?ttl=5m&session=`],
+    ["POST", `${main}/keys/9/expire?ttl=never`],
     ["PUT", `${ledger}/keys/text`, { value: "x" }],
     ["POST", `${ledger}/keys/text/increment`],
     ["POST", "/v1/batch?keyspace=carts&as=json&session=", [

@@ -21,6 +21,11 @@ export interface Call {
   readonly file?: string;
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
+  /**
+   * Set if a write whose answer is lost may be repeated through another replica. A console and a script choose
+   * their coordinator themselves.
+   */
+  readonly mayRepeat?: true;
 }
 
 /** Runs the verb and returns the exit code. */

@@ -112,7 +112,10 @@ export function holdingsLines(
     const cellWidth = Math.floor((widthMax - keyWidth) / view.replicas.length) - 2;
     const idWidth = Math.max(...view.replicas.map(widthOf));
     const valueWidthMax = cellWidth - idWidth - STAMP_DIGITS - 3;
-    if (valueWidthMax < VALUE_WIDTH_MIN) return copyLines(view, shown, paint, widthMax);
+    const versions = shown.flatMap(({ held }) => [...held.values()].flatMap((each) => each ?? []));
+    // An expiry time does not fit into a narrow column.
+    const hasExpiry = versions.some(({ expires_ms }) => expires_ms !== undefined);
+    if (valueWidthMax < VALUE_WIDTH_MIN || hasExpiry) return copyLines(view, shown, paint, widthMax);
     rows = rowsOf({ valueWidthMax, stampDigits: STAMP_DIGITS });
   }
   return formatTable(rows, {
@@ -202,10 +205,10 @@ function valueText({ value }: Version, { valueWidthMax }: CellForm): string {
 function nameText(version: Version, { stampDigits }: CellForm): string {
   const whole = versionText(version);
   const { expires_ms } = version;
-  if (stampDigits === undefined && expires_ms !== undefined) {
-    return `${whole} ${expiryText(expires_ms, Date.now())}`;
-  }
-  return stampDigits === undefined ? whole : `…${whole.slice(String(version.stamp).length - stampDigits)}`;
+  const name = stampDigits === undefined
+    ? whole
+    : `…${whole.slice(String(version.stamp).length - stampDigits)}`;
+  return expires_ms === undefined ? name : `${name} ${expiryText(expires_ms, Date.now())}`;
 }
 
 /** The summary of a table, such as `3 keys, 1 differs; r4 did not answer: connection refused`. */

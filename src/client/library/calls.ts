@@ -29,6 +29,8 @@ export interface CallLimits {
   readonly timeoutMs: number;
   /** Time limit of one attempt, if the request can be repeated and there is time for another attempt. */
   readonly attemptMs: number;
+  /** Set if a definite failure of the first attempt ends the call, although another attempt may succeed. */
+  readonly isRefusalFinal?: true;
 }
 
 /** After these errors another attempt may succeed. */
@@ -173,6 +175,7 @@ export class Calls {
     if (result.ok || isDecision(result.failure)) return call.resolve(result);
     const { failure } = result;
     if (!isDefinite(failure)) call.unknown ??= failure;
+    if (call.unknown === undefined && this.#limits.isRefusalFinal) return call.resolve(result);
     const pauseMs = PAUSES_MS[Math.min(call.attempts++, PAUSES_MS.length - 1)]!;
     call.leftMs = Math.round(call.limits.endMs - performance.now() - pauseMs);
     const isOver = !isTemporary(failure) || call.leftMs <= 0 ||

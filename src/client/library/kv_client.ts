@@ -7,11 +7,14 @@ import { base64Of, bytesOfBase64 } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
+import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Change, OperationResult, PageEntry, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
-import type { Condition, Expectation, Operation, WireKey } from "../../protocol/request.ts";
+import type { Condition, Expectation, KeyRequest, Operation, WireKey } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { wrongField } from "../../transport/codec/fields.ts";
-import type { CallOptions, Calls } from "./calls.ts";
+import { isTtl } from "../../transport/codec/transaction.ts";
+import { changeExpiry } from "../expire.ts";
+import { type CallOptions, type Calls, remainingOf } from "./calls.ts";
 import type { JoinedCalls } from "./joined_calls.ts";
 import type { WriteRequest } from "./once_writes.ts";
 import { QuartetError } from "./quartet_error.ts";
@@ -158,6 +161,28 @@ export class KvClient implements AsyncDisposable {
     const { context } = options;
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
     return receiptOf(valueOf(await this.#write(request, options)));
+  }
+
+  /**
+   * Makes a key expire `ttl_ms` from now, or never if `ttl_ms` is null. Resolves to undefined if the key does
+   * not exist. In an eventual keyspace, the call writes the value again and may undo a write that its get has not seen.
+   */
+  async expire(key: WireKey, ttl_ms: number | null, options: ReadOptions = {}): Promise<Receipt | undefined> {
+    const { calls, joined } = this.#parts;
+    const { keyspace, level } = this.#defaults;
+    if (ttl_ms !== null && !isTtl(ttl_ms)) {
+      throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
+    }
+    const limits = calls.begin(options);
+    const ask = (request: KeyRequest): Promise<Result<Reply, Failure>> =>
+      this.#heard(
+        request.op === "get"
+          ? calls.send({ ...request, level: request.level ?? level }, remainingOf(limits))
+          : joined.write(request, remainingOf(limits), level),
+      );
+    const change = { keyspace, mode: undefined, key, ttlMs: ttl_ms ?? undefined, level: options.level };
+    const result = await changeExpiry(ask, { ...change, session: this.#session?.token });
+    return isMissing(result) ? undefined : receiptOf(valueOf(result));
   }
 
   /**

@@ -23,6 +23,16 @@ export const LEVEL: DescribedField = {
   schema: { type: "string", enum: LEVELS },
 };
 
+/** The identity of a write, which is sent in the body. */
+export const ONCE: DescribedField = {
+  name: "once",
+  schema: {
+    type: "object",
+    description: 'in strong keyspaces: `{"client", "sequence", "acked_below"}` identifies a write of a ' +
+      "registered client, so that retries are safe",
+  },
+};
+
 /** The causal context of a write. */
 export const CONTEXT: DescribedField = {
   name: "context",

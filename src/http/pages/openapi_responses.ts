@@ -118,6 +118,12 @@ export function conditionalReadResponses(
   };
 }
 
+/** The responses to a change of an expiry time. */
+export const EXPIRE_RESPONSES = responsesWith("Receipt", WRITE_ERRORS, {
+  404: "the key or the keyspace does not exist",
+  409: "rejected, nothing was written: the key has siblings, or other clients keep writing it",
+});
+
 /** The responses to a write that may have conditions. */
 export const WRITE_RESPONSES = withTag(
   responsesWith("Receipt", [...WRITE_ERRORS, 412], NO_KEYSPACE),

@@ -11,6 +11,7 @@ import {
   type JsonObject,
   LEVEL,
   object,
+  ONCE,
   type SchemasOf,
   SESSION,
   TRACE,
@@ -207,7 +208,10 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     LEVEL,
     SESSION,
     TRACE,
+    ONCE,
   ),
+  Increment: bodySchema({}, ONCE),
+  Registered: object({ registered: { ...text, description: "the name of the client" } }),
   Transacted: object({
     succeeded: { ...boolean, description: "whether all conditions held" },
     results: {
@@ -239,10 +243,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
         description:
           'in strong keyspaces: write only if `{"value"}`, `{"version"}` or `{"absent":true}` holds',
       },
-      "once?": {
-        type: "object",
-        description: "in strong keyspaces: identifies a write, so that retries are safe",
-      },
+      "once?": ONCE.schema,
       "id?": { oneOf: [text, { type: "integer" }], description: "an id that is echoed in the response" },
     }),
   },

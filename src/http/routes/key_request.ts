@@ -114,7 +114,7 @@ export function booleanOf(value: unknown): unknown {
 }
 
 /** Parses the field `ttl`, the time after which a value expires. */
-function ttlOf(ttl: unknown): Result<{ readonly ttl_ms?: number }, HttpResponse> {
+export function ttlOf(ttl: unknown): Result<{ readonly ttl_ms?: number }, HttpResponse> {
   if (ttl === undefined) return ok({});
   const ttlMs = typeof ttl === "string" ? parseSpan(ttl) : undefined;
   if (ttlMs !== undefined && ttlMs >= 1 && ttlMs <= TTL_MS_MAX) return ok({ ttl_ms: ttlMs });

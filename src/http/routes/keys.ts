@@ -2,12 +2,24 @@
  * `/v1/keyspaces/{keyspace}/keys/{key}`: the keys of all keyspaces, with the fields of the wire protocol.
  * @module
  */
+import { changeExpiry } from "../../client/expire.ts";
+import type { KeyRequest } from "../../protocol/request.ts";
 import { wrongField } from "../../transport/codec/fields.ts";
-import { AS } from "../pages/openapi_fields.ts";
-import { jsonBody } from "../pages/openapi_responses.ts";
+import { AS, LEVEL, parametersOf, SESSION, TTL } from "../pages/openapi_fields.ts";
+import { EXPIRE_RESPONSES, jsonBody } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, malformed } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
-import { answerKey, KEY_RULES, type KeyOp, PUT_RULES, replyResponse, routesOfKey } from "./key_request.ts";
+import { conditionProblem } from "./condition.ts";
+import {
+  answerKey,
+  KEY_RULES,
+  type KeyOp,
+  parseAsWire,
+  PUT_RULES,
+  replyResponse,
+  routesOfKey,
+  ttlOf,
+} from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 import { binaryReply, encodeJsonValue, jsonReply } from "./value_forms.ts";
 
@@ -20,8 +32,50 @@ const FORMS = {
 
 const BYTES = "application/octet-stream";
 
+const NEW_TTL = {
+  ...TTL,
+  description: "the new time to live, such as `60s` or `7d`, or `never`; required",
+  schema: { type: "string" },
+};
+
 /** The routes for the keys of all keyspaces. */
 export function keyRoutes(backend: Backend): Route[] {
+  return [...valueRoutes(backend), expireRoute(backend)];
+}
+
+function expireRoute({ ask, config }: Backend): Route {
+  const fields = [NEW_TTL, LEVEL, SESSION];
+  return {
+    method: "POST",
+    path: "/v1/keyspaces/{keyspace}/keys/{key}/expire",
+    described: {
+      summary: "Change or remove the expiry time of a key",
+      description: "In a strong keyspace this is one atomic step. In other keyspaces the value is written " +
+        "again, which may undo a write that the read has not seen.",
+      parameters: parametersOf(...fields),
+      responses: EXPIRE_RESPONSES,
+    },
+    answer: async (request, { keyspace = "", key = "" }) => {
+      const problem = conditionProblem(request, "is allowed only with PUT and DELETE; leave it out");
+      if (problem !== undefined) return problem;
+      const read = readFields(request, { fields, body: ["json"] });
+      if (!read.ok) return read.failure;
+      const { ttl: text, ...rest } = Object.fromEntries(read.value);
+      if (text === undefined) return malformed('"ttl" is missing; send ?ttl=60s, for example, or ?ttl=never');
+      const ttl = ttlOf(text === "never" ? undefined : text);
+      if (!ttl.ok) return ttl.failure;
+      const get = parseAsWire({ ...rest, op: "get", keyspace, key });
+      if (!get.ok) return errorResponse(get.failure);
+      const { level, session } = get.value as KeyRequest;
+      const mode = config.keyspaces.get(keyspace)?.mode;
+      return replyResponse(
+        await changeExpiry(ask, { keyspace, mode, key, ttlMs: ttl.value.ttl_ms, level, session }),
+      );
+    },
+  };
+}
+
+function valueRoutes(backend: Backend): Route[] {
   return routesOfKey({
     path: "/v1/keyspaces/{keyspace}/keys/{key}",
     noun: "a key",

@@ -3,7 +3,7 @@
  * protocol.
  * @module
  */
-import { LEVEL, parametersOf, SESSION, TRACE } from "../pages/openapi_fields.ts";
+import { LEVEL, ONCE, parametersOf, SESSION, TRACE } from "../pages/openapi_fields.ts";
 import { jsonBody, transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { type Field, readFields } from "../server/fields.ts";
@@ -12,6 +12,14 @@ import { booleanOf, parseAsWire, replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
 const COMMON = [LEVEL, SESSION, TRACE] as const;
+
+const BRANCHES = [{ name: "if" }, { name: "then" }, { name: "else" }] as const;
+
+const CLIENT = {
+  name: "client",
+  description: "a name of 1 to 64 characters that no other client uses; required",
+  schema: { type: "string" },
+} as const;
 
 const BY = {
   name: "by",
@@ -29,7 +37,7 @@ export function transactionRoutes({ ask }: Backend): Route[] {
   ): Promise<HttpResponse> => {
     const problem = conditionProblem(request, 'is allowed only with PUT and DELETE; send a txn with "if"');
     if (problem !== undefined) return problem;
-    const read = readFields(request, { fields: [...fields, ...COMMON], body: ["json"] });
+    const read = readFields(request, { fields, body: ["json"] });
     if (!read.ok) return read.failure;
     const { by, trace, ...rest } = Object.fromEntries(read.value);
     // A `by` that is not an integer is left as text, so the wire protocol parser rejects it.
@@ -42,6 +50,9 @@ export function transactionRoutes({ ask }: Backend): Route[] {
     });
     if (!parsed.ok) return errorResponse(parsed.failure);
     const result = await ask(parsed.value);
+    if (result.ok && result.value.kind === "registered") {
+      return jsonResponse(200, { registered: result.value.client });
+    }
     if (!result.ok || result.value.kind !== "transacted") return replyResponse(result);
     const { succeeded, results, receipt } = result.value;
     return jsonResponse(200, { succeeded, results, ...receipt });
@@ -58,7 +69,7 @@ export function transactionRoutes({ ask }: Backend): Route[] {
         responses: transactionResponses("Transacted"),
       },
       answer: (request, { keyspace = "" }) =>
-        answer(request, { op: "txn", keyspace }, [{ name: "if" }, { name: "then" }, { name: "else" }]),
+        answer(request, { op: "txn", keyspace }, [...BRANCHES, ONCE, ...COMMON]),
     },
     {
       method: "POST",
@@ -67,10 +78,22 @@ export function transactionRoutes({ ask }: Backend): Route[] {
         summary: "Add to a counter",
         description: "Only in strong keyspaces. `value` is the new number, as text.",
         parameters: parametersOf(BY, ...COMMON),
+        requestBody: { required: false, ...jsonBody("Increment") },
         responses: transactionResponses("Value"),
       },
       answer: (request, { keyspace = "", key = "" }) =>
-        answer(request, { op: "increment", keyspace, key }, [BY]),
+        answer(request, { op: "increment", keyspace, key }, [BY, ONCE, ...COMMON]),
+    },
+    {
+      method: "POST",
+      path: "/v1/keyspaces/{keyspace}/register",
+      described: {
+        summary: "Register a client, so that its writes can be repeated safely",
+        description: "Only in strong keyspaces. A write with the same `once` then happens only once.",
+        parameters: parametersOf(CLIENT),
+        responses: transactionResponses("Registered"),
+      },
+      answer: (request, { keyspace = "" }) => answer(request, { op: "register", keyspace }, [CLIENT]),
     },
   ];
 }

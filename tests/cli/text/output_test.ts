@@ -1,5 +1,5 @@
 /** Tests of the output of `status` and `inspect`, and of writes to closed streams. @module */
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import pc from "picocolors";
 import { fail, ok } from "../../../src/base/failure.ts";
 import { QUARTET_VERSION } from "../../../src/base/quartet_version.ts";
@@ -236,4 +236,14 @@ Deno.test("a closed pipe is no error, but every other failed write is", () => {
 Deno.test("the version is the one in deno.json", async () => {
   const text = await Deno.readTextFile(new URL("../../../deno.json", import.meta.url));
   assertEquals((JSON.parse(text) as { version: string }).version, QUARTET_VERSION);
+});
+
+Deno.test("inspect shows when a value expires, also if the terminal is too narrow for whole stamps", () => {
+  const copy = [{ ...version(3611882619131904, "hello"), expires_ms: Date.now() + 5.5 * 3_600_000 }];
+  const replicas = ["r1", "r2", "r3", "r4"];
+  const keys = [{ key: 7, isEqual: true, held: new Map(replicas.map((id) => [id, copy])) }];
+  for (const widthMax of [120, 80]) {
+    const text = holdingsLines({ replicas, failures: new Map(), keys }, keys, PLAIN, widthMax).join("\n");
+    assertMatch(text, /expires .* \(in 5 h\)/);
+  }
 });

@@ -53,3 +53,10 @@ Deno.test("A wrong line is named with its number and the forms that are allowed"
     assertThrows(() => parseTransactionText(text), UsageError, message);
   }
 });
+
+Deno.test("A put in a transaction may have an expiry time", () => {
+  assertEquals(parseTransactionText("put lock me --ttl 30s").then, [
+    { op: "put", key: "lock", value: "me", ttl_ms: 30_000 },
+  ]);
+  assertThrows(() => parseTransactionText("get a\nput a 1 --ttl soon"), UsageError, "line 2: --ttl soon");
+});

@@ -278,6 +278,40 @@ Deno.test("a watch begins with its call, continues at its cursor after a lost co
   });
 });
 
+Deno.test("a watch reports its cursor after the changes before it, a lost leader, and a lost cluster", async () => {
+  const later = "6.0123456789abcdef";
+  const changed = (key: string): Answer => ({ ...REPORT, changes: [{ key, value: "1" }], next: later });
+  const stale = { ...REPORT, changes: [], next: later, maybe_stale: true };
+  const events: string[] = [];
+  const first = [changed("a"), stale];
+  await using replica = new ScriptedReplica(() =>
+    first.shift() ?? (events.includes("unavailable") ? changed("b") : errorOf("unavailable"))
+  );
+  await using kv = await connect({ addresses: replica.address, timeout_ms: 500 });
+  const changes = kv.watch({
+    after: CURSOR,
+    onProgress: ({ next, maybe_stale }) => void events.push(maybe_stale ? "stale" : next),
+    onFailure: ({ code }) => void events.push(code),
+  });
+  for await (const { key } of changes) {
+    events.push(`${key}`);
+    if (key === "b") break;
+  }
+  assertEquals(events, ["a", later, "stale", "unavailable", "b"]);
+  assertEquals(replica.received[0]!.after, CURSOR);
+});
+
+Deno.test("expire does not write a value again that may be older than the session", () =>
+  withReplica(
+    [errorOf("malformed_request"), { ...RECEIPT, value: "old", maybe_stale: true }],
+    {},
+    async (kv, received) => {
+      const error = await assertRejects(() => kv.session().expire("a", 1000), QuartetError);
+      assertEquals([error.code, error.definite], ["unavailable", true]);
+      assertEquals(received.map(({ op }) => op), ["get", "get"]);
+    },
+  ));
+
 Deno.test("the watches of a closed client end", () =>
   withReplica([{ ...REPORT, changes: [], next: CURSOR }, "silence"], {}, async (kv, received) => {
     const next = kv.watch("a").next();

@@ -1,8 +1,6 @@
 /** `expire`: changes or removes the expiry time of a key. @module */
-import type { Result } from "../../../base/failure.ts";
-import type { Failure } from "../../../protocol/failure.ts";
+import { changeExpiry } from "../../../client/expire.ts";
 import type { Level } from "../../../protocol/level.ts";
-import type { Receipt, Reply } from "../../../protocol/reply.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { type Flags, wordCountError } from "../../text/arguments.ts";
 import { receiptText, replyObject, reportFailure } from "../../text/receipt.ts";
@@ -11,9 +9,6 @@ import { LEVEL_HELP, levelOf } from "./keys.ts";
 import { parseTtlMs, ttlExitCode } from "./ttl.ts";
 
 const NO_FLAGS: Flags = {};
-
-/** Maximum number of attempts in a strong keyspace, where a concurrent write makes the put fail. */
-const TRIES_MAX = 20;
 
 /** `expire KEY TIME [LEVEL]` */
 export const EXPIRE: Verb = {
@@ -53,9 +48,14 @@ interface Change {
 }
 
 async function expire(call: Call, change: Change): Promise<number> {
-  const { output } = call;
+  const { caller, config, keyspace, output } = call;
   const beginMs = performance.now();
-  const result = await changed(call, change);
+  const result = await changeExpiry(async (request) => (await caller.request(request)).result, {
+    ...change,
+    keyspace,
+    mode: config?.keyspaces.get(keyspace ?? config.defaultKeyspace)?.mode,
+    howToResolve: `with get ${change.key} --siblings and resolve ${change.key} --pick 1`,
+  });
   if (!result.ok) {
     const code = reportFailure(result.failure, output);
     noteAdvice(call, result.failure, { key: change.key });
@@ -74,50 +74,4 @@ async function expire(call: Call, change: Change): Promise<number> {
     }));
   }
   return ttlExitCode({ ttl_ms: change.ttlMs }, reply, output);
-}
-
-/** Gets the value and puts it again with the new expiry time. */
-async function changed(
-  { caller, config, keyspace }: Call,
-  { key, ttlMs, level }: Change,
-): Promise<Result<Reply, Failure>> {
-  const common = { key, keyspace };
-  const mode = config?.keyspaces.get(keyspace ?? config.defaultKeyspace)?.mode;
-  let isStrong = mode !== "eventual";
-  for (let tries = 1;; tries++) {
-    // A get in an eventual keyspace uses a session. Why: the answer then has a context, which gives the put a
-    // later version.
-    const asked = isStrong ? { level: "LINEARIZABLE" } as const : { level, session: "" };
-    const { result: found } = await caller.request({ op: "get", ...common, ...asked });
-    if (!found.ok && isStrong && mode === undefined && found.failure.code === "malformed_request") {
-      // Without a configuration, this error is the only indication that the keyspace is not strong.
-      isStrong = false;
-      continue;
-    }
-    if (!found.ok || found.value.kind !== "value") return found;
-    const { value, siblings, receipt } = found.value;
-    if (siblings !== undefined) return { ok: false, failure: unresolved(key, siblings.length) };
-    const { result } = await caller.request({
-      op: "put",
-      ...common,
-      value,
-      ...(ttlMs !== undefined && { ttl_ms: ttlMs }),
-      level,
-      ...(isStrong ? { expect: { version: stampOf(receipt) } } : { context: receipt.context }),
-    });
-    const isRaced = isStrong && !result.ok && result.failure.code === "conflict";
-    if (!isRaced || tries >= TRIES_MAX) return result;
-  }
-}
-
-function stampOf({ version }: Receipt): number {
-  return version?.stamp ?? 0;
-}
-
-function unresolved(key: string, count: number): Failure {
-  return {
-    code: "conflict",
-    message: `key ${JSON.stringify(key)} has ${count} siblings; resolve it first, for example with ` +
-      `get ${key} --siblings and resolve ${key} --pick 1`,
-  };
 }

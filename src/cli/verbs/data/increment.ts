@@ -15,7 +15,9 @@ not exist counts as 0. The new value goes to stdout.
 
 If the key holds anything else, or the result would not fit into 64 bits, nothing is written, and the exit code is 3.
 
-Needs a keyspace with mode = "strong". After a timeout the counter may or may not have changed: get the key to find out.
+Needs a keyspace with mode = "strong". If the answer is lost, the command repeats the increment, which still counts only
+once. Nothing is repeated in a console, in a script or with --trace.
+After a timeout the counter may or may not have changed: get the key to find out.
 
 EXAMPLES
   quartet client increment visits --keyspace ledger

@@ -23,6 +23,7 @@ import { foundIn, siblingLines } from "../../text/sibling_text.ts";
 import { cut } from "../../text/table.ts";
 import { traceLines } from "../../text/trace.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
+import { sendOnce } from "./once.ts";
 import { TTL_FLAG, ttlExitCode, ttlFlag } from "./ttl.ts";
 import {
   GET_VALUE_FLAGS,
@@ -343,14 +344,14 @@ export async function perform(
     readonly form?: ValueForm;
   } = {},
 ): Promise<number> {
-  const { caller, output, keyspace, level } = call;
+  const { output, keyspace, level } = call;
   const suspicion = suspicionOf(String(request.key));
   if (suspicion !== undefined) {
     const key = printable(shown(String(request.key)));
     output.note(`${output.paintErr.yellow("warning")}: the key is "${key}" ${suspicion}`);
   }
   const beginMs = performance.now();
-  const { result: answer } = await caller.request({ ...request, level: request.level ?? level, keyspace });
+  const answer = await sendOnce(call, { ...request, level: request.level ?? level, keyspace });
   const elapsedMs = performance.now() - beginMs;
   const isStale = answer.ok && answer.value.kind === "value" && answer.value.receipt.maybe_stale === true;
   const isTooOld = mustBeFresh && isStale;

@@ -7,12 +7,13 @@ import type { Condition, Operation, Transaction } from "../../../protocol/reques
 import { CommandReader, isBlankLine, splitWords } from "../../console/words.ts";
 import { UsageError } from "../../text/arguments.ts";
 import { cut } from "../../text/table.ts";
+import { parseTtlMs } from "./ttl.ts";
 
 /** Messages truncate user input that is longer than this. */
 const SHOWN_MAX = 60;
 
 const IF_ALLOWED = "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists";
-const OPERATION_ALLOWED = "put KEY VALUE, get KEY, delete KEY, increment KEY [BY]";
+const OPERATION_ALLOWED = "put KEY VALUE [--ttl TIME], get KEY, delete KEY, increment KEY [BY]";
 
 /** Parses the lines of a transaction. Throws `UsageError`, with the line number if a line is invalid. */
 export function parseTransactionText(text: string): Transaction {
@@ -37,7 +38,7 @@ export function parseTransactionText(text: string): Transaction {
       }
       branch = word;
     } else {
-      const operation = operationOf(word, words.slice(1));
+      const operation = at(line, () => operationOf(word, words.slice(1)));
       if (operation === undefined) throw wrong(`${OPERATION_ALLOWED}, if …, then, else`);
       transaction[branch ?? "then"].push(operation);
     }
@@ -89,7 +90,11 @@ function conditionOf([key, word, value, ...rest]: readonly string[]): Condition 
 }
 
 function operationOf(op: string, [key, value, ...rest]: readonly string[]): Operation | undefined {
-  if (key === undefined || rest.length > 0) return undefined;
+  if (key === undefined) return undefined;
+  if (op === "put" && rest.length === 2 && rest[0] === "--ttl") {
+    return { op, key, value: value!, ttl_ms: parseTtlMs(rest[1]!, "--ttl") };
+  }
+  if (rest.length > 0) return undefined;
   switch (op) {
     case "put":
       return value === undefined ? undefined : { op, key, value };

@@ -12,6 +12,7 @@ import type { Output } from "../../text/output.ts";
 import { receiptText, replyObject, reportFailure } from "../../text/receipt.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { KEY_FLAGS, noteSession, noteTrace, optionsOf } from "./keys.ts";
+import { sendOnce } from "./once.ts";
 import { entryLines } from "./scan.ts";
 import { parseTransactionText } from "./transaction_text.ts";
 import { readText } from "./value_files.ts";
@@ -29,7 +30,7 @@ export const TXN: Verb = {
   if KEY absent             the key does not exist
   if KEY exists
   then                      the next operations happen if all conditions hold
-  put KEY VALUE
+  put KEY VALUE [--ttl TIME]
   get KEY
   delete KEY
   increment KEY [BY]
@@ -42,7 +43,9 @@ Prints the key and value of each get and increment. Exits with 3 if a condition 
 operations of the same transaction. A transaction has at most 128 conditions and operations in total, and
 writes each key at most once.
 
-Needs a keyspace with mode = "strong". After a timeout the transaction may have been applied, or may still be applied, but only as a whole.
+Needs a keyspace with mode = "strong". If the answer is lost, the command repeats the transaction, which still happens only
+once. Nothing is repeated in a console, in a script or with --trace.
+After a timeout the transaction may have been applied, or may still be applied, but only as a whole.
 
 EXAMPLES
   quartet client txn transfer.txt --keyspace ledger
@@ -82,10 +85,10 @@ function requestOf(text: string): TransactionRequest {
 }
 
 async function transact(call: Call, request: TransactionRequest): Promise<number> {
-  const { caller, output } = call;
+  const { output } = call;
   const keyspace = call.keyspace ?? request.keyspace;
   const beginMs = performance.now();
-  const { result } = await caller.request({ ...request, keyspace });
+  const result = await sendOnce(call, { ...request, keyspace });
   const elapsedMs = performance.now() - beginMs;
   if (!result.ok) {
     const code = reportFailure(result.failure, output);

@@ -1,0 +1,29 @@
+/** Sends increments and transactions through the client library, so that each can be repeated safely. @module */
+import { fail, type Result } from "../../../base/failure.ts";
+import { Calls } from "../../../client/library/calls.ts";
+import { OnceWrites } from "../../../client/library/once_writes.ts";
+import { type Failure, isDefinite } from "../../../protocol/failure.ts";
+import type { Reply } from "../../../protocol/reply.ts";
+import { isWrite, type LoggedRequest } from "../../../protocol/request.ts";
+import type { Call } from "../../text/verb.ts";
+
+/**
+ * Sends a request. If the answer to an increment or a transaction is lost, repeats the request within the same
+ * time limit. A traced request is not repeated, because a trace describes a single attempt.
+ */
+export async function sendOnce(
+  { caller, mayRepeat }: Call,
+  request: LoggedRequest,
+): Promise<Result<Reply, Failure>> {
+  const isLogged = request.op === "increment" || request.op === "txn" && isWrite(request);
+  if (!mayRepeat || !isLogged || request.trace || request.once) return (await caller.request(request)).result;
+  const { timeoutMs } = caller;
+  const calls = new Calls(caller, { timeoutMs, attemptMs: timeoutMs, isRefusalFinal: true });
+  const limits = { timeoutMs, attemptMs: timeoutMs, endMs: performance.now() + timeoutMs, signal: undefined };
+  const result = await new OnceWrites(calls).send(request, limits, undefined);
+  if (result.ok || !isDefinite(result.failure)) return result;
+  const { code, message } = result.failure;
+  // The registration before the write has failed, and its message does not mention the write.
+  const isUnsent = code === "timeout" || code === "connection_lost";
+  return isUnsent ? fail({ ...result.failure, message: `${message}; nothing was written` }) : result;
+}
