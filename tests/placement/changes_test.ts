@@ -29,8 +29,10 @@ function changed(agreed: Agreed, change: Change): Agreed {
 function problemOf(agreed: Agreed, members: string, recovering: readonly string[] = []): string | undefined {
   const config = configOf(agreed);
   assert(config.ok);
-  const group = { keyspace: "ledger", role: "follower", members: members.split(" ").map((id) => ({ id })) };
+  const known = members.split(" ").filter((id) => id !== "");
   const statuses = config.value.members.map(({ id }) => {
+    const voter = known.includes(id);
+    const group = { keyspace: "ledger", role: "follower", voter, members: known.map((id) => ({ id })) };
     const status = { id, recovering: recovering.includes(id), peers: [], groups: [group] };
     return [id, status as unknown as Status] as const;
   });
@@ -46,6 +48,12 @@ Deno.test("H17: a move waits until no replica knows a former member of a group, 
   assertEquals(fewer.step, "hand over");
   assertEquals(problemOf(fewer, "r1 r2 r3 r4"), "r4 is still a member of the group of ledger");
   assertEquals(problemOf(fewer, "r1 r2 r3"), undefined);
+});
+
+Deno.test("H17: a move that replaces a whole group waits while the new replicas have no log", () => {
+  const handingOver = afterStep(changed(THREE, { content: table("r4 r5 r6") }));
+  assertEquals(problemOf(handingOver, ""), "r4 has no vote in the group of ledger yet");
+  assertEquals(problemOf(handingOver, "r4 r5 r6"), undefined);
 });
 
 Deno.test("A step goes on if a replica has meanwhile changed to a configuration with another keyspace", () => {
