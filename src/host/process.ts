@@ -58,8 +58,11 @@ export interface Replaceable {
   readonly alivePeers: () => readonly ReplicaId[];
   /** Whether an injected `cut` fault blocks traffic to or from `peer`. */
   readonly isCutFrom: (peer: ReplicaId) => boolean;
-  /** Finishes the HTTP requests in flight, and makes new requests wait, for a limited time. */
-  readonly hold: () => Promise<void>;
+  /**
+   * Makes new requests wait, for a limited time. Resolves when the requests in flight have ended, or after
+   * `withinMs`.
+   */
+  readonly hold: (options?: { readonly withinMs: number }) => Promise<void>;
   /** Releases the held requests, if a replica is running. */
   readonly release: () => void;
   /** Changes settings of the running replica. Requires: `isLiveChange`. */
@@ -211,10 +214,13 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
    * be recovering.
    */
   let counted: readonly ReplicaId[] | undefined;
-  const hold = async (): Promise<void> => {
+  const hold = async ({ withinMs } = { withinMs: HOLD_MS }): Promise<void> => {
     counted ??= peersThat(({ alive, recovering }) => alive && !recovering);
     wire?.held.hold(performance.now() + HOLD_MS);
-    await front.hold({ forMs: HOLD_MS });
+    await Promise.all([
+      front.hold({ forMs: HOLD_MS, withinMs }),
+      waitUntil(() => wire?.isBusy !== true, Math.min(withinMs, DRAIN_MS)),
+    ]);
   };
   const release = (): void => {
     counted = undefined;

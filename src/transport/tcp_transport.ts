@@ -183,6 +183,11 @@ export class TcpTransport {
     return new TcpTransport(options, Deno.listen({ hostname: self.host, port: self.port }));
   }
 
+  /** Whether the replica is working on a request other than a watch. */
+  get isBusy(): boolean {
+    return [...this.#requests].some(([, { isStarted, isWatch }]) => isStarted && !isWatch);
+  }
+
   /** Number of open incoming connections. */
   get connectionCount(): number {
     return this.#connections.size;

@@ -19,6 +19,8 @@ const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);
 const CLIENTS = 8;
 /** Each client writes only its own keys. */
 const KEYS_EACH = 12;
+/** Time for a client or a peer to notice that its connection to a killed replica is closed. */
+const NOTICE_MS = 250;
 const FIRST = ["r1", "r2", "r3"];
 const MOST = [...FIRST, "r4", "r5", "r6", "r7"];
 const LAST = ["r1", "r2", "r8"];
@@ -33,11 +35,35 @@ interface Own {
   readonly deletes: Set<number>;
 }
 
+/** A request that failed. */
+interface Failed {
+  readonly op: Operation["op"];
+  readonly invokedMs: number;
+  readonly endedMs: number;
+  readonly error: QuartetError;
+}
+
+/** The time in which a replica was killed. */
+interface Kill {
+  readonly id: string;
+  readonly beganMs: number;
+  readonly endedMs: number;
+}
+
+/**
+ * Whether a write was in flight on a replica when that replica was killed. No other replica can repeat such a
+ * write, because it may have happened.
+ */
+function isCutOff({ op, invokedMs, endedMs, error }: Failed, kill: Kill): boolean {
+  return op !== "get" && !error.definite && error.message.includes(kill.id) &&
+    invokedMs <= kill.endedMs + NOTICE_MS && endedMs >= kill.beganMs;
+}
+
 /** One application: a session that reads and writes until `isOver`. */
 class Application {
   readonly own: readonly Own[];
   readonly operations: Operation[] = [];
-  readonly failures: string[] = [];
+  readonly failures: Failed[] = [];
   readonly #kv: KvClient;
   readonly #client: number;
   readonly #random: Random;
@@ -100,7 +126,7 @@ class Application {
     } catch (error) {
       if (!(error instanceof QuartetError)) throw error;
       const endedMs = performance.now() - this.#since;
-      this.failures.push(`${Math.round(endedMs)} ms: ${op}: ${error.code}: ${error.message}`);
+      this.failures.push({ op, invokedMs, endedMs, error });
       this.operations.push({
         ...{ ...common, value: written },
         ...(error.definite || op === "get"
@@ -155,6 +181,12 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   );
   const running = applications.map((application) => application.run(() => isOver));
   const report: string[] = [];
+  const kills: Kill[] = [];
+  const kill = async (id: string): Promise<void> => {
+    const beganMs = performance.now() - since;
+    await cluster.kill9(id);
+    kills.push({ id, beganMs, endedMs: performance.now() - since });
+  };
   /** Carries out a change; meanwhile kills a replica, which starts again at once. */
   const change = async (victim: string, ...words: string[]): Promise<void> => {
     const beganMs = performance.now();
@@ -163,7 +195,7 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
       const { step } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
       return step !== undefined;
     }, { withinMs: 60_000, what: `${words.join(" ")} has begun` });
-    await cluster.kill9(victim);
+    await kill(victim);
     await cluster.start(victim);
     const { code, stderr } = await changing;
     assertEquals(code, 0, `${words.join(" ")}: ${stderr}`);
@@ -175,7 +207,7 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   await change("r2", "apply");
   await Promise.all(joining);
 
-  await cluster.kill9("r3");
+  await kill("r3");
   const place = cluster.places.find(({ id }) => id === "r8")!;
   await configure([...MOST.filter((id) => id !== "r3"), "r8"]);
   const replacing = cluster.start("r8");
@@ -206,8 +238,14 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   const { code, stdout, stderr } = await runQuartet(["client", "check", file, "--model", "sessions"]);
   assertEquals(code, 0, stdout + stderr);
   const failures = applications.flatMap((application) => application.failures);
-  print(
-    [...report, `${operations.length} operations, ${failures.length} failed`, ...failures, stdout].join("\n"),
+  const describe = ({ op, invokedMs, endedMs, error }: Failed): string =>
+    `${Math.round(invokedMs)} to ${Math.round(endedMs)} ms: ${op}: ${error.code}: ${error.message}`;
+  report.push(
+    ...kills.map(({ id, beganMs }) => `${id} killed at ${Math.round(beganMs)} ms`),
+    `${operations.length} operations, ${failures.length} failed`,
+    ...failures.map(describe),
   );
-  assert(failures.length <= operations.length / 100, "at most one request in a hundred may fail");
+  print([...report, stdout].join("\n"));
+  const avoidable = failures.filter((failed) => !kills.some((each) => isCutOff(failed, each)));
+  assertEquals(avoidable.map(describe), []);
 });

@@ -29,6 +29,7 @@ import type { ConfigStatus, Reply, Status } from "../../protocol/reply.ts";
 import type { ConfigRequest, Request } from "../../protocol/request.ts";
 import { digestOf } from "../../transport/hello.ts";
 import { readConfigFile } from "../cluster/config_file.ts";
+import { type Ask, askTogether, expectsChange, FINISH_MS } from "./ask_together.ts";
 import { findCluster, hasFiles, type Known, knownIn } from "./find_cluster.ts";
 import { questionIn } from "./vote_question.ts";
 import {
@@ -51,14 +52,8 @@ const TURN_MS = 15_000;
 const PROPOSE_MS = 1500;
 const PROPOSE_PAUSE_MS = 100;
 
-/** Time limit for the other voters to accept a change that a majority has accepted; see `#askTogether`. */
-const GATHER_MS = 500;
-
 /** Maximum number of consecutive attempts to recover this replica's voting state. */
 const RECOVERIES_MAX = 4;
-
-/** Sends a question to a voter. Resolves to undefined if the voter does not answer. */
-type Ask = (voter: string, question: Question<Agreed>) => Promise<Answer<Agreed> | undefined>;
 
 /** One replica's view of the agreed cluster configuration. */
 export class AgreedConfiguration {
@@ -254,8 +249,9 @@ export class AgreedConfiguration {
         ? { code: "timeout", message: `${message}; the change may still happen` }
         : { code: "unavailable", message };
     const endMs = performance.now() + PROPOSE_MS;
-    const ask = this.#isDisturbing(value) ? this.#askTogether() : this.#ask;
     const members = this.#running.config.members.map(({ id }) => id);
+    const nonVoters = members.filter((id) => !voters.includes(id));
+    const ask = this.#isDisturbing(value) ? askTogether(this.#ask, nonVoters) : this.#ask;
     const stayingIn = (next: Agreed): string[] => {
       const staying = members.filter((id) => !isWithout(next, id));
       return staying.length === 0 ? members : staying;
@@ -302,21 +298,6 @@ export class AgreedConfiguration {
   };
 
   /**
-   * Returns a variant of `#ask` that announces a chosen change only after every voter has answered the
-   * proposal or failed, or `GATHER_MS` has passed. Why: a replica that accepts a change holds client
-   * requests, which could otherwise fail while other replicas restart.
-   */
-  #askTogether(): Ask {
-    let openCount = 0;
-    return async (voter, question) => {
-      if (question.kind === "learn") await waitUntil(() => openCount === 0, GATHER_MS);
-      if (question.kind !== "accept") return await this.#ask(voter, question);
-      openCount++;
-      return await this.#ask(voter, question).finally(() => openCount--);
-    };
-  }
-
-  /**
    * Sends a request to a member. Returns undefined if the request fails or an injected fault blocks the link.
    */
   async #askMember(member: ReplicaId, request: Request): Promise<Reply | undefined> {
@@ -326,18 +307,21 @@ export class AgreedConfiguration {
   }
 
   /** Answers a question about the configuration. A changed vote is on disk before the answer is sent. */
-  #answer(question: Question<Agreed>): Promise<Answer<Agreed>> {
-    return this.#inTurn(async () => {
+  async #answer(question: Question<Agreed>): Promise<Answer<Agreed>> {
+    const answer = await this.#inTurn(async () => {
       const before = this.#vote;
       const { state, answer } = answerTo(before, question);
       if (state === before) return answer;
       if (!await this.#store(state)) return { chosen: before.chosen, isGranted: false };
       if (question.kind === "learn") this.#taken = this.#taken.then(() => this.#take());
-      // Hold client requests. Why: until all replicas have applied the change, requests that need several
-      // replicas could fail.
-      else if (question.kind === "accept" && this.#isDisturbing(question.value)) void this.#process?.hold();
       return answer;
     });
+    // Hold client requests, and finish those in flight. Why: until all replicas have applied the change,
+    // requests that need several replicas could fail.
+    if (question.kind === "accept" && expectsChange(question, answer) && this.#isDisturbing(question.value)) {
+      await this.#process?.hold({ withinMs: FINISH_MS });
+    }
+    return answer;
   }
 
   /** Runs `work` after all earlier calls have finished, which serializes access to the vote. */

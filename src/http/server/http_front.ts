@@ -52,15 +52,17 @@ export class HttpFront {
 
   /**
    * Delays new requests until `release` is called or `forMs` has elapsed, and until a replica is available.
-   * Resolves when all earlier requests are answered, or after `forMs`.
+   * Resolves when all earlier requests are answered, or after `withinMs`.
    *
    * Requests that may replace the replica are not awaited, and are delayed only while no replica is
    * available.
    */
-  async hold({ forMs }: { readonly forMs: number }): Promise<void> {
+  async hold(
+    { forMs, withinMs = forMs }: { readonly forMs: number; readonly withinMs?: number },
+  ): Promise<void> {
     clearTimeout(this.#holdTimer);
     this.#holdTimer = setTimeout(() => this.release(), forMs);
-    await this.#idle({ withinMs: forMs });
+    await this.#idle({ withinMs });
   }
 
   /** Releases the requests that `hold` has delayed. */
