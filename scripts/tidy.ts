@@ -39,6 +39,7 @@ const IMPORTS: ImportTable = {
     "replica/merkle",
     "replica/sessions",
     "replica/tombstones",
+    "replica/strong/state/deleted_log.ts",
   ],
   "replica/eventual": [
     "replica/core",

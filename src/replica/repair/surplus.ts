@@ -7,11 +7,12 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import { dataRange, groupRange } from "../../placement/store_keys.ts";
+import { dataRange, groupKey, groupRange } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
+import { deletedLogWrite } from "../strong/state/deleted_log.ts";
 
 /** A batch ends after this many keys, but never within a cell. */
 const BATCH_COUNT = 256;
@@ -48,6 +49,7 @@ interface Place {
 
 /** A range of entries that belong to other replicas, and the key at which the next batch begins. */
 interface Stretch extends KeyRange {
+  readonly keyspace: string;
   next: ByteString;
 }
 
@@ -78,8 +80,11 @@ export class Surplus {
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
     this.#stretches = keyspaces.filter(({ config }) => config.mode === "strong")
       .filter((keyspace) => !keyspace.isHeldBy(selfId))
-      .flatMap(({ name }) => [groupRange(name, ""), dataRange(name)])
-      .map((range) => ({ ...range, next: range.begin }));
+      .flatMap(({ name }) => {
+        // The range ends before "x", which is the last kind of Raft state and must be kept.
+        const state = { begin: groupRange(name, "").begin, end: groupKey(name, "x") };
+        return [state, dataRange(name)].map((range) => ({ ...range, keyspace: name, next: range.begin }));
+      });
   }
 
   /** Deletes a batch of entries. */
@@ -123,6 +128,8 @@ export class Surplus {
     for (const stretch of this.#stretches) {
       const { next: begin, end } = stretch;
       if (begin === end) continue;
+      const logEnd = begin === stretch.begin ? deletedLogWrite(this.#store, stretch.keyspace) : undefined;
+      if (logEnd !== undefined) return [logEnd];
       const page = this.#store.scan({ begin, end, ...PAGE });
       // The next batch continues after this page. Why: a scan from the beginning would read past all deleted
       // keys again.

@@ -189,11 +189,11 @@ export class Group {
     if (this.#isRecoveryDue) return mark("group: a message before a forced recovery ignored");
     const life = this.#raft && this.#identity.newLife(message);
     if (life !== undefined) return this.#rejoin(message, life);
+    const refusal = this.#identity.refusalOf(message);
+    if (refusal !== undefined) this.#core.queue.send([from], refusal);
     if (!to.includes(this.#self)) return mark("group: a message to an earlier member name ignored");
-    if (body.kind === "found") {
-      if (this.#raft === undefined) this.#send([name], { kind: "free" });
-      return;
-    }
+    if (body.kind === "found" && this.#raft === undefined) this.#send([name], { kind: "free" });
+    if (body.kind === "found") return;
     if (body.kind === "free") return this.#founding.onFree(from, name);
     if (this.#raft === undefined) {
       if (body.kind !== "append" && body.kind !== "request_vote") return;

@@ -1,4 +1,5 @@
 /** The groups of all strong keyspaces that one replica holds. @module */
+import { mark } from "../../base/mark.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -11,13 +12,14 @@ import type { Command } from "../messages/command.ts";
 import type { GroupMessage } from "../messages/group.ts";
 import { History, historyBytesMax } from "../watch/history.ts";
 import { Group } from "./group.ts";
+import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
 /** The groups, by keyspace. */
 export class Groups {
   readonly #groups: ReadonlyMap<string, Group>;
   /** The recent changes of each keyspace, for watches. */
   readonly #histories: ReadonlyMap<string, History>;
-  readonly #selfId: ReplicaId;
+  readonly #core: Core;
 
   constructor(options: {
     readonly core: Core;
@@ -31,7 +33,7 @@ export class Groups {
     readonly log: Log;
   }) {
     const { core, clock, entropy, witness, acceptLoss, log } = options;
-    this.#selfId = core.selfId;
+    this.#core = core;
     // Former replicas keep their group too. Why: the group needs their votes until those replicas are
     // replaced.
     const held = [...options.keyspaces].filter((keyspace) =>
@@ -80,7 +82,7 @@ export class Groups {
 
   /** Whether this replica leads a group. */
   get isLeading(): boolean {
-    return [...this.#groups.values()].some(({ leaderId }) => leaderId === this.#selfId);
+    return [...this.#groups.values()].some(({ leaderId }) => leaderId === this.#core.selfId);
   }
 
   /** Reads the stored state at startup. */
@@ -103,6 +105,9 @@ export class Groups {
   }
 
   onMessage(from: ReplicaId, message: GroupMessage): void {
+    if (isOutdatedCandidate(this.#core.store, message)) {
+      return mark("group: a candidate with a log older than the deleted one ignored");
+    }
     this.#groups.get(message.keyspace)?.onMessage(from, message);
   }
 

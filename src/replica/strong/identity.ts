@@ -78,6 +78,18 @@ export class MemberIdentity {
     return life !== undefined && (isNewer || this.fits(message) && life > this.#life) ? life : undefined;
   }
 
+  /**
+   * The answer to a leader that sends entries to an earlier name of this member; undefined for any other
+   * message. The answer reports that name as damaged, so that the leader continues with the next name. Why:
+   * if a move removes a member and adds it again, the leader begins with its first name.
+   */
+  refusalOf(message: GroupMessage): GroupMessage | undefined {
+    if (message.body.kind !== "append" || !this.fits(message)) return undefined;
+    const from = message.to.find((name) => (lifeOf(name, this.#directory) ?? Infinity) < this.#life);
+    const body = { kind: "appended", term: 0, match: 0, round: 0 } as const;
+    return from === undefined ? undefined : { ...this.message([message.from], body), from, damaged: true };
+  }
+
   /** The record to store. */
   record(state: HardState, generation: number = this.#generation): MemberRecord {
     return {

@@ -272,8 +272,11 @@ export class Collecting {
   }
 
   get #hasHeardHolders(): boolean {
+    const hasMetUs = (id: ReplicaId): boolean => this.#heard.get(id)?.hasMetUs === true;
+    // A replica without keys needs the promise of one holder. Why: a move may give keys to the replica, which
+    // would then be left out if its promise were below a floor.
     return this.#spaces.every(({ holders, isHeld }) =>
-      !isHeld || holders.every((id) => this.#heard.get(id)?.hasMetUs === true)
+      isHeld ? holders.every(hasMetUs) : holders.some((id) => hasMetUs(id) && this.#heard.get(id)!.isKnowing)
     );
   }
 

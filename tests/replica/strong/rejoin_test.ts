@@ -3,6 +3,7 @@ import { assertEquals } from "@std/assert";
 import type { Append } from "../../../src/consensus/messages.ts";
 import type { Command } from "../../../src/replica/messages/command.ts";
 import type { GroupMessage } from "../../../src/replica/messages/group.ts";
+import { memberName } from "../../../src/replica/strong/members.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 
 Deno.test("H17: a member that starts again acknowledges no term before it is on disk, whatever older saves end", () => {
@@ -45,4 +46,38 @@ Deno.test("H17: a member that starts again acknowledges no term before it is on 
   assertEquals(acknowledged(), []);
   stage.disk.sync();
   assertEquals(acknowledged(), [5]);
+});
+
+Deno.test("A member that the leader adds again under an earlier name asks for its current name", () => {
+  const stage = ReplicaStage.whole({
+    id: "r3",
+    epoch: "e3",
+    memberCount: 3,
+    main: { mode: "strong", keys: "text" },
+  });
+  const answerTo = (name: string): (readonly [string, boolean])[] => {
+    stage.deliver("r2", {
+      type: "group",
+      keyspace: "main",
+      group: "r1.e1",
+      from: "r2.e2",
+      to: [name],
+      body: {
+        kind: "append",
+        term: 1,
+        previous_index: 0,
+        previous_term: 0,
+        entries: [],
+        commit: 0,
+        round: 1,
+      },
+    });
+    stage.endTurn();
+    return stage.takeSent("group").map(({ message }) => [message.from, message.damaged === true]);
+  };
+  const [first, second] = ["r3.e3", memberName("r3.e3", 1)];
+  answerTo(first);
+  answerTo(second);
+  assertEquals(answerTo(second).at(-1), [second, false]);
+  assertEquals(answerTo(first), [[first, true]]);
 });

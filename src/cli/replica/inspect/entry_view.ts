@@ -184,6 +184,8 @@ function raftView(keyspace: string, name: string): KeyView {
       return view("member", "member");
     case "a":
       return view("applied", "applied");
+    case "x":
+      return view("deleted_log", "deleted log");
     case "l": {
       let index = 0;
       for (let i = 0; i < rest.length; i++) index = 256 * index + rest.charCodeAt(i);

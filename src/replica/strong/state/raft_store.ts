@@ -8,6 +8,7 @@
  * "l" index as 6 bytes             entries appended together, starting at that index (log_record.ts)
  * "c" client                       a client with exactly-once writes (JSON)
  * "o" client 00 sequence           the outcome of one write by that client (JSON)
+ * "x"                              the end of a log that was deleted after a move (JSON, deleted_log.ts)
  * ```
  * Values are stored like those of any keyspace. Except while a snapshot is stored, the values change
  * atomically with "a", so a restart continues after the applied index. "a" also holds the number of values
@@ -426,7 +427,8 @@ function indexBytes(index: number): string {
   return text;
 }
 
-function indexOf(logKey: ByteString): number {
+/** The index of the first entry in the log record with this key. */
+export function indexOf(logKey: ByteString): number {
   let index = 0;
   for (let i = logKey.length - INDEX_BYTES; i < logKey.length; i++) {
     index = index * 256 + logKey.charCodeAt(i);
