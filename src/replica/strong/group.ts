@@ -33,7 +33,7 @@ import {
 } from "./members.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
-import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, raftOf } from "./options.ts";
+import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
 import { partsFor } from "./older_members.ts";
 import { GroupWaits, Proposals, type Waiting } from "./proposals.ts";
 import { StateMachine } from "./state/state_machine.ts";
@@ -304,7 +304,7 @@ export class Group {
     const next = this.#founding.next(names, this.#core.queue.now.monotonicMs);
     if (next.kind === "ask") return this.#send(next.names, { kind: "found" });
     if (next.kind === "wait") return;
-    const member = { group: this.#self, ...NEW_STATE };
+    const member = { group: newGroupId(this.#options, this.#self), ...NEW_STATE };
     const entries = [{ term: 0, membership: firstMembership(this.#self, next.names, this.#replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     this.#founding.isUnderWay = true;

@@ -15,6 +15,8 @@ import type { Core } from "../core/core.ts";
 import type { Command } from "../messages/command.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";
+import { memberName } from "./members.ts";
+import { hasDeletedLog } from "./state/deleted_log.ts";
 
 /** The state of a new member, and the beginning of a new log. */
 export const NEW_STATE: HardState = { term: 0, vote: undefined };
@@ -71,4 +73,12 @@ export function raftOf(
     },
     witness,
   });
+}
+
+/**
+ * The id of a group that `creator` creates: its own name, with a random ending if the creator has deleted a
+ * log. Why: the creator may have created that earlier group too, whose members refuse votes for shorter logs.
+ */
+export function newGroupId({ core, keyspace, seed }: GroupOptions, creator: MemberName): string {
+  return hasDeletedLog(core.store, keyspace.name) ? memberName(creator, 1 + seed % 0xffff) : creator;
 }

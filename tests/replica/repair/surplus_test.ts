@@ -1,6 +1,6 @@
 /** Tests of `src/replica/repair/surplus.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { encodeText, utf8ByteString } from "../../../src/base/bytes.ts";
+import { decodeText, encodeText, utf8ByteString } from "../../../src/base/bytes.ts";
 import { keyspacesOf } from "../../../src/placement/keyspace.ts";
 import { dataKey, groupKey } from "../../../src/placement/store_keys.ts";
 import type { StoreReader } from "../../../src/ports.ts";
@@ -20,7 +20,8 @@ Deno.test("after a move, the entries of a strong keyspace are deleted, and delet
   const names = Array.from({ length: KEY_COUNT }, (_, i) => utf8ByteString(`k${1000 + i}`));
   const value = encodeText("x".repeat(20));
   await store.apply(
-    { key: groupKey("main", "m"), value },
+    { key: groupKey("main", "m"), value: encodeText(JSON.stringify({ group: "r1.e1", term: 3 })) },
+    { key: groupKey("main", "a"), value: encodeText(JSON.stringify({ term: 2, index: 7 })) },
     ...names.map((name) => ({ key: dataKey("main", name), value })),
   );
   let readCount = 0;
@@ -58,6 +59,12 @@ Deno.test("after a move, the entries of a strong keyspace are deleted, and delet
   }
   assertEquals(names.filter((name) => reader.get(dataKey("main", name)) !== undefined), []);
   assertEquals(reader.get(groupKey("main", "m")), undefined);
+  assertEquals(JSON.parse(decodeText(reader.get(groupKey("main", "x"))!)), {
+    group: "r1.e1",
+    generation: 0,
+    term: 2,
+    index: 7,
+  });
   assert(isRefused);
   // After the refusal, it begins again.
   assert(readCount < 2 * KEY_COUNT, `${readCount} deleted entries read`);

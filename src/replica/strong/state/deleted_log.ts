@@ -44,6 +44,11 @@ export function deletedLogWrite(store: StoreReader, keyspace: string): StoreWrit
   return { key: groupKey(keyspace, "x"), value: encodeText(JSON.stringify(end)) };
 }
 
+/** Whether this directory has deleted a log of the keyspace. */
+export function hasDeletedLog(store: StoreReader, keyspace: string): boolean {
+  return store.get(groupKey(keyspace, "x")) !== undefined;
+}
+
 /** Whether a message asks for a vote for a candidate whose log is older than the deleted log. */
 export function isOutdatedCandidate(store: StoreReader, message: GroupMessage): boolean {
   const { keyspace, group, generation = 0, body } = message;
