@@ -104,6 +104,33 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/changes_test.ts",
   },
+  /** A step of a move ends when the new replica has compared its data, before the other replicas have. */
+  only_newest_compares: {
+    changes: [{
+      file: "placement/changes.ts",
+      find: `if (apart !== undefined) return`,
+      put: `if (apart !== undefined && id === ids.at(-1)) return`,
+    }],
+    test: "tests/placement/changes_test.ts",
+  },
+  /** A move ends without the writes of a removed member that is cut off. */
+  leaver_not_awaited: {
+    changes: [{
+      file: "config/agreed.ts",
+      find: `step === "copy" || !gone.includes(id)`,
+      put: `step === "copy" && id !== ""`,
+    }],
+    test: "tests/placement/moves_test.ts",
+  },
+  /** The replica of the next configuration starts before the writes of the previous one are stored. */
+  writes_overtaken: {
+    changes: [{
+      file: "storage/engine.ts",
+      find: `await this.#running;\n    this.#entries.endSnapshots();`,
+      put: `this.#entries.endSnapshots();`,
+    }],
+    test: "tests/storage/engine_test.ts",
+  },
   /** A step of a move ends although a replica still runs with an earlier configuration. */
   earlier_step_is_enough: {
     changes: [{

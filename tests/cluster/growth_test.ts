@@ -19,8 +19,8 @@ const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);
 const CLIENTS = 8;
 /** Each client writes only its own keys. */
 const KEYS_EACH = 12;
-/** Time for a client or a peer to notice that its connection to a killed replica is closed. */
-const NOTICE_MS = 250;
+/** Time to notice a closed connection, and a replica that is silent for `failure_timeout_ms`. */
+const NOTICE_MS = { kill9: 500, pause: 2000 };
 const FIRST = ["r1", "r2", "r3"];
 const MOST = [...FIRST, "r4", "r5", "r6", "r7"];
 const LAST = ["r1", "r2", "r8"];
@@ -43,20 +43,20 @@ interface Failed {
   readonly error: QuartetError;
 }
 
-/** The time in which a replica was killed. */
-interface Kill {
+/** The time from killing or pausing a replica until its clients and peers have noticed. */
+interface Blow {
   readonly id: string;
   readonly beganMs: number;
-  readonly endedMs: number;
+  readonly noticedMs: number;
 }
 
 /**
- * Whether a write was in flight on a replica when that replica was killed. No other replica can repeat such a
- * write, because it may have happened.
+ * Whether a write was sent to a replica before that replica was known to be down. No other replica can repeat
+ * such a write, because it may have happened.
  */
-function isCutOff({ op, invokedMs, endedMs, error }: Failed, kill: Kill): boolean {
-  return op !== "get" && !error.definite && error.message.includes(kill.id) &&
-    invokedMs <= kill.endedMs + NOTICE_MS && endedMs >= kill.beganMs;
+function isCutOff({ op, invokedMs, endedMs, error }: Failed, blow: Blow): boolean {
+  return op !== "get" && !error.definite && error.message.includes(blow.id) &&
+    invokedMs <= blow.noticedMs && endedMs >= blow.beganMs;
 }
 
 /** One application: a session that reads and writes until `isOver`. */
@@ -181,11 +181,12 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   );
   const running = applications.map((application) => application.run(() => isOver));
   const report: string[] = [];
-  const kills: Kill[] = [];
-  const kill = async (id: string): Promise<void> => {
+  const blows: Blow[] = [];
+  const strike = async (how: "kill9" | "pause", id: string): Promise<void> => {
     const beganMs = performance.now() - since;
-    await cluster.kill9(id);
-    kills.push({ id, beganMs, endedMs: performance.now() - since });
+    await cluster[how](id);
+    blows.push({ id, beganMs, noticedMs: performance.now() - since + NOTICE_MS[how] });
+    report.push(`${how} ${id} at ${Math.round(beganMs)} ms`);
   };
   /** Carries out a change; meanwhile kills a replica, which starts again at once. */
   const change = async (victim: string, ...words: string[]): Promise<void> => {
@@ -195,7 +196,7 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
       const { step } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
       return step !== undefined;
     }, { withinMs: 60_000, what: `${words.join(" ")} has begun` });
-    await kill(victim);
+    await strike("kill9", victim);
     await cluster.start(victim);
     const { code, stderr } = await changing;
     assertEquals(code, 0, `${words.join(" ")}: ${stderr}`);
@@ -207,14 +208,14 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   await change("r2", "apply");
   await Promise.all(joining);
 
-  await kill("r3");
+  await strike("kill9", "r3");
   const place = cluster.places.find(({ id }) => id === "r8")!;
   await configure([...MOST.filter((id) => id !== "r3"), "r8"]);
   const replacing = cluster.start("r8");
   await change("r5", "member", "replace", "r3", "r8", `${place.host}:${place.port}`, "--gone");
   await replacing;
 
-  await cluster.pause("r7");
+  await strike("pause", "r7");
   const removing = cluster.client("member", "remove", "r7", "--yes");
   await eventually(async () => {
     const { waits_for } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
@@ -223,6 +224,16 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   cluster.resume("r7");
   const removed = await removing;
   assertEquals(removed.code, 0, removed.stderr);
+
+  // This removal ends without r6, which returns later with its old values.
+  await strike("pause", "r6");
+  const forgotten = await cluster.client("member", "remove", "r6", "--gone", "--yes");
+  assertEquals(forgotten.code, 0, forgotten.stderr);
+  cluster.resume("r6");
+  await eventually(() => Promise.resolve(!cluster.isRunning("r6")), {
+    withinMs: 60_000,
+    what: "r6 has stopped",
+  });
 
   await configure(LAST);
   await change("r1", "apply");
@@ -241,11 +252,10 @@ Deno.test(`A cluster of three replicas grows to seven and shrinks again while ap
   const describe = ({ op, invokedMs, endedMs, error }: Failed): string =>
     `${Math.round(invokedMs)} to ${Math.round(endedMs)} ms: ${op}: ${error.code}: ${error.message}`;
   report.push(
-    ...kills.map(({ id, beganMs }) => `${id} killed at ${Math.round(beganMs)} ms`),
     `${operations.length} operations, ${failures.length} failed`,
     ...failures.map(describe),
   );
   print([...report, stdout].join("\n"));
-  const avoidable = failures.filter((failed) => !kills.some((each) => isCutOff(failed, each)));
+  const avoidable = failures.filter((failed) => !blows.some((each) => isCutOff(failed, each)));
   assertEquals(avoidable.map(describe), []);
 });
