@@ -96,7 +96,7 @@ export interface RequestsOptions {
 export class Requests {
   readonly #core: Core;
   readonly #parts: RequestsOptions;
-  /** The reason why a peer rejected this process; undefined if none did. */
+  /** The reason why a peer rejected this process; undefined if no peer did. */
   #rejection: string | undefined;
 
   constructor(parts: RequestsOptions) {

@@ -62,7 +62,7 @@ export const PROVES_NOTHING = "proves_nothing";
 /**
  * Checks the replicas' data before the final reads. With anti-entropy, all copies must be equal and contain
  * the acknowledged writes. Without anti-entropy, hints must have delivered these writes, unless hints were
- * lost. If both anti-entropy and hinted handoff are off, nothing is checked.
+ * lost. If both anti-entropy and hinted handoff are off, the check is skipped.
  */
 export function judgeBeforeReads(run: JudgedRun): Finding[] {
   const hasLostHints = run.nemesis.diskLosses.length > 0 ||

@@ -2,7 +2,7 @@
  * The storage engine: a durable map from byte-string keys to bytes.
  *
  * **Idea.** A write goes to the write-ahead log (`Wal`) and then to the memtable. A group commit writes one
- * frame and syncs once for several writes, usually those that arrived during the previous sync. A full
+ * frame and syncs once for several writes, usually the writes that arrived during the previous sync. A full
  * memtable is written to a table, and log segments that are no longer needed are freed. Tables are merged
  * into larger ones (`Maintenance`).
  *
@@ -20,8 +20,8 @@
  *   is sealed with a frame without writes, which proves that the previous frame was synced.
  * - Recovery may read data that is only in the page cache (H5). So `open` writes the entries that are only in
  *   the log to a table before returning. A failed sync is never retried. Instead, the engine stops.
- * - Derived data must match the entries. So both change together, here and in replay, and a table contains
- *   both as of the same moment.
+ * - Derived data must match the entries. So the entries and the derived data change together, here and in
+ *   replay, and a table contains both as of the same moment.
  * - A full disk usually does not stop the engine: writes get `disk_full`, and `tick` checks whether there is
  *   room again.
  *

@@ -1,6 +1,6 @@
 /**
  * Writes memtables to tables, merges tables, and owns the manifest. At most one flush and one compaction run
- * at a time; both are retried later if the disk is full.
+ * at a time; both jobs are retried later if the disk is full.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
@@ -36,7 +36,7 @@ const SLOW_MS = 4;
 /** Size limit of the base level (`picker.ts`), as a multiple of the size of a full memtable. */
 const BASE_MEMTABLES = 16;
 
-/** Approximate limit on the number of tables outside level 0. Why: each is an open file. */
+/** Approximate limit on the number of tables outside level 0. Why: each table is an open file. */
 const TABLES_MAX = 128;
 
 /**

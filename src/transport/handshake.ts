@@ -211,7 +211,7 @@ export function serverProblem(self: Self, server: ServerHello, expectedId: Repli
 
 /**
  * Returns a failure if the other replica has no protocol version in common with this replica. Otherwise both
- * use the newest common version.
+ * replicas use the newest common version.
  */
 function versionProblem(
   selfId: ReplicaId,

@@ -3,7 +3,7 @@ import { equalBytes } from "../base/bytes.ts";
 import { areSingles, compareSingles, decodeRecord, encodeRecord } from "./record.ts";
 import { resolve } from "./resolve.ts";
 
-/** Merges two records: the last write wins. Returns one of the arguments if neither has siblings. */
+/** Merges two records: the last write wins. Returns one of the arguments if neither record has siblings. */
 export function mergeRecords(held: Uint8Array, incoming: Uint8Array): Uint8Array {
   if (areSingles(held, incoming)) return compareSingles(held, incoming) >= 0 ? held : incoming;
   return encodeRecord(resolve(decodeRecord(held), decodeRecord(incoming), { siblings: false }));

@@ -111,7 +111,7 @@ export class Repairs {
     if (this.#pass?.peer === peer) this.#pass.end("failed", `${peer} is down`);
   }
 
-  /** Starts a pass if one is due, and continues the current one. */
+  /** Starts a pass when due, and continues the current pass. */
   tick(): void {
     const nowMs = this.#nowMs;
     this.#volumes.tick(nowMs);

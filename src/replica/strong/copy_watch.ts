@@ -66,7 +66,7 @@ export class CopyWatch {
     this.#options = options;
   }
 
-  /** The report to add to an acknowledgement, if one is due. */
+  /** The report to add to an acknowledgement; undefined if no report is due. */
   report(): CopyMark | undefined {
     const { applied } = this.#options;
     // The comparison uses `!==` and not `>`. Why: a member that has rejoined may be at a lower index than

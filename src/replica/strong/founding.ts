@@ -1,8 +1,8 @@
 /**
- * Bootstraps a Raft group: the first replica of a keyspace creates a group if all other replicas answer that
- * they belong to no group. During a move the former replicas are asked too.
+ * Bootstraps a Raft group: the first replica of a keyspace creates a group if all other replicas report
+ * having no group. During a move the former replicas are asked too.
  *
- * All of these replicas must answer. Why: if the first replica is new or has lost its data directory, a group
+ * All these replicas must answer. Why: if the first replica is new or has lost its data directory, a group
  * may already exist, and its members do not answer. Skipping a replica could therefore create a second group
  * (HAZARD H17).
  * @module

@@ -271,7 +271,7 @@ export class Group {
     this.#waits.addApplied(index, this.appliedIndex, then, waiting);
   }
 
-  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns false if none can start. */
+  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns whether the transfer began. */
   transfer(to: ReplicaId | undefined): boolean {
     const target = this.#raft?.log.membership.voters.find((voter) => replicaOf(voter) === to);
     if (to !== undefined && target === undefined) return false;
@@ -308,7 +308,7 @@ export class Group {
     const entries = [{ term: 0, membership: firstMembership(this.#self, next.names, this.#replicas) }];
     const log = new RaftLog<Command>(BEGIN, entries);
     this.#founding.isUnderWay = true;
-    // The group is stored first. Why: if this replica forgot the group, the others would wait forever.
+    // The group is stored first. Why: if this replica forgot the group, its peers would wait forever.
     this.#store.saveLog({ member, log, first: 1, entries }, (isStored) => {
       this.#founding.isUnderWay = false;
       if (!isStored) return;

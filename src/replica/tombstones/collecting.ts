@@ -339,8 +339,8 @@ export class Collecting {
   }
 
   /**
-   * Computes the proven floor of a keyspace, and raises the local floor if that allows a tombstone to be
-   * removed.
+   * Computes the proven floor of a keyspace, and raises the local floor if the higher floor allows a
+   * tombstone to be removed.
    */
   #prove(space: CollectedSpace): void {
     const { promises, hints } = this.#options;

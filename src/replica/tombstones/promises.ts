@@ -46,7 +46,7 @@ export class Promises {
   #promise: Stamp = 0;
   /** The promise on disk. Invariant: all versions accepted before the promise was made are on disk too. */
   #kept: Stamp = 0;
-  /** Whether this is a new directory that does not know the promises of its peers yet. */
+  /** Whether the directory is new and does not know the promises of its peers yet. */
   #isNew = false;
   #floors: Readonly<Record<string, KeptFloor>> = {};
   #keptFloors: Readonly<Record<string, KeptFloor>> = {};

@@ -33,9 +33,9 @@
  *   earlier reach the disk first (the write-ahead log keeps the order).
  * - All members must promise, not only the replicas of one key: the floor applies to the whole keyspace, and
  *   the other members may coordinate writes to other keys.
- * - The directory that replaces a wiped directory has no promises and no agreements, because both are
- *   recorded with the old epoch. The replica usually accepts no writes until the promises of its peers are
- *   known (`replica/tombstones/collecting.ts`).
+ * - The directory that replaces a wiped directory has no promises and no agreements, because promises and
+ *   agreements are recorded with the old epoch. The replica usually accepts no writes until the promises of
+ *   its peers are known (`replica/tombstones/collecting.ts`).
  * - A replica may have keys that belonged to it under an earlier configuration. No pass compares these keys,
  *   so the floor of the keyspace does not rise until these keys are removed.
  * - The floor cannot rise above the last promise of a dead member. This limit is intended, and is shown by

@@ -18,7 +18,7 @@ export type KeyRequest = PlainRequest & { readonly keyspace: string };
 /** A request with its client, its times and its coordinator. */
 export interface Asked {
   readonly client: number;
-  /** The replica that answered or, if none did, the last replica that the client tried. */
+  /** The replica that answered or, without an answer, the last replica that the client tried. */
   readonly coordinator: string;
   /** Requires: `level` is set. */
   readonly request: KeyRequest;

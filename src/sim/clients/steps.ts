@@ -17,7 +17,7 @@ export interface StepKeyspace {
 
 /**
  * Limit on the value length in keyspaces with siblings. Why: all siblings of a key share one size limit, so
- * each must be small.
+ * each sibling must be small.
  */
 const SIBLING_CHARS_MAX = 200;
 

@@ -145,7 +145,7 @@ export class Nemesis {
   }
 
   /**
-   * Starts a fault now or, if the fault needs a leader, as soon as one is elected. `wipe` and `rot` have
+   * Starts a fault now or, if the fault needs a leader, as soon as a leader is elected. `wipe` and `rot` have
    * further conditions (see `FAULT_KINDS`).
    */
   strike(fault: Fault): void {

@@ -82,7 +82,7 @@ const LEVEL_PAIRS: readonly LevelPair[] = [
   [["ONE", "TWO", "QUORUM", "ALL"], ["ONE", "TWO", "QUORUM", "ALL"]],
 ];
 
-/** Text keys. Some have characters that sort differently in UTF-8 and UTF-16, or that JSON escapes. */
+/** Text keys, some with characters that sort differently in UTF-8 and UTF-16, or that JSON escapes. */
 const TEXT_KEYS = ["a", "z".repeat(200), "é", "😀", "\uffee", 'say "hi"', "tab\there", "0", "ключ", " "];
 
 const TEXT_PARTITIONERS: readonly Partitioner[] = ["all", "consistent-hash"];

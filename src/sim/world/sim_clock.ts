@@ -1,6 +1,6 @@
 /**
- * The monotonic clock and the wall clock of a simulated machine. Both may drift, and the wall clock can be
- * set.
+ * The monotonic clock and the wall clock of a simulated machine. Both clocks may drift, and the wall clock
+ * can be set.
  * @module
  */
 import type { Now } from "../../ports.ts";

@@ -18,7 +18,8 @@ const OLD_SYNCS = 3;
 
 /**
  * The sectors that a sync writes, with their contents when the sync started. The contents are undefined for a
- * sector that has not changed since. Why: few sectors change, so most need not be copied and compared.
+ * sector that has not changed since. Why: few sectors change, so most sectors need not be copied and
+ * compared.
  */
 export interface Captured {
   /** The sequence number of the sync, so that a sync that completes late does not overwrite newer data. */

@@ -2,8 +2,8 @@
  * Connects one simulated client to the replicas. The client connects on demand, and reconnects after a
  * connection breaks.
  *
- * Requests and answers pass through the real codec. Both may be reordered, but are lost only if the replica
- * dies.
+ * Requests and answers pass through the real codec. Messages may be reordered, but are lost only if the
+ * replica dies.
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";

@@ -11,7 +11,10 @@ import type { Cursor } from "../cursor.ts";
 import { hashOf, type KeyHash } from "../table/bloom.ts";
 import type { ReadCounters, Table, TableCursor } from "../table/table.ts";
 
-/** Number of levels. Each may be ten times larger than the one before, so seven are enough for any disk. */
+/**
+ * Number of levels. Each level may be ten times larger than the one before, so seven levels are enough for
+ * any disk.
+ */
 export const LEVEL_COUNT = 7;
 
 /** A change to the set of tables. */

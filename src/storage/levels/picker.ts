@@ -40,7 +40,7 @@ export interface Job<T extends TableSpan> {
   readonly level: number;
 }
 
-/** The most urgent compaction; undefined if none is due. */
+/** The most urgent compaction that is due, if any. */
 export function pickJob<T extends TableSpan>(
   levels: readonly (readonly T[])[],
   { baseBytes }: { readonly baseBytes: number },

@@ -18,7 +18,7 @@ export class Scrub {
   #left: Table[] = [];
   #table: Table | undefined;
   #blocks = NOTHING;
-  /** Bytes that are due but not read yet; negative if nothing is due. */
+  /** Bytes that are due but not read yet; negative if no bytes are due. */
   #dueBytes = 0;
   #perTick = 0;
 
@@ -41,7 +41,7 @@ export class Scrub {
     }
   }
 
-  /** Starts to read the next table. If none is left, prepares the next period and returns false. */
+  /** Starts to read the next table. If no table is left, prepares the next period and returns false. */
   #enter(present: readonly Table[]): boolean {
     this.#left = this.#left.filter((table) => present.includes(table));
     this.#table = this.#left.pop();

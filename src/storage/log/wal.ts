@@ -207,7 +207,7 @@ export class Wal {
     while (this.#free.length > FREE_MAX && await this.#removeFree()) mark("wal: free segment removed");
   }
 
-  /** Removes the free segments to make room on the disk. Returns false if none was removed. */
+  /** Removes the free segments to make room on the disk. Returns false if no segment was removed. */
   async dropFree(): Promise<boolean> {
     let isAny = false;
     while (await this.#removeFree()) isAny = true;

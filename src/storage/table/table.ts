@@ -126,8 +126,8 @@ export class Table {
   }
 
   /**
-   * Reads the filter, the index and all data blocks, and throws `CorruptionError` if one is damaged. Yields
-   * the size of the filter, and then of each data block.
+   * Reads the filter, the index and all data blocks, and throws `CorruptionError` if any part is damaged.
+   * Yields the size of the filter, and then of each data block.
    */
   *verify(): Iterable<number> {
     yield this.#read(this.footer.filter).bytes.length;

@@ -1,6 +1,6 @@
 /**
- * Encodes and parses the requests that one replica forwards to another, and their replies. Both use the
- * client format without an id, and go through the same parsers as client traffic.
+ * Encodes and parses the requests that one replica forwards to another, and their replies. Requests and
+ * replies use the client format without an id, and go through the same parsers as client traffic.
  *
  * Wire format: only append.
  * @module

@@ -349,7 +349,7 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
   return ok(present({ kind: "value", value: input.value, siblings, receipt }));
 }
 
-/** The causality fields of a receipt or a failure; undefined if one is malformed. */
+/** The causality fields of a receipt or a failure; undefined if a field is malformed. */
 function decodeCausal(
   { context, session, maybe_stale }: Fields,
 ): Pick<Receipt, "context" | "session" | "maybe_stale"> | undefined {

@@ -18,7 +18,9 @@ import {
 /** Limit on the steps of one trace. Each step takes more than 16 characters. */
 const STEP_COUNT_MAX = TRACE_CHARS_MAX / 16;
 
-/** Parses the steps of a trace; undefined if one is malformed. Step names from a later version are kept. */
+/**
+ * Parses the steps of a trace; undefined if a step is malformed. Step names from a later version are kept.
+ */
 export function decodeTrace(input: unknown): readonly TraceStep[] | undefined {
   if (!Array.isArray(input) || input.length > STEP_COUNT_MAX) return undefined;
   const steps: TraceStep[] = [];

@@ -313,7 +313,7 @@ export class AppliedState {
     this.#untilTaken((then) => this.#store.markIncomplete({ member, applied: NOTHING_APPLIED }, then), done);
   }
 
-  /** Drops the state in memory. `applied` describes the snapshot that replaces it, if one has arrived. */
+  /** Drops the state in memory. `applied` describes the snapshot that has arrived to replace it, if any. */
   #drop(applied: AppliedRecord): void {
     this.#isIncomplete = true;
     this.#isStoring = false;

@@ -68,7 +68,7 @@ export function hasCopy(found: FoundGroup | undefined): boolean {
     found.applied.index + found.entries.length > 0;
 }
 
-/** A member whose state is incomplete. `applied` describes the new snapshot, if one has arrived. */
+/** A member whose state is incomplete. `applied` describes the newly arrived snapshot, if any. */
 export interface IncompleteState {
   readonly member: MemberRecord;
   readonly applied: AppliedRecord;
@@ -365,7 +365,9 @@ export class GroupStore {
     return groupKey(this.#name, `l${indexBytes(index)}`);
   }
 
-  /** Stores writes in order, in as few batches as possible. Passes true to `then` if all were stored. */
+  /**
+   * Stores writes in order, in as few batches as possible. Passes true to `then` if all writes were stored.
+   */
   #applyAll(writes: readonly StoreWrite[], then: (isStored: boolean) => void): void {
     if (writes.length === 0) return then(STORED);
     let openCount = 0;

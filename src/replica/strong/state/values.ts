@@ -68,7 +68,7 @@ export class StateValues {
   readonly #range: KeyRange;
   /** The changes since the last `takeChanges`. */
   #changed = new Map<ByteString, HashedValue | null>();
-  /** The changes that `takeChanges` returned, until they are on disk. */
+  /** The changes that `takeChanges` returned and that are not on disk yet. */
   #storing: ChangedValues = new Map();
   /** The slots of recently used keys. */
   readonly #slots = new Cache<WireKey, KeySlot>(SLOTS_MAX, () => 1);
