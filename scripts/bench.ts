@@ -64,7 +64,7 @@ async function measureStart(binary: string | undefined): Promise<Report> {
   const cluster = await LocalCluster.create({ launcher: binary });
   await using _ending = disposable(() => cluster[Symbol.asyncDispose]());
   const durationsMs: number[] = [];
-  // The first start is not measured, because it also fills caches.
+  // The first start also fills caches, and so is not measured.
   for (let i = 0; i <= 15; i++) {
     const beganMs = performance.now();
     await cluster.start("r1");

@@ -1,5 +1,5 @@
 /**
- * The table of attacks: how each attacker connects, what it sends, and which answers are wrong.
+ * The table of attacks: each attacker's way of connecting, its messages, and the answers that are wrong.
  *
  * A peer that knows the secret is trusted: such a peer could overwrite the values of the well-behaved
  * clients, or advance the clocks until all puts fail. The attacks do neither.
@@ -51,7 +51,7 @@ export interface Attack {
   readonly connections?: number;
   /**
    * If set, the connections do not read responses while running their steps. Otherwise most connections read
-   * responses, and all do if the attack has a `check`.
+   * responses. With a `check`, an attack without this flag reads responses on every connection.
    */
   readonly neverReads?: boolean;
 }

@@ -42,7 +42,7 @@ export class Budget {
     (this.spent.objections[kind] ??= { count: 0, example }).count++;
   }
 
-  /** Counts the bytes, and resolves when they may be sent. */
+  /** Counts the bytes, and resolves when the budget allows sending them. */
   async spend(bytes: number): Promise<void> {
     await this.resumed;
     this.spent.bytes += bytes;

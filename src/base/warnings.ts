@@ -22,7 +22,7 @@ export class Warnings {
     this.#onChange(name, text);
   }
 
-  /** Ends a warning, if it exists. */
+  /** Ends the warning with this name, if any. */
   clear(name: string): void {
     if (this.#texts.delete(name)) this.#onChange(name, undefined);
   }

@@ -131,8 +131,7 @@ function equalSinceMs(
  */
 function isSame(a: HeldKey | undefined, b: HeldKey | undefined, collectsTombstones: boolean): boolean {
   const [one, two] = [heldVersions(a), heldVersions(b)];
-  // Collects the tombstones of both copies. Why: one snapshot may know that a version is a tombstone, and the
-  // other may not.
+  // Collects the tombstones of both copies. Why: a version may be known as a tombstone in only one snapshot.
   const deleted = new Set(
     [...one, ...two].filter(({ value }) => collectsTombstones && value === null).map(nameVersion),
   );

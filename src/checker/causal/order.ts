@@ -63,7 +63,7 @@ export class CausalOrder {
     return this.sorted.length === this.before.size ? undefined : shortestCycle(this.before, this.sorted);
   }
 
-  /** Whether one operation happened before another. Requires: both are in `sorted`. */
+  /** Whether one operation happened before another. Requires: both operations are in `sorted`. */
   precedes(earlier: Operation, later: Operation): boolean {
     const { line, number } = this.#places.get(earlier)!;
     return this.reachOf(later)(line) >= number;

@@ -3,9 +3,9 @@
  * consistency*, POPL 2017).
  *
  * The causal order follows from sessions and from reads, so the search works without versions if the write
- * that each get returned is known. Three patterns violate causal consistency (CC). Two more violate only
- * causal convergence (CCv), in which all clients see all writes in the same order. If writes have versions,
- * that order must be the order of the versions.
+ * that each get returned is known. Three patterns violate causal consistency (CC). Two more patterns violate
+ * only causal convergence (CCv), in which all clients see all writes in the same order. If writes have
+ * versions, that order must be the order of the versions.
  *
  * | here          | in the paper       | meaning |
  * | ------------- | ------------------ | ------- |

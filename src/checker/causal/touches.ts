@@ -98,7 +98,7 @@ export class Touches {
       } else if (op !== "get") {
         this.#add({ operation, write: sources.nameOf(operation), sources: [operation], descent });
       } else if (versions.length === 0 && value === undefined) {
-        // This get may have read a deletion, but nothing identifies the deletion.
+        // This get may have read a deletion, but the deletion cannot be identified.
         const isDeleted = deletions.some(({ invokedMs }) => invokedMs <= operation.endedMs);
         if (!isDeleted) this.#add({ operation, write: NOTHING_YET, sources: [], descent });
       } else {
@@ -197,6 +197,6 @@ export function isOlder(later: Touch, earlier: Touch): boolean | undefined {
   if (later.operation.op === "get") {
     return later.descent.uncovered(later.versions, earlier.versions) !== undefined;
   }
-  // A put with a context is never older. Why: the put is a sibling of all versions that it does not replace.
+  // A put with a context is never older. Why: the put either replaces a version or becomes its sibling.
   return !later.descent.hasContexts && compareVersions(greatest!, earlier.versions[0]!) < 0;
 }

@@ -170,7 +170,7 @@ export function heldVersions(held: HeldKey | undefined): readonly HeldVersion[] 
   return held ? held.siblings ?? [held] : [];
 }
 
-/** All versions that an operation wrote or read, with their values; empty if none is known. */
+/** All versions that an operation wrote or read, with their values; empty if no version is known. */
 export function touchedVersions({ version, siblings, value }: Operation): readonly HeldVersion[] {
   return siblings ?? (version ? [{ ...version, value: value ?? null }] : []);
 }

@@ -116,7 +116,7 @@ export const SIBLINGS: FieldKind<readonly HeldVersion[]> = {
   blank: [],
 };
 
-/** Consistency levels with the number of replicas that each needs. */
+/** Consistency levels with the number of replicas that each level needs. */
 export const LEVELS: FieldKind<Readonly<Record<string, number>>> = {
   is: (value): value is Readonly<Record<string, number>> =>
     isObject(value) && Object.keys(value).length <= NAMES_MAX && Object.values(value).every(COUNT.is),

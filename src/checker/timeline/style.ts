@@ -1,4 +1,4 @@
-/** The style sheet and the script of the timeline page. Both are constant. @module */
+/** The constant style sheet and script of the timeline page. @module */
 
 /** The style sheet. Colours follow the browser's light or dark mode, and are always light in print. */
 export const TIMELINE_STYLE = `

@@ -246,7 +246,7 @@ async function propose(
   }
 }
 
-/** The first reason why the replicas are not up after a change; undefined if none is known. */
+/** The first reason why the replicas are not up after a change; undefined if no reason is known. */
 async function missingAfter(
   call: Call,
   { content }: Agreed,

@@ -129,8 +129,7 @@ interface Place {
 }
 
 /**
- * The line of the key that has the problem, or else the line of its table. Undefined if neither is in the
- * file.
+ * The line of the key that has the problem, or else the line of its table. Undefined if the file has neither.
  */
 function lineOf(problem: ConfigProblem, lines: readonly string[]): number | undefined {
   const places = placesIn(lines);

@@ -1,6 +1,6 @@
 /**
- * The current members and configuration of a cluster. After a command such as `member add`, both can differ
- * from the client's cluster file.
+ * The current members and configuration of a cluster, which can differ from the client's cluster file after a
+ * command such as `member add`.
  * @module
  */
 import { ok, type Result } from "../../base/failure.ts";

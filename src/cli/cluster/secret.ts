@@ -42,8 +42,8 @@ export async function findSecret(
 }
 
 /**
- * If no secret is set, reports the addresses that other machines can reach. Anyone could then read, write and
- * join the cluster.
+ * If no secret is set, reports the addresses that other machines can reach. Any such machine could then read,
+ * write and join the cluster.
  */
 export function openAddressProblem({ members, secret }: ClusterConfig): string | undefined {
   const open = members.flatMap(({ id, host, http = { host } }) =>

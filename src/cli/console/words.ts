@@ -1,6 +1,6 @@
 /**
  * Splits lines into words with shell-style quoting: 'single', "double", $'with escapes', and \ before
- * whitespace, a quote, # or \. Nothing is expanded.
+ * whitespace, a quote, # or \. There is no expansion.
  *
  * Text whose quotes or backslashes a shell would remove unexpectedly, such as {"a":1} or C:\temp, is
  * rejected, and the error shows how to quote the text.

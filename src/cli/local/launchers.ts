@@ -18,7 +18,7 @@ const POLL_MS = 500;
 const LAUNCHER =
   /^(npm exec|(\S*node )?\S*(deno|npx|quartet(\.js)?)) (\S+ )*(task cluster|replica (\S+ )*--local)( |$)/;
 
-/** Whether this is the command line of a launcher. */
+/** Whether `command` is the command line of a launcher. */
 export function isLauncher(command: string): boolean {
   return LAUNCHER.test(command);
 }

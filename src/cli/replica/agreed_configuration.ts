@@ -100,9 +100,10 @@ export class AgreedConfiguration {
   }
 
   /**
-   * Reads the stored configuration. Uses `file`, the cluster file at `path`, instead if none is stored or
-   * `isEdited` returns true. If the directory is new or the file does not list this replica, a changed
-   * configuration from the other members overrides the file. `isRebuilt` means the directory will be new.
+   * Reads the stored configuration. Uses `file`, the cluster file at `path`, instead if no configuration is
+   * stored or `isEdited` returns true. If the directory is new or the file does not list this replica, a
+   * changed configuration from the other members overrides the file. `isRebuilt` means the directory will be
+   * new.
    */
   static async open(
     { id, dataDirectory, config: file }: Replacement,
@@ -217,7 +218,7 @@ export class AgreedConfiguration {
     return failure === undefined ? ok({ kind: "config", config: this.#status }) : fail(failure);
   }
 
-  /** The reason why this replica cannot change to a configuration; undefined if none is known. */
+  /** The reason why this replica cannot change to a configuration; undefined if no reason is known. */
   #problemOf(agreed: Agreed): string | undefined {
     const next = configOf(agreed);
     if (!next.ok) return next.failure.map(({ path, message }) => `${path}: ${message}`).join("; ");

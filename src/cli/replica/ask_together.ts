@@ -1,6 +1,7 @@
 /**
  * Lets all members finish their client requests before a change of the configuration restarts any of them. A
- * member that is asked to accept such a change holds new requests, and answers when the others have ended.
+ * member that is asked to accept such a change holds new requests, and answers when its in-flight requests
+ * have ended.
  * @module
  */
 import type { Agreed } from "../../config/agreed.ts";

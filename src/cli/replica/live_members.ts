@@ -48,7 +48,10 @@ const INCOMPLETE = `${OLD}incomplete`;
 
 /** The content of `view.json`. */
 interface Stored {
-  /** The values of `VIEW` and `K` at the last startup. If either has changed, the stored view is ignored. */
+  /**
+   * The values of `VIEW` and `K` at the last startup. If either value has changed, the stored view is
+   * ignored.
+   */
   readonly configured: string;
   /** Views with this timestamp or an earlier one are ignored, except when the member joins a cluster. */
   readonly since_ms: number;
@@ -164,7 +167,7 @@ export class LiveMembers implements LiveView {
       const canJoin = this.#view.members.length === 1 && await this.#isEmpty();
       const isFree = server.view.members.length === 1 && server.isEmpty;
       // An empty server without other members joins the other server, whichever received the request. If both
-      // are empty and alone, the server with the higher id joins.
+      // servers are empty and alone, the server with the higher id joins.
       const joins = canJoin && (!isFree || idOfAddress(server.address) < idOfAddress(this.#self));
       const result = joins
         ? await this.#requests.change(server.address, "add", this.#self)
@@ -215,7 +218,7 @@ export class LiveMembers implements LiveView {
       return fail({ code: "conflict", message });
     }
     const after = viewOf(this.#nextMs, [...members, address], copies);
-    // Tell the new member first. Why: if the new member refuses, nothing has to be undone.
+    // Tell the new member first. Why: if the new member refuses, there is nothing to undo.
     if (!await this.#requests.tell(address, bridgeBetween(before, after), { isNew: true })) {
       return fail({ code: "unavailable", message: `${address} has not joined; try again` });
     }

@@ -11,7 +11,7 @@ export interface View {
   readonly at_ms: number;
   /** The HTTP addresses of the members, in the order of their ids. */
   readonly members: readonly string[];
-  /** Maximum number of members that hold copies; if absent, all do. */
+  /** Maximum number of members that hold copies; by default, all members. */
   readonly copies?: number;
 }
 
@@ -45,7 +45,7 @@ export function isSameView(one: View, other: View): boolean {
   return one.members.join() === other.members.join() && holdersOf(one).length === holdersOf(other).length;
 }
 
-/** A view from parsed JSON; undefined if the JSON is malformed. */
+/** A view from parsed JSON; undefined if the value is not a valid view. */
 export function parseView(input: unknown): View | undefined {
   if (typeof input !== "object" || input === null) return undefined;
   const { at_ms, members, copies } = input as Record<string, unknown>;

@@ -72,7 +72,7 @@ export class ViewRequests {
     return await this.#ask(address, "POST", VIEW_PATH, PREPARE_MS) !== undefined;
   }
 
-  /** Whether a member reports that it serves requests and has all of its data. */
+  /** Whether a member reports being ready: serving requests, with all of its data. */
   async isReady(address: string): Promise<boolean> {
     return (await this.#ask(address, "GET", "/readyz", LOOK_MS))?.status === 200;
   }

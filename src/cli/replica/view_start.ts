@@ -38,7 +38,7 @@ export function hasView(env: ReadonlyMap<string, string>): boolean {
   return ["VIEW", "IPPORT", "PORT"].some((name) => wordOf(env, name) !== "");
 }
 
-/** Spellings of a host name that may lead to different member ids. The first is the name as typed. */
+/** Spellings of a host name that may lead to different member ids, starting with the name as typed. */
 export const SPELLINGS = [
   (host: string): string => host,
   (host: string): string => host.toLowerCase(),

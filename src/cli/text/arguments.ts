@@ -133,7 +133,7 @@ function unknownFlag(rawName: string, known: readonly string[]): UsageError {
   return new UsageError(`unknown flag ${rawName}; ${hint} (a value that starts with - goes after --)`);
 }
 
-/** The candidate most similar to `word`, for "did you mean"; undefined if none is similar. */
+/** The candidate most similar to `word`, for "did you mean"; undefined if no candidate is similar. */
 export function nearestOf(word: string, candidates: readonly string[]): string | undefined {
   let nearest: string | undefined;
   let nearestDistance = Math.max(2, Math.floor(word.length / 3)) + 1;

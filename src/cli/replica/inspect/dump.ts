@@ -118,7 +118,7 @@ async function showEntries(
 
 function linesOf({ kind, place, texts }: EntryView): string[] {
   return texts.map((text) => {
-    // Some siblings may be deletes, while others have values.
+    // Siblings may be a mix of deletes and values.
     const shown = kind === "value" && text.startsWith(DELETED_TEXT) ? "tombstone" : kind;
     return printable(`${shown.padEnd(KIND_WIDTH)}  ${place}  ${text}`).trimEnd();
   });

@@ -19,7 +19,7 @@ export interface EntryChoice {
 
 const EVERYTHING: KeyRange = { begin: "" as ByteString, end: "\u0100" as ByteString };
 
-/** The kind of each keyspace; empty if none is stored. Throws `CorruptionError`. */
+/** The kind of each keyspace; empty if no kinds are stored. Throws `CorruptionError`. */
 export async function readKinds({ disk }: StoppedDirectory): Promise<Kinds> {
   // A replica's merge function cannot be used here. Why: that function depends on the kinds of the keyspaces.
   const store = await readStore(disk, (key, held, incoming) => key === KEYS_KEY ? incoming : held);
@@ -62,8 +62,8 @@ export async function* readEntries(
     throw new UsageError(`--keyspace ${keyspace}: no keyspace "${keyspace}"; known: ${known.join(", ")}`);
   }
   const store = await readStore(directory.disk, mergeOf({ keyspaces: new Map() }));
-  // Skip the Merkle leaves and indexes if a single keyspace is selected. Why: both are derived from the keys
-  // of the keyspace.
+  // Skip the Merkle leaves and indexes if a single keyspace is selected. Why: leaves and indexes are derived
+  // from the keys of the keyspace.
   const ranges = keyspace === undefined
     ? [EVERYTHING]
     : [dataRange(keyspace), HINT_RANGE, OWED_RANGE, groupRange(keyspace, "")];
