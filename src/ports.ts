@@ -33,13 +33,13 @@ export class DiskFullError extends Error {
 
 /** One flat directory of files. After an error other than `DiskFullError`, the store must stop. */
 export interface Disk {
-  /** Opens a file for reading and writing, and creates it if it does not exist. */
+  /** Opens a file for reading and writing. A missing file is created. */
   open(name: string): Promise<DiskFile>;
   /** Names of all files, in no particular order. */
   list(): Promise<string[]>;
   /** Removes a file. Requires: the file exists. Durable after `syncDirectory`. */
   remove(name: string): Promise<void>;
-  /** Renames a file, and replaces `to` if it exists. Durable after `syncDirectory`. */
+  /** Renames a file, replacing any existing file `to`. Durable after `syncDirectory`. */
   rename(from: string, to: string): Promise<void>;
   /** Makes creations, removals and renames durable. */
   syncDirectory(): Promise<void>;
@@ -92,7 +92,7 @@ export interface StoreChange {
 export type StoreResult =
   /** The writes are durable. One change for each write, in the same order. */
   | { readonly kind: "applied"; readonly changes: readonly StoreChange[] }
-  /** The disk is full. None of the writes is stored, now or later. */
+  /** The disk is full. The writes are not stored, now or later. */
   | { readonly kind: "disk_full" };
 
 /**

@@ -157,7 +157,7 @@ export class FailureDetector {
     return peer === undefined ? Infinity : silenceOf(peer, nowMs);
   }
 
-  /** Milliseconds since the last bytes arrived from the peer; undefined if none have arrived. */
+  /** Milliseconds since the last bytes arrived from the peer; undefined before the first bytes. */
   heardMsAgo(id: string, nowMs: number): number | undefined {
     const heardMs = this.#peers.get(id)?.heardMs;
     return heardMs === undefined ? undefined : nowMs - heardMs;

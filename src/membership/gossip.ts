@@ -30,7 +30,7 @@ export class Gossip {
   readonly #ids: readonly ReplicaId[];
   readonly #indexes: ReadonlyMap<ReplicaId, number>;
   readonly #self: number;
-  /** By index: the newest known count of each member; 0 if none is known. */
+  /** By index: the newest known count of each member; 0 if no count is known. */
   readonly #counts: number[];
   /**
    * By index: the approximate local time at which each member produced its newest known count; `-Infinity` if

@@ -167,7 +167,7 @@ export function stepProblem(
         ? group.members.find((member) => !keyspace.isHeldBy(member.id))
         : undefined;
       if (former !== undefined) return `${former.id} is still a member of the group of ${group.keyspace}`;
-      // A new replica must also be a voter. Why: a replica without a log knows no members, so it passes the
+      // A new replica must also be a voter. Why: a replica without a log knows no members, and so passes the
       // check above while the former replicas still have the only votes.
       const isTakingOver = step === "hand over" && keyspace.isHeldBy(id) &&
         keyspace.formerReplicas.length > 0;

@@ -39,9 +39,9 @@ export function keysProblem(stored: Uint8Array | undefined, config: ClusterConfi
 }
 
 /**
- * The write that records the kinds of new keyspaces and upgrades entries in the old format; undefined if
- * nothing changes. Entries of keyspaces that are no longer configured are kept. Requires: this write is
- * applied before any data of the new keyspaces.
+ * The write that records the kinds of new keyspaces and upgrades entries in the old format; undefined if no
+ * entry changes. Entries of keyspaces that are no longer configured are kept. Requires: this write is applied
+ * before any data of the new keyspaces.
  */
 export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig): StoreWrite | undefined {
   const held = decodeKinds(stored);

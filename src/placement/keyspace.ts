@@ -173,7 +173,7 @@ export class Keyspace {
 
   /**
    * The quorum of former replicas that a read of `key` at `level` needs in addition to the current replicas;
-   * undefined if none is needed (HAZARD H26).
+   * undefined if no such quorum is needed (HAZARD H26).
    */
   formerQuorumOf(key: ByteString, level: Level): Quorum | undefined {
     return this.#former && this.#formerQuorum(this.#listIn(this.#former, key), level);

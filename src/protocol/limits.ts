@@ -139,8 +139,8 @@ export const HELLO_BYTES_MAX = 256 * 1024;
 export const CONNECTIONS_MAX = 4096;
 
 /**
- * Maximum number of HTTP connections that a replica serves at a time. Each has at most one HTTP request in
- * flight, but a batch can contain several requests.
+ * Maximum number of HTTP connections that a replica serves at a time. Each connection has at most one HTTP
+ * request in flight, but a batch can contain several requests.
  */
 export const HTTP_CONNECTIONS_MAX = 1024;
 
@@ -276,7 +276,7 @@ export const ENTRIES_KEPT_MAX = 10_000;
 
 /**
  * Factor by which the limits on kept log entries rise while a member receives a snapshot, and for some time
- * afterwards, so that the member can catch up. Otherwise it could need another snapshot.
+ * afterwards, so that the member can catch up without needing another snapshot.
  */
 export const KEPT_FOR_LEARNERS_TIMES = 16;
 

@@ -16,7 +16,7 @@ export interface Receipt {
   readonly required: number;
   readonly copies: number;
   /**
-   * Replicas that counted towards the level: each had the write on disk, or had answered the read. For a read
+   * Replicas that counted towards the level by having the write on disk or by answering the read. For a read
    * in a strong keyspace: only the replica that answered.
    */
   readonly acked: readonly string[];
@@ -115,10 +115,10 @@ export interface PeerStatus {
   readonly changed_ms_ago?: number;
   /**
    * The replicas that can reach the peer although this replica cannot. If there are any, the peer is probably
-   * running and only the link from this replica is broken. Absent if none are known.
+   * running and only the link from this replica is broken. Absent if no such replica is known.
    */
   readonly reached_by?: readonly string[];
-  /** Milliseconds since the last bytes arrived from the peer; absent if none have arrived. */
+  /** Milliseconds since the last bytes arrived from the peer; absent before the first bytes. */
   readonly heard_ms_ago?: number;
   /** The peer's wall clock minus this replica's, in milliseconds; absent while unknown. */
   readonly clock_offset_ms?: number;
@@ -223,11 +223,12 @@ export interface TombstoneStatus {
   /** Tombstones removed since the replica started. */
   readonly collected: number;
   /**
-   * All replicas are known to have all writes from before this wall-clock time; absent until that is proven.
+   * All replicas are known to have all writes from before this wall-clock time; absent until proven.
    */
   readonly proven_wall_ms?: number;
   /**
-   * Replicas that block tombstone removal until they are live, have all their data, and can run anti-entropy.
+   * Replicas that block tombstone removal. Removal requires every replica to be live, have all its data, and
+   * be able to run anti-entropy.
    */
   readonly held_back_by: readonly string[];
 }

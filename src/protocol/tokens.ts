@@ -99,7 +99,10 @@ export function parseSession(token: string): Session | undefined {
   };
 }
 
-/** Merges two session tokens into a token that covers the writes of both; undefined if either is invalid. */
+/**
+ * Merges two session tokens into a token that covers the writes of both; undefined if either token is
+ * invalid.
+ */
 export function joinSessions(a: string, b: string): string | undefined {
   const [first, second] = [parseSession(a), parseSession(b)];
   if (first === undefined || second === undefined) return undefined;

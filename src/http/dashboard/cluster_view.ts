@@ -17,7 +17,7 @@ const FRESH_MS = 900;
 /** Timeout for the status of another member. A slower member is listed without its status. */
 const STATUS_MS = 700;
 
-/** Timeout for asking a silent member whether it is paused. */
+/** Timeout for checking whether a silent member is paused. */
 const FAULTS_MS = 300;
 
 /** One member with its status, or with the error of the status request. */

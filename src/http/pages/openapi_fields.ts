@@ -134,7 +134,7 @@ export const WATCH_FIELDS: readonly DescribedField[] = [
   },
 ];
 
-/** The parameters for these fields. Each field has a query parameter, and some also have a header. */
+/** The parameters for these fields. Each field has a query parameter, and some fields also have a header. */
 export function parametersOf(...fields: readonly DescribedField[]): JsonObject[] {
   return fields.flatMap(({ name, header, description, schema }) => [
     { name, in: "query", required: false, description, schema },

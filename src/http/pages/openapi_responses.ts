@@ -20,7 +20,7 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
   413: "the value, the key or the body is too large",
   414: "the URL is too long",
   415: "the body has an unsupported media type, or is compressed",
-  431: "the request has too many headers, or they are too large",
+  431: "the request has too many headers, or the headers are too large",
   500: "an internal error; check the log of the replica",
   501: "the method or the `Transfer-Encoding` is unknown",
   503:

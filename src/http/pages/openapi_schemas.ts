@@ -48,7 +48,7 @@ const STEP: SchemasOf<TraceStep> = {
 const STEPS = {
   type: "array",
   items: object(STEP),
-  description: "the steps of the request, if it had `trace=true`",
+  description: "the steps of the request; only with `trace=true`",
 };
 
 const RECEIPT: SchemasOf<Receipt> = {
@@ -118,7 +118,7 @@ const VERSION: SchemasOf<VersionName> = {
   },
   "expires_ms?": {
     type: "number",
-    description: "the wall-clock time in milliseconds at which the value expires; absent if it never does",
+    description: "the wall-clock time in milliseconds at which the value expires; absent without an expiry",
   },
 };
 

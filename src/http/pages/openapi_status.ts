@@ -20,7 +20,7 @@ const replicaIds = { type: "array", items: text };
 export const FAULTS: JsonObject = {
   type: "array",
   items: { type: "object" },
-  description: "active faults, each with its `kind` and `left_ms`, the time until it ends",
+  description: "active faults, each with its `kind` and `left_ms`, the remaining time",
 };
 
 const MACHINE: SchemasOf<MachineStatus> = {
@@ -41,7 +41,7 @@ const STORAGE: SchemasOf<StorageStatus> = {
     description: "level 0 has the newest tables",
   },
   memory_bytes: { ...count, description: "memory of the newest entries and of caches" },
-  debt_bytes: { ...count, description: "bytes that compactions have to write until none is due" },
+  debt_bytes: { ...count, description: "bytes that compactions have to write until no compaction is due" },
   stalled: { ...boolean, description: "whether writes are waiting for a flush or a compaction" },
   flushes: { ...count, description: "memtable flushes since startup" },
   compactions: count,
@@ -72,7 +72,7 @@ const PEER: SchemasOf<PeerStatus> = {
   "differed?": { ...count, description: "the number of keys that differed in the last complete comparison" },
   "compared?": {
     enum: ["some", "none"],
-    description: "the keyspaces that anti-entropy compares; absent if it compares all",
+    description: "the keyspaces that anti-entropy compares; absent if all keyspaces are compared",
   },
   "complete_told?": {
     ...count,

@@ -57,7 +57,7 @@ export function statusRoutes(backend: Backend): Route[] {
       method: "GET",
       path: "/peers",
       described: {
-        summary: "List all members, and whether they are alive",
+        summary: "List all members and their liveness",
         responses: responsesOf({ 200: "Peers" }),
       },
       answer: () => jsonResponse(200, { peers: peersOf(backend) }),

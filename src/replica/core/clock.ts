@@ -48,7 +48,7 @@ export class Clock {
   /**
    * Starts the clock at the ceiling on disk: earlier processes issued only stamps below it. If no valid
    * stamps are left above the ceiling, the clock issues none, not even lower stamps. Why: peers may have been
-   * told that they have all writes of this directory up to the ceiling.
+   * told that their data includes all writes of this directory up to the ceiling.
    */
   recover(ceiling: Stamp | undefined): void {
     // Caps the ceiling at a valid stamp. Why: peers ignore heartbeats with invalid stamps, and this replica

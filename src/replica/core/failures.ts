@@ -373,7 +373,7 @@ export function notStrong(name: string): Failure {
   };
 }
 
-/** Some replicas run an older version that does not support the request. Nothing was sent to them. */
+/** Some replicas run an older version that does not support the request. The request was not sent to them. */
 export function notKnownTo(older: readonly ReplicaId[], what: string): Failure {
   return {
     code: "unavailable",

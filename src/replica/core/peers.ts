@@ -177,7 +177,7 @@ export class Peers {
     return epoch === undefined ? undefined : originOf(id, epoch);
   }
 
-  /** The live replicas of `ids`; `ids` itself if all are live. */
+  /** The live replicas of `ids`; `ids` itself if every replica is live. */
   aliveOf(ids: readonly ReplicaId[]): readonly ReplicaId[] {
     for (let i = 0; i < ids.length; i++) {
       if (!this.isAlive(ids[i]!)) return ids.filter((id) => this.isAlive(id));
@@ -190,7 +190,7 @@ export class Peers {
     return this.isAlive(id) && !this.#peers.get(id)!.isRecovering;
   }
 
-  /** Milliseconds since bytes last arrived from the peer; `Infinity` if none have arrived. */
+  /** Milliseconds since bytes last arrived from the peer; `Infinity` before the first bytes. */
   silentMs(id: ReplicaId): number {
     return this.#detector.heardMsAgo(id, this.#queue.now.monotonicMs) ?? Infinity;
   }
@@ -207,8 +207,8 @@ export class Peers {
   }
 
   /**
-   * For `status`, asks the live peers whether they can reach the peers that this replica cannot. Calls `then`
-   * when the live peers have answered or a short timeout has passed, or at once if there is nothing to ask.
+   * For `status`, asks whether the live peers can reach the peers that this replica cannot. Calls `then` when
+   * the live peers have answered or a short timeout has passed, or at once if there is nothing to ask.
    */
   askReach(then: () => void): void {
     const ids = this.ids();
@@ -299,8 +299,9 @@ export class Peers {
   }
 
   /**
-   * The milliseconds by which the local clock is ahead of the median of the live peers' clocks; 0 while none
-   * is known. Cached until the next tick, heartbeat or link change, since every put needs the value.
+   * The milliseconds by which the local clock is ahead of the median of the live peers' clocks; 0 while no
+   * such clock is known. Cached until the next tick, heartbeat or link change, since every put needs the
+   * value.
    */
   leadMs(): number {
     return this.#leadMs ??= this.#computeLeadMs();

@@ -1,6 +1,6 @@
 /**
  * Collects, for `status`, reports on whether live peers can reach the peers that this replica cannot. A peer
- * that others can reach is probably not down.
+ * that other replicas can reach is probably not down.
  * @module
  */
 import type { ReplicaId } from "../../membership/replica_id.ts";

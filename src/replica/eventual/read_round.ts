@@ -122,10 +122,11 @@ export class ReadRound {
    * Returns the replicas that must be asked again. Their answers lack a version that was written in a
    * session, and so may also lack versions that the writer had seen.
    *
-   * The other replicas are not asked again. Why: an answer is recent enough if it includes the version or a
-   * descendant, or if the version was already known when the replica was asked. At that time each version
-   * that the writer had seen was already on the disk of some replica. Without siblings there is no need to
-   * ask again, since the winning version is newer than all versions that its writer had seen.
+   * The other replicas are not asked again. Why: an answer that includes the version or a descendant is
+   * recent enough. So is the answer of a replica that was asked when the version was already known. At that
+   * time each version that the writer had seen was already on the disk of some replica. Without siblings
+   * there is no need to ask again, since the winning version is newer than all versions that its writer had
+   * seen.
    */
   askAgain(): string[] {
     const isIn = (held: Held, version: Version): boolean => held.some((other) => descends(other, version));
@@ -197,7 +198,7 @@ export class ReadRound {
   /**
    * Whether the answers are known to include all versions that the session has seen. Either the answers
    * together cover the session's vector, or every replica that may have these versions has answered every
-   * request and none is recovering.
+   * request and is not recovering.
    */
   isFresh(): boolean {
     const { asked, isHandedOver = false } = this.#options;

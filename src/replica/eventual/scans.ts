@@ -38,7 +38,9 @@ interface Scan {
   readonly required: number;
   readonly range: ScanRange;
   readonly deadlineMs: number;
-  /** Replicas that must answer if they store keys of the range, unless this replica can answer alone. */
+  /**
+   * A replica in this list that stores keys of the range must answer, unless this replica can answer alone.
+   */
   readonly needed: readonly ReplicaId[];
 }
 

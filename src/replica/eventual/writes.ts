@@ -178,8 +178,8 @@ export class Writes {
   }
 
   /**
-   * Whether a higher ceiling may be stored. False while some peers are live but none has sent its time since
-   * startup. Why: the local clock may be wrong, and stamps never decrease.
+   * Whether a higher ceiling may be stored. False while some peers are live but no peer has sent its time
+   * since startup. Why: the local clock may be wrong, and stamps never decrease.
    */
   get #mayRenew(): boolean {
     const { peers } = this.#core;
@@ -187,8 +187,8 @@ export class Writes {
   }
 
   /**
-   * Stores a higher clock ceiling if one is due, and then resumes the parked requests. Requires:
-   * `#clockProblem` returns undefined, or `isSeen` is set.
+   * Stores a higher clock ceiling when due, and then resumes the parked requests. Requires: `#clockProblem`
+   * returns undefined, or `isSeen` is set.
    */
   renewCeiling(due: { readonly isSeen?: boolean } = {}): void {
     const { queue } = this.#core;

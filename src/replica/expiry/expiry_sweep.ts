@@ -49,7 +49,7 @@ export class ExpirySweep {
     const { queue, peers, counters } = this.#core;
     if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;
     if (!this.#keyspaces.some(({ name }) => this.#index.mayHave(name))) return;
-    // Nothing is removed until the time is confirmed. Why: a value that is removed here may also disappear
+    // No value is removed until the time is confirmed. Why: a value that is removed here may also disappear
     // from the other replicas.
     if (!peers.isTimeConfirmed) return;
     const nowMs = peers.agreedWallMs();

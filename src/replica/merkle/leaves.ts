@@ -375,7 +375,7 @@ export class Leaves implements Derivation {
         count++;
       }
     }
-    // No message is logged if nothing was rebuilt, for example because a keyspace is new.
+    // No message is logged if the rebuild found no keys, for example because a keyspace is new.
     if (count === 0) return;
     mark("leaves: rebuilt at a restart");
     this.#log.write("info", "rebuilt the Merkle leaves from the stored keys", {

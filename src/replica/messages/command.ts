@@ -103,7 +103,7 @@ export type TransactionOutcome =
     readonly origin?: Origin;
     readonly results: readonly OperationOutcome[];
   }
-  /** Nothing was written, because the operation on `key` failed. */
+  /** No key was written, because the operation on `key` failed. */
   | { readonly kind: "obstructed"; readonly obstacle: Obstacle; readonly key: WireKey };
 
 /** The result of a command. */

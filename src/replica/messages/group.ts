@@ -45,7 +45,7 @@ export interface SnapshotPart {
    * up to this index needs no snapshot.
    */
   readonly kept_from?: number;
-  /** Whether this is the last part. */
+  /** Set on the last part. */
   readonly last?: true;
 }
 

@@ -90,7 +90,7 @@ export class Copied {
     if (this.#queue.now.monotonicMs - this.#savedMs >= SAVE_INTERVAL_MS) this.save();
   }
 
-  /** Stores the counts if they have changed. */
+  /** Stores the counts, unless unchanged. */
   save(): void {
     if (this.#isSaved || this.#queue.isDiskFull) return;
     this.#isSaved = true;

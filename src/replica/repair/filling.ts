@@ -17,8 +17,8 @@
  * this replica may have lost its state.
  *
  * The result is stored together with the layout (`layout.ts`). Later restarts do not repeat the decision.
- * After a change of the layout, the replica fetches the keys that it may lack. A keyspace that most members
- * do not know is new, and has no keys to fetch.
+ * After a change of the layout, the replica fetches any keys that may be missing. A keyspace that most
+ * members do not know is new, and has no keys to fetch.
  *
  * Keys are fetched from former replicas too, since a key may exist only on a former replica. Once one
  * replica is complete under the current layout, the current replicas together have all keys, and the other
@@ -87,7 +87,7 @@ interface Source {
   awaitsPass: boolean;
   /**
    * The result of the last uninterrupted pass with the peer. After `agreed` this replica has all keys that
-   * both should have.
+   * both replicas should have.
    */
   passed: "agreed" | "unmended" | undefined;
 }
@@ -303,7 +303,8 @@ export class Filling {
       if (!source.rounds.has(message.round)) return mark("filling: page stored twice");
       source.rounds.clear();
       source.after = last ?? source.after;
-      // Nothing is left to fetch if the peer stores only its assigned keys and shares none with this replica.
+      // No keys are left to fetch if the peer stores only its assigned keys and shares none with this
+      // replica.
       const isForeign = message.own === true && !keyspace.isSharedBy(this.#selfId, peer);
       source.isDone = !message.more || last === undefined || isForeign;
       source.isWhole = message.whole === true;
