@@ -65,7 +65,7 @@ export function topCommand(args: readonly string[]): number {
 
 /**
  * Implements `quartet help [WORD]`. Prints the subcommand reference and the manual page named WORD, or an
- * error if neither exists. Without WORD, prints the overview.
+ * error for an unknown WORD. Without WORD, prints the overview.
  */
 function help(about: string | undefined, output: Output): number {
   const references = new Map([["replica", replicaPage], ["client", () => clientPage(LOCAL_VERBS)]]);

@@ -143,7 +143,7 @@ export class Caller {
     });
   }
 
-  /** Returns the known members of the cluster. Asks a replica for them if none are known yet. */
+  /** Returns the members of the cluster. Asks a replica for the list if the members are not known yet. */
   async members(): Promise<Result<readonly ReplicaAddress[], Failure>> {
     if (this.#members !== undefined) return ok(this.#members);
     const { result } = await this.request({ op: "status" });

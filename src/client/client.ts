@@ -31,7 +31,7 @@ export interface Attempt {
 export type AttemptEnd =
   /** The result came from the replica, or from the connection to the replica. */
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
-  /** No connection could be made, so nothing was sent. `reason` is a short phrase. */
+  /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string };
 
 /** Carries requests to replicas. */
@@ -47,7 +47,7 @@ export interface Link {
 export interface ClientOptions {
   /** Ids of the replicas that may coordinate, in order of preference. Requires: at least one id. */
   readonly replicas: readonly string[];
-  /** Ask only this replica, even when it is down. */
+  /** The only replica to ask, even when that replica is down. */
   readonly coordinator?: string;
   readonly timeoutMs: number;
   readonly link: Link;
@@ -58,7 +58,7 @@ export interface ClientOptions {
 /** Minimum time allowed for connecting. A live replica usually accepts a connection within this time. */
 const CONNECT_MS_MIN = 100;
 
-/** The result of a request, and the replica that answered or, if none did, the last replica asked. */
+/** The result of a request, and the replica that answered or, without an answer, the last replica asked. */
 export interface Outcome {
   readonly result: Result<Reply, Failure>;
   readonly replica: string;
@@ -200,7 +200,7 @@ export class Client {
     const replica = candidates[at]!;
     // Each candidate gets an equal share of the time left, and one share is kept for the request itself. Why:
     // an address that drops packets must not use up the time of live replicas. If the shares would be too
-    // short to connect, the first candidates get more time, and the last ones may get none.
+    // short to connect, the first candidates get more time, and the last candidates may get no time.
     const leftMs = pending.deadlineMs - nowMs;
     const shareMs = Math.max(leftMs / (candidates.length - at + 1), Math.min(leftMs, CONNECT_MS_MIN));
     const { request, deadlineMs, timeoutMs } = pending;

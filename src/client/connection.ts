@@ -122,7 +122,7 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * Returns the failure if it is a refusal: the replica closed the connection and executed no request in
+ * Returns the failure only for a refusal: the replica closed the connection and executed no request in
  * flight.
  */
 function refusalIn(failure: Failure | undefined): Failure | undefined {

@@ -22,7 +22,7 @@ export interface TcpLinkOptions {
   readonly secret?: string;
   /** The expected cluster; absent if only an address is known. */
   readonly cluster?: string;
-  /** How the user can provide a missing secret. */
+  /** The advice to show if the secret is missing. */
   readonly secretAdvice?: string;
 }
 
@@ -44,7 +44,7 @@ export class TcpLink implements Link {
   readonly #addresses = new Map<string, ReplicaAddress>();
   /** The latest connection to each replica. The connection may still be opening, or be closed already. */
   readonly #connections = new Map<string, Promise<Connection>>();
-  /** Connections that have passed the check of `#mismatch`. Some may be closed by now. */
+  /** Connections that have passed the check of `#mismatch`. May include closed connections. */
   readonly #open = new Map<string, Connection>();
   /** All connections that have not ended, including those that have gone silent. */
   readonly #all = new Set<Connection>();

@@ -35,13 +35,13 @@ export interface WatchOptions {
    * the next change.
    */
   readonly after?: string | undefined;
-  /** The usual time between two batches if nothing changes; the replica has a default. */
+  /** The usual time between two batches if there are no changes; the replica has a default. */
   readonly waitMs?: number | undefined;
   /** Ends the watch. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A batch of changes, in order. A batch may be empty, for example if nothing has changed for a while. */
+/** A batch of changes, in order. A batch may be empty, for example after a period without changes. */
 export interface WatchBatch {
   readonly changes: readonly Change[];
   /** The cursor to pass as `after` to resume the watch. */
@@ -158,7 +158,7 @@ async function* readState(
   }
 }
 
-/** Repeats a request until it is answered, or cannot succeed. */
+/** Repeats a request until an answer arrives or the request cannot succeed. */
 class Asker {
   readonly #ports: WatchPorts;
   readonly #signal: AbortSignal | undefined;

@@ -6,8 +6,8 @@
  * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key
  * store the key in both steps, and anti-entropy synchronizes their copies:
  * - `copy`: the former replicas count towards consistency levels.
- * - `hand over`: the new replicas count. The former replicas may have writes that the new ones lack, so reads
- *   at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).
+ * - `hand over`: the new replicas count. The former replicas may have writes that the new replicas lack, so
+ *   reads at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).
  *
  * After the last step, each replica deletes the keys that it no longer owns.
  * @module

@@ -7,11 +7,11 @@ import type { HardState, SaveTicket } from "./saves.ts";
 export type RaftEffect<C> =
   /** Best effort: the message may be lost, repeated, delayed or reordered. */
   | { readonly kind: "send"; readonly to: readonly MemberName[]; readonly message: RaftMessage<C> }
-  /** Write saves in ticket order, and `state` before `entries`. Call `onSaved` after each save. */
+  /** Perform the saves in ticket order, and write `state` before `entries`. Call `onSaved` after each save. */
   | {
     readonly kind: "save";
     readonly ticket: SaveTicket;
-    /** Term and vote; absent if both are already on disk. */
+    /** Term and vote; absent if already on disk. */
     readonly state?: HardState;
     /** `entries` replace the log from this index on. If `entries` is empty, the log does not change. */
     readonly first: number;

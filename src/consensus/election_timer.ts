@@ -41,7 +41,7 @@ export class ElectionTimer {
     return nowMs - this.#heardMs < this.#timeoutMs;
   }
 
-  /** Whether to start an election now. Starts the timer if it is not running. */
+  /** Whether to start an election now. Starts the timer if not already running. */
   isExpired(nowMs: number): boolean {
     if (this.#expiresMs === Infinity) this.restart(nowMs);
     return nowMs >= this.#expiresMs;

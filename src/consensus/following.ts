@@ -50,7 +50,7 @@ export class Following {
     this.#isAnswerDue = true;
   }
 
-  /** The next acknowledgement; undefined if none is due. Requires: the term is on disk. */
+  /** The next acknowledgement, if due; otherwise undefined. Requires: the term is on disk. */
   answer(savedIndex: number): Appended | undefined {
     const match = Math.min(this.#matched, savedIndex);
     if (!this.#isAnswerDue && match <= this.#ackedMatch) return undefined;

@@ -105,8 +105,8 @@ export class Leadership<C> {
    * their missing entries.
    *
    * New learners wait until the change is committed. Why: a member that restarts in the same directory under
-   * a new name drops its old state on first contact with the leader. By then nothing may depend on the old
-   * state (HAZARD H29).
+   * a new name drops its old state on first contact with the leader. By then the old state must no longer be
+   * needed (HAZARD H29).
    */
   updateMembers(next: number): void {
     const { voters, learners } = this.#log.membership;

@@ -35,7 +35,7 @@ export interface VoteRequest {
   readonly last_index: number;
   readonly last_term: number;
   readonly pre?: true;
-  /** The leader requested this election, so members vote even if they hear from the leader (thesis, 3.10). */
+  /** The leader requested this election, so members vote despite contact with the leader (thesis, 3.10). */
   readonly transfer?: true;
 }
 

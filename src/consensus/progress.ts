@@ -34,7 +34,7 @@ export class Progress {
     return !this.needsSnapshot && this.#inFlight.length < (this.#isProbing ? 1 : WINDOW);
   }
 
-  /** The member probably has all entries up to this index, even if some are not acknowledged yet. */
+  /** The member probably has all entries up to this index, including entries not acknowledged yet. */
   get presumedMatch(): number {
     return this.needsSnapshot || this.#inFlight.length > 0 ? this.match : this.next - 1;
   }

@@ -100,7 +100,7 @@ export class Raft<C> {
     return this.#term;
   }
 
-  /** Term and vote. Invariant: both are on disk before this member grants a vote or acknowledges entries. */
+  /** Invariant: term and vote are on disk before this member grants a vote or acknowledges entries. */
   get state(): HardState {
     return { term: this.#term, vote: this.#vote };
   }

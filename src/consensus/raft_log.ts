@@ -26,7 +26,7 @@ export class RaftLog<C> {
     for (const entry of entries) this.append(entry);
   }
 
-  /** The entry before the first retained entry; its index is 0 if nothing was compacted. */
+  /** The entry before the first retained entry; its index is 0 if the log was never compacted. */
   get begin(): LogBegin {
     return this.#begin;
   }
@@ -44,7 +44,7 @@ export class RaftLog<C> {
     return { last_index: this.lastIndex, last_term: this.lastTerm };
   }
 
-  /** The latest membership in the log. A membership takes effect before it is committed (thesis, 4.1). */
+  /** The latest membership in the log. A membership takes effect before being committed (thesis, 4.1). */
   get membership(): Membership {
     return this.#memberships.at(-1)?.membership ?? this.#begin.membership;
   }
@@ -63,7 +63,7 @@ export class RaftLog<C> {
   /**
    * Whether a member is a voter, or was removed by an entry that is not committed yet. Why: if only the
    * removed member has that entry, that member refuses to vote for the others, whose logs are shorter. The
-   * others may need its vote, so the removed member must be able to win an election itself.
+   * other members may need its vote, so the removed member must be able to win an election itself.
    */
   isVoter(name: MemberName, commit: number): boolean {
     const { membership, membershipIndex: index } = this;

@@ -99,7 +99,7 @@ export type Outcome<Value> =
    * accepted the value.
    */
   | { readonly kind: "outbid"; readonly round: number; readonly mayHappen: boolean }
-  /** Too few voters granted their votes, or no voter confirmed that it knows the chosen value. */
+  /** Too few voters granted their votes, or no voter confirmed knowing the chosen value. */
   | { readonly kind: "no majority"; readonly granted: readonly string[]; readonly mayHappen: boolean };
 
 /** Options of a proposal. */
@@ -143,8 +143,8 @@ export async function propose<Value>(options: ProposeOptions<Value>): Promise<Ou
 
 /**
  * The ballot that restores a vote is this many rounds above all known promises. Why: the voter may have
- * promised a greater ballot that the others do not know yet. If its forgotten promise still counted, that
- * ballot could win although another value is chosen.
+ * promised a greater ballot that the other voters do not know yet. If its forgotten promise still counted,
+ * that ballot could win although another value is chosen.
  */
 const RECOVERY_ROUNDS = 1000;
 

@@ -76,7 +76,7 @@ export function checkKeys(engine: Engine, config: ClusterConfig): void {
   if (write !== undefined) engine.apply([write], () => {});
 }
 
-/** Whether a data directory dates from the bootstrap of its cluster; undefined until this is known. */
+/** Whether a data directory dates from the bootstrap of its cluster; undefined while unknown. */
 export function isFirstDirectory(store: StoreReader): boolean | undefined {
   const layout = store.get(FILLED_KEY);
   return layout && decodeLayout(layout).founding === true;

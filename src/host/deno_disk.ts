@@ -34,7 +34,7 @@ export class DenoDisk implements Disk {
     this.directory = directory;
   }
 
-  /** Opens the directory, and creates it if it does not exist. */
+  /** Opens the directory, and creates it if missing. */
   static open(directory: string): Promise<DenoDisk> {
     const disk = new DenoDisk(directory);
     return disk.#run(async () => {
@@ -331,7 +331,7 @@ function inodeOf({ dev, ino }: Deno.FileInfo): string {
   return `${dev}:${ino}`;
 }
 
-/** Device and inode of the file or directory at a path; undefined if nothing exists there. */
+/** Device and inode of the file or directory at a path; undefined if the path does not exist. */
 async function inodeAt(path: string): Promise<string | undefined> {
   try {
     return inodeOf(await Deno.stat(path));

@@ -87,7 +87,7 @@ export class Faults implements LineFaults {
     if (this.#entries.length > 0) this.#change([]);
   }
 
-  /** The active faults, in the order in which they were last set. */
+  /** The active faults, ordered by the time when each fault was last set. */
   list(): ActiveFault[] {
     const nowMs = this.nowMs();
     return this.#entries.map(({ fault, endMs }) => ({

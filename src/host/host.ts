@@ -368,7 +368,7 @@ export class Host {
     changeLive(this.#options.config, config);
   }
 
-  /** Whether the data directory dates from the bootstrap of the cluster; undefined until this is known. */
+  /** Whether the data directory dates from the bootstrap of the cluster; undefined while unknown. */
   get isFirst(): boolean | undefined {
     return isFirstDirectory(this.#parts.store.engine.reader);
   }

@@ -79,8 +79,8 @@ function groupDirectories(read: ReadText): string[] {
 }
 
 /**
- * The limit set by `ulimit -v` and `ulimit -d`. Both count address space that is reserved but unused. V8
- * reserves a large amount, so the reserved space is subtracted.
+ * The limit set by `ulimit -v` and `ulimit -d`. Both limits count address space that is reserved but unused.
+ * V8 reserves a large amount, so the reserved space is subtracted.
  */
 function processLimit(usedBytes: number, read: ReadText): number {
   const limits = read("/proc/self/limits");

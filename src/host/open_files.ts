@@ -20,7 +20,7 @@ const STORE_SHARE = 5;
 
 /** The properties of a replica that determine its number of open files. */
 export interface FilesNeed {
-  /** Number of other replicas. Each has one connection in each direction. */
+  /** Number of other replicas, each with one connection in each direction. */
   readonly peerCount: number;
   readonly hasHttp: boolean;
 }

@@ -52,7 +52,7 @@ export type Replace = (
 /** Controls the replica of a process, and can replace it while clients stay connected. */
 export interface Replaceable {
   readonly replace: Replace;
-  /** The reason why the replica cannot use another configuration; undefined if none is known. */
+  /** The reason why the replica cannot use another configuration; undefined if no reason is known. */
   readonly problemOf: (config: ClusterConfig) => string | undefined;
   /** The peers that the replica considers alive. */
   readonly alivePeers: () => readonly ReplicaId[];
@@ -67,7 +67,7 @@ export interface Replaceable {
   readonly release: () => void;
   /** Changes settings of the running replica. Requires: `isLiveChange`. */
   readonly configure: (config: ClusterConfig) => void;
-  /** Whether the data directory dates from the bootstrap of the cluster; undefined until this is known. */
+  /** Whether the data directory dates from the bootstrap of the cluster; undefined while unknown. */
   readonly isFirst: () => boolean | undefined;
   /** Shuts the process down as if by a stop signal. Called when the cluster has removed the replica. */
   readonly leave: () => void;
@@ -118,7 +118,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     log.write("error", `halted: ${text}`, { exit: exitCode });
     if (cause instanceof Error && cause.stack) log.write("error", cause.stack);
     if (log.isFile) printError(`error: ${id} halted: ${text}`);
-    // Exit at once. Why: nothing may be acknowledged after the error.
+    // Exit at once. Why: the replica must send no acknowledgement after the error.
     Deno.exit(exitCode);
   };
   haltOnUncaught(halt);

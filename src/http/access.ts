@@ -10,7 +10,7 @@ import { errorResponse, type HttpRequest, type HttpResponse, malformed } from ".
 /** The HTTP access checks of one replica. */
 export class Access {
   readonly #secretHash: Uint8Array | undefined;
-  /** Host names that are allowed besides loopback and wildcard addresses; undefined if all are allowed. */
+  /** Host names allowed besides loopback and wildcard addresses; undefined if any name is allowed. */
   readonly #hosts: ReadonlySet<string> | undefined;
 
   /** `place`: the address that the replica listens on for HTTP. */

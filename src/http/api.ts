@@ -76,7 +76,7 @@ export class HttpApi {
     return errorInFormatOf(request, allowed.size === 0 ? this.#noPath(request) : noMethod(request, allowed));
   }
 
-  /** Checks the path and the headers of a request. Returns the error; undefined if none is found. */
+  /** Checks the path and the headers of a request. Returns the error, or undefined if the checks pass. */
   refusal(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined {
     return this.#refusal(head, this.#find(head));
   }

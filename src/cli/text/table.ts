@@ -18,7 +18,7 @@ export function widthOf(text: string): number {
   return stringWidth(text);
 }
 
-/** Shortens `text` to at most `widthMax` columns, with `…` at the end if something was cut off. */
+/** Shortens `text` to at most `widthMax` columns, with `…` in place of the removed end. */
 export function cut(text: string, widthMax: number): string {
   if (widthOf(text) <= widthMax) return text;
   let kept = "";

@@ -104,7 +104,7 @@ async function missingFor(
     : await missingForConverged({ ...call, config }, members, replicas, comparison);
 }
 
-/** The reasons why these replicas are not up; empty if all are up. With `areAll`, checks for leaders too. */
+/** The reasons, if any, why these replicas are not up. With `areAll`, checks for leaders too. */
 export async function missingForUp(
   { caller }: Call,
   replicas: readonly ReplicaAddress[],

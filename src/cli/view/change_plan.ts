@@ -23,7 +23,7 @@ const OPTIONS = [
 export interface ChangePlan {
   /** Descriptions of the changes, including the percentage of keys that each replica must copy. */
   readonly changes: readonly string[];
-  /** A reason why the change is impossible; undefined if none was found. */
+  /** A reason why the change is impossible; undefined if no reason was found. */
   readonly refusal: string | undefined;
 }
 

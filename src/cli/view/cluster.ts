@@ -117,7 +117,7 @@ export async function findPlacement(
   const digest = await askDigest(caller);
   if (!digest.ok) return digest;
   const names = keyspacesIn(digest.value).map(({ name }) => name);
-  // Why: a replica reports how its keyspaces are placed, but not which one is the default.
+  // Why: a replica reports how its keyspaces are placed, but not which keyspace is the default.
   if (keyspace === undefined && names.length > 1) {
     const message = `several keyspaces: name one with --keyspace; known: ${names.join(", ")}`;
     return fail({ code: "malformed_request", message });
@@ -241,5 +241,5 @@ export async function explainSilence(caller: Caller, view: StatusView): Promise<
   return { replica: view.replica, result: fail({ ...view.result.failure, message }) };
 }
 
-/** Timeout for asking an unresponsive replica whether it is paused. */
+/** Timeout for the request that checks whether an unresponsive replica is paused. */
 const FAULTS_MS = 1000;

@@ -24,7 +24,7 @@ export function leaderless(views: readonly StatusView[]): string[] {
   );
 }
 
-/** Replicas that report that they have no vote in a strong keyspace. */
+/** Replicas that report having no vote in a strong keyspace. */
 export function voteless(views: readonly StatusView[]): { readonly id: string; readonly keyspace: string }[] {
   return [...groupsIn(views)].flatMap(([keyspace, members]) =>
     members.filter(({ group }) => !group.voter).map(({ id }) => ({ id, keyspace: printable(keyspace) }))
@@ -102,9 +102,9 @@ function whyLeaderless(members: readonly MemberView[]): string {
   }`;
 }
 
-/** Whether so many replicas have lost their directories that the others can never elect a leader. */
+/** Whether so many replicas have lost their directories that a leader can never be elected. */
 function isMajorityLost(members: readonly MemberView[]): boolean {
-  // Before the first election, new members have no list of voters, but they have not lost any data.
+  // Before the first election, new members have no list of voters, but have not lost any data.
   if (members.every(({ group }) => group.last <= 1)) return false;
   const voters = members.map(({ group }) => group.members.filter(({ learner }) => !learner))
     .find((each) => each.length > 0) ?? [];

@@ -18,7 +18,7 @@ export type Token =
 export interface KeyPlace {
   readonly key: WireKey;
   readonly token: Token;
-  /** The replicas in order of preference. The first is the primary. */
+  /** The replicas in order of preference, starting with the primary. */
   readonly preference: readonly string[];
   /** The same replicas in id order. */
   readonly holders: readonly string[];

@@ -9,7 +9,7 @@ import { groupRows, isLeaderlessCell } from "./groups.ts";
 import { bytesText, CLOCK_COLUMN, machineRows } from "./machines.ts";
 import { agreementNote, agreementRows, isDownCell, isRepairCell, linkRows } from "./pairs.ts";
 
-/** The colours and the terminal width. Without `widthMax`, nothing is truncated. */
+/** The colours and the terminal width. Without `widthMax`, text is not truncated. */
 export interface PageStyle {
   readonly paint: Paint;
   readonly widthMax?: number | undefined;

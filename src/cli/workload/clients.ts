@@ -129,7 +129,7 @@ export class WorkloadClients {
       deletePerMille: 100,
       valueChars: VALUE_CHARS,
       wanderPerMille: 50,
-      // Requests are not traced. Why: a traced request waits for every replica, which is slow if one is down.
+      // Requests are not traced. Why: a traced request waits for every replica, so a down replica delays it.
       tracePerMille: 0,
       levelsOf: (op) => [(op === "get" ? plan.readLevel : plan.writeLevel) ?? "QUORUM"],
       keyspacesAt: () => [{

@@ -127,7 +127,7 @@ export class ClusterWatch {
     }
   }
 
-  /** Polls a replica until it leaves the cluster or the workload ends. */
+  /** Polls a replica until its removal from the cluster or the end of the workload. */
   async #watch(replica: ReplicaAddress): Promise<void> {
     const { signal } = this.#ended;
     for (;;) {

@@ -183,7 +183,7 @@ export class JoinedCalls {
       for (const call of calls) call.resolve(result);
       return;
     }
-    // Nothing was written. The cause may be a single call, or the total size.
+    // No data was written. The cause may be a single call, or the total size.
     if (!result.ok && result.failure.code === "too_large") lane.countMax = calls.length / 2;
     for (const call of calls) this.#sendAlone(call, remainingOf(call.limits));
   }

@@ -156,7 +156,7 @@ export class KvClient implements AsyncDisposable {
     return receiptOf(valueOf(await this.#write(request, options)));
   }
 
-  /** Deletes a key, whether it exists or not. */
+  /** Deletes a key. The key does not have to exist. */
   async delete(key: WireKey, options: WriteOptions = {}): Promise<Receipt> {
     const { context } = options;
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
@@ -229,7 +229,7 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Sends several operations together, to be carried out in any order. The results are in the order of the
-   * operations. Some may fail while others succeed.
+   * operations. Each operation succeeds or fails on its own.
    */
   batch(operations: readonly Operation[], options: WriteOptions = {}): Promise<BatchResult[]> {
     return Promise.all(operations.map(async (operation): Promise<BatchResult> => {
@@ -430,7 +430,7 @@ function readingOf(
   };
 }
 
-/** Returns the reply if it has the given kind, and throws `QuartetError` otherwise. */
+/** Returns a reply of the given kind; throws `QuartetError` for any other kind. */
 function expected<K extends Reply["kind"]>(kind: K, reply: Reply): Extract<Reply, { kind: K }> {
   if (reply.kind === kind) return reply as Extract<Reply, { kind: K }>;
   throw new QuartetError({ code: "internal", message: `expected a ${kind} answer, got ${reply.kind}` });

@@ -30,7 +30,7 @@ interface Registration {
   usedMs: number;
 }
 
-/** Sends writes so that each happens at most once. */
+/** Sends writes so that each write happens at most once. */
 export class OnceWrites {
   readonly #calls: Calls;
   /** The registration for each keyspace. The key "" means the default keyspace. */

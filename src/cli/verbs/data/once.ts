@@ -1,4 +1,4 @@
-/** Sends increments and transactions through the client library, so that each can be repeated safely. @module */
+/** Sends increments and transactions through the client library, which makes retries safe. @module */
 import { fail, type Result } from "../../../base/failure.ts";
 import { Calls } from "../../../client/library/calls.ts";
 import { OnceWrites } from "../../../client/library/once_writes.ts";
