@@ -19,7 +19,7 @@ export interface ReplicaOptions {
   readonly log: Log;
   /** The Merkle leaves of this replica's store. */
   readonly leaves: Leaves;
-  /** Reads from this replica's store. */
+  /** Read access to this replica's store. */
   readonly store: StoreView;
   /** The program's version, for `status`. */
   readonly version: string;
