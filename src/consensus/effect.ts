@@ -7,7 +7,7 @@ import type { HardState, SaveTicket } from "./saves.ts";
 export type RaftEffect<C> =
   /** Best effort: the message may be lost, repeated, delayed or reordered. */
   | { readonly kind: "send"; readonly to: readonly MemberName[]; readonly message: RaftMessage<C> }
-  /** Perform the saves in ticket order, and write `state` before `entries`. Call `onSaved` after each save. */
+  /** Perform saves in ticket order, and write `state` before `entries`. Call `onSaved` after each save. */
   | {
     readonly kind: "save";
     readonly ticket: SaveTicket;

@@ -136,7 +136,7 @@ export async function checkCheckpoint(
   return count;
 }
 
-/** The content of a log. */
+/** A summary of a log. */
 export interface LogSummary {
   /** The segments that may contain commits. */
   readonly segments: readonly string[];
