@@ -14,8 +14,8 @@ export interface Cursor {
 }
 
 /**
- * Merges sources. If several sources have the same key, the first source wins, so newer sources must come
- * first.
+ * Merges sources. If several sources have the same key, the first source wins.
+ * Requires: newer sources come first.
  */
 export class MergeCursor implements Cursor {
   readonly #sources: readonly Cursor[];

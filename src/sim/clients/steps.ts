@@ -7,7 +7,7 @@ import type { Step } from "../scenario/scenario.ts";
 /** A keyspace that clients use. */
 export interface StepKeyspace {
   readonly name: string;
-  /** The keys of the keyspace. Never empty. */
+  /** The keys of the keyspace. Invariant: the list is never empty. */
   readonly keys: readonly WireKey[];
   /** Whether the keyspace keeps siblings. */
   readonly siblings: boolean;

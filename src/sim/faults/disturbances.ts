@@ -27,7 +27,7 @@ export class Disturbances {
   readonly #world: SimWorld;
   readonly #network: SimNetwork;
   readonly #replicas: readonly SimReplica[];
-  /** The times of disturbances in ascending order, by replica and by connection `from>to`. */
+  /** The times of disturbances, by replica and by connection `from>to`. Invariant: each list ascends. */
   readonly #times = new Map<string, number[]>();
   /** For each replica, the last value of `life` at which the replica was seen ready and not recovering. */
   readonly #goodLives = new Map<string, number>();

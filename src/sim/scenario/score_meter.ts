@@ -57,7 +57,8 @@ export class ScoreMeter {
   leaderlessMs = 0;
   #isOver = false;
   /**
-   * The leader changes in chronological order. `leader` is undefined while no leader can reach a majority.
+   * The leader changes. `leader` is undefined while no leader can reach a majority.
+   * Invariant: the changes are in chronological order.
    */
   readonly #leaders: { readonly fromMs: number; readonly leader: string | undefined }[] = [];
   #keyspaces: ReadonlyMap<string, Keyspace> | undefined;
