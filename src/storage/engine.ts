@@ -309,7 +309,7 @@ export class Engine implements Store {
     this.#maintenance.work();
   }
 
-  /** Dequeues as many `apply` calls as fit into one frame, and always at least one. */
+  /** Dequeues the `apply` calls that fit into one frame, at least one. Requires: the queue is not empty. */
   #takeBatch(): Pending[] {
     const queue = this.#queue;
     const bytesMax = Math.min(this.#wal.roomBytes, FRAME_BYTES_MAX);
