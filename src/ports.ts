@@ -97,7 +97,7 @@ export type StoreResult =
 
 /**
  * Combines the stored value with a new value. Returning `undefined` removes the key. `store` reflects all
- * earlier writes. The function must be pure, because WAL replay repeats the call.
+ * earlier writes. Requires: the function is pure, because WAL replay repeats the call.
  */
 export type Merge = (
   key: ByteString,

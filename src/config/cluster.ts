@@ -72,7 +72,10 @@ export interface Settings {
    * limit does not apply while the replica fetches missing keys after startup.
    */
   readonly antiEntropyKeysPerSecond: number;
-  /** Maximum number of Merkle tree buckets that anti-entropy compares in a keyspace; a power of two. */
+  /**
+   * Maximum number of Merkle tree buckets that anti-entropy compares in a keyspace.
+   * Invariant: a power of two.
+   */
   readonly merkleBuckets: number;
   /** Tombstones newer than this are not collected, so that late writes are still accepted. */
   readonly tombstoneGraceMs: number;
@@ -101,7 +104,7 @@ export interface ClusterConfig {
   readonly secretFile?: string;
   /** Whether clients may inject faults. */
   readonly faults: boolean;
-  /** The members, in id order. */
+  /** The members. Invariant: in id order. */
   readonly members: readonly Member[];
   readonly keyspaces: ReadonlyMap<string, KeyspaceConfig>;
   readonly defaultKeyspace: string;

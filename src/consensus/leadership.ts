@@ -28,8 +28,8 @@ export interface LeadershipOptions<C> {
   readonly timeoutMs: number;
   readonly batch: BatchLimits<C>;
   /**
-   * The ReadIndex rounds. Round numbers keep increasing across terms, so that an answer from an earlier term
-   * never confirms a later round.
+   * The ReadIndex rounds. Invariant: round numbers keep increasing across terms, so that an answer from an
+   * earlier term never confirms a later round.
    */
   readonly reads: ReadRounds;
   readonly nowMs: () => number;

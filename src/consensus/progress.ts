@@ -17,7 +17,7 @@ export class Progress {
   sentMs = -Infinity;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
-  /** Appends with entries in flight, in ascending order. */
+  /** Appends with entries in flight. Invariant: in ascending order. */
   #inFlight: { readonly first: number; readonly last: number; readonly sentMs: number }[] = [];
   /** The round-trip time, smoothed. */
   #roundTripMs = 0;

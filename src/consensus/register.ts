@@ -60,7 +60,7 @@ export interface Answer<Value> {
   readonly accepted?: Proposal<Value>;
 }
 
-/** Answers a question. The caller stores the new state before sending the answer. */
+/** Answers a question. Requires: the caller stores the new state before sending the answer. */
 export function answerTo<Value>(
   state: VoterState<Value>,
   question: Question<Value>,
@@ -152,8 +152,9 @@ const RECOVERY_ROUNDS = 1000;
  * Restores the vote of the voter `by`, which has lost its disk. Returns the voter's new state, or undefined
  * if the vote cannot be restored now.
  *
- * `others` lists all other voters. Each of these voters must first promise a ballot or abstain. A forgotten
- * vote can then no longer make a proposal win, unless one of the other voters has accepted that proposal.
+ * Requires: `others` lists all other voters. Each of these voters must first promise a ballot or abstain. A
+ * forgotten vote can then no longer make a proposal win, unless one of the other voters has accepted that
+ * proposal.
  */
 export async function recoverVote<Value>(
   { chosen, by, others, ask }: Pick<ProposeOptions<Value>, "chosen" | "ask"> & {

@@ -52,8 +52,8 @@ export interface Heartbeat {
 }
 
 /**
- * The newest heartbeat count of each member in `ids`, and its age in milliseconds. All three lists have the
- * same length.
+ * The newest heartbeat count of each member in `ids`, and its age in milliseconds.
+ * Invariant: all three lists have the same length.
  */
 export interface Lives {
   readonly ids: readonly string[];

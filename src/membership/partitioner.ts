@@ -44,7 +44,7 @@ export function hashCellOf(key: ByteString): number {
 /** Options of a `Placement`. */
 export interface PlacementOptions {
   readonly partitioner: Partitioner;
-  /** The ids of the members, in id order. */
+  /** The ids of the members. Requires: in id order. */
   readonly members: readonly string[];
   /** The replication factor N. */
   readonly replication: number;
@@ -61,11 +61,11 @@ export interface PlacementOptions {
 export class Placement {
   readonly cellCount: number;
   readonly #lists: readonly (readonly string[])[];
-  /** The same lists as in `#lists`, but each in id order. */
+  /** Invariant: the same lists as in `#lists`, but each in id order. */
   readonly #replicas: readonly (readonly string[])[];
   /** For each cell, the index of its list in `#lists`. */
   readonly #listOf: Uint16Array;
-  /** The end of each range of cells that share a preference list, in ascending order. */
+  /** The end of each range of cells that share a preference list. Invariant: in ascending order. */
   readonly #ends: number[] = [];
   /** Cache of `cellsSharedBy`, by pair of members. */
   readonly #shared = new Map<string, Uint32Array>();

@@ -29,7 +29,7 @@ export function keyspacesOf(config: ClusterConfig): ReadonlyMap<string, Keyspace
   return keyspaces;
 }
 
-/** Replicas in id order, and the number of them that must answer a read. */
+/** Replicas, and the number of them that must answer a read. Invariant: `replicas` is in id order. */
 export interface Quorum {
   readonly replicas: readonly ReplicaId[];
   readonly required: number;
@@ -264,7 +264,7 @@ export class Keyspace {
     return this.#stored.cellsSharedBy(a, b);
   }
 
-  /** Returns a list from `replicasOf` without `selfId`, in id order. */
+  /** Returns `replicas` without `selfId`, in id order. Requires: `replicas` is a list from `replicasOf`. */
   othersThan(replicas: readonly ReplicaId[], selfId: ReplicaId): readonly ReplicaId[] {
     let byReplica = this.#others.get(replicas);
     if (byReplica === undefined) this.#others.set(replicas, byReplica = new Map());

@@ -16,8 +16,8 @@ export type Expectation =
   | { readonly absent: true };
 
 /**
- * Identifies a write to a strong keyspace, so that retries do not apply it again. The client must be
- * registered. Wire format: only append.
+ * Identifies a write to a strong keyspace, so that retries do not apply it again.
+ * Requires: the client is registered. Wire format: only append.
  */
 export interface Once {
   readonly client: string;

@@ -34,7 +34,7 @@ function joined(one: string, other: string): string {
   return parseSession(token) === undefined ? later : token;
 }
 
-/** A field of a session: a number or a nested record. The numbers never decrease. */
+/** A field of a session: a number or a nested record. Invariant: the numbers never decrease. */
 type Part = number | { readonly [name: string]: Part };
 
 /** Joins two parts by taking the greater of each pair of numbers. */
