@@ -85,9 +85,9 @@ export function receive(socket: number): string {
 }
 
 /**
- * Waits at most `timeoutMs` for connections that have new data or have become writable. The caller must read
- * all data of these connections, because each event is reported only once. Throws if a server has closed a
- * connection.
+ * Waits at most `timeoutMs` for connections that have new data or have become writable. Throws if a server
+ * has closed a connection.
+ * Requires: the caller reads all data of these connections, because each event is reported only once.
  */
 export function ready(timeoutMs: number): number[] {
   const ready: number[] = [];

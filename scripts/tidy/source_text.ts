@@ -16,8 +16,8 @@ export class SourceText {
   /** The complete text of the file. */
   readonly text: string;
   /**
-   * The code, with the same length and line breaks as `text`. Comments and the contents of strings are
-   * replaced by spaces. Quotes are kept.
+   * The code. Comments and the contents of strings are replaced by spaces. Quotes are kept.
+   * Invariant: `code` has the same length and line breaks as `text`.
    */
   readonly code: string;
   readonly #strings: ReadonlyMap<number, string>;

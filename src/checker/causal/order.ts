@@ -24,7 +24,7 @@ interface Place {
 
 /**
  * The vector clock of an operation. The entry for its own line is not used, and missing entries are 0.
- * Operations can share a clock, so a finished clock is never modified.
+ * Invariant: a finished clock is never modified, because operations can share a clock.
  */
 type Past = Int32Array;
 

@@ -50,8 +50,8 @@ export interface Operation {
    */
   readonly version?: HistoryVersion;
   /**
-   * All versions that a get returned, if there were several, in descending order. The list includes
-   * tombstones and the version of `value`.
+   * All versions that a get returned, if there were several. The list includes tombstones and the version of
+   * `value`. Invariant: the versions are in descending order.
    */
   readonly siblings?: readonly HeldVersion[];
   /**
@@ -106,7 +106,7 @@ export interface Snapshot {
 
 /** The record of one run. */
 export interface History {
-  /** All operations. The operations of each client are in chronological order. */
+  /** All operations. Invariant: the operations of each client are in chronological order. */
   readonly operations: readonly Operation[];
   /** The highest replication factor during the run. */
   readonly copies: number;
@@ -121,7 +121,10 @@ export interface History {
   /** Time within which all replicas must converge after the last fault and the last write. */
   readonly convergenceBoundMs?: number;
   readonly faults?: readonly HistoryFault[];
-  /** Snapshots in chronological order. The last snapshot of each replica is its final state. */
+  /**
+   * Invariant: the snapshots are in chronological order. The last snapshot of each replica is its final
+   * state.
+   */
   readonly snapshots?: readonly Snapshot[];
   /**
    * Whether a tombstone is collected once all replicas of its key have it. If so, a deleted key may look like

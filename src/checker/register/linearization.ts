@@ -77,7 +77,10 @@ class Search {
   readonly #uses = new Map<Content, Uses>();
   /** Open steps that failed with a conflict. A write that no other step reads may explain the conflict. */
   #conflicts = 0n;
-  /** The invocation times of the conflicting steps that have not begun yet, in descending order. */
+  /**
+   * The invocation times of the conflicting steps that have not begun yet.
+   * Invariant: the times are in descending order.
+   */
   readonly #conflictBeginsMs: number[];
   readonly #overwritten: Overwritten;
 
@@ -253,7 +256,7 @@ class Search {
 
 /** Finds the time by which the current content of the register is certainly overwritten. */
 class Overwritten {
-  /** Successful writes, sorted by invocation time. */
+  /** Successful writes. Invariant: the writes are sorted by invocation time. */
   readonly #writes: readonly RegisterStep[];
   /** For each write, the earliest end time among that write and all later writes. */
   readonly #endsMs: readonly number[];

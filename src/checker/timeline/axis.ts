@@ -31,7 +31,10 @@ export interface Tick {
 /** Smallest distance between two ticks, in pixels. */
 const TICK_PX_MIN = 76;
 
-/** Steps between ticks, in descending order: 1, 2 and 5 times powers of ten, down to a microsecond. */
+/**
+ * Steps between ticks: 1, 2 and 5 times powers of ten, down to a microsecond.
+ * Invariant: the steps are in descending order.
+ */
 const TICK_STEPS_MS: readonly number[] = tickSteps();
 
 /**

@@ -5,7 +5,7 @@ import type { TimelineStory } from "./story.ts";
 
 /** Options for the bars of one picture. */
 export interface BarOptions {
-  /** The ID of the picture, unique on the page. */
+  /** The ID of the picture. Requires: the ID is unique on the page. */
   readonly id: string;
   readonly size: PictureSize;
   /** The index of each key in the page's key filter. */

@@ -39,7 +39,10 @@ export class TimelineStory {
   readonly verdict: Verdict;
   /** The first reported violation, if any. */
   readonly violation: Violation | undefined;
-  /** The operations of the violation, sorted by time. The objects are the same as in the history. */
+  /**
+   * The operations of the violation.
+   * Invariant: the operations are sorted by time, and are the same objects as in the history.
+   */
   readonly guilty: readonly Operation[];
   /** All faults and disk losses, sorted by time. */
   readonly faults: readonly HistoryFault[];
