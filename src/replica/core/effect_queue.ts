@@ -19,7 +19,7 @@ import { MemoryGuard } from "./memory_guard.ts";
 import { RequestMeter } from "./request_meter.ts";
 import { Traces } from "./traces.ts";
 
-/** The first id of internal requests; further ids count down. Hosts never use ids this low. */
+/** The first id of internal requests; further ids count down. Invariant: hosts never use ids this low. */
 const INTERNAL_IDS_BEGIN = -(2 ** 52);
 
 /** The time of the current step, and the effects requested so far in that step. */

@@ -188,7 +188,10 @@ export interface HeldEntry {
   readonly held: Held;
 }
 
-/** A page from one replica, in key order. `more`: the replica may have keys after this page. */
+/**
+ * A page from one replica. `more`: the replica may have keys after this page. Invariant: `entries` is in key
+ * order.
+ */
 export interface HeldPage {
   readonly entries: readonly HeldEntry[];
   readonly more: boolean;

@@ -71,7 +71,7 @@ export type WriteVerdict = "waiting" | "done" | "failed";
 export interface FrameOptions {
   /** Identifies the frame in messages. */
   readonly number: number;
-  /** The replicas of all keys in the frame, in id order. */
+  /** The replicas of all keys in the frame. Invariant: the list is in id order. */
   readonly replicas: readonly ReplicaId[];
   /** The coordinator, one of `replicas`. A write is done only after the coordinator has stored the frame. */
   readonly self: ReplicaId;

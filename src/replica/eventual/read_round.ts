@@ -21,7 +21,7 @@ export type ReadVerdict =
 
 /** The parameters of a read round. */
 export interface ReadRoundOptions {
-  /** The replicas that are asked, in id order. */
+  /** The replicas that are asked. Requires: the list is in id order. */
   readonly asked: readonly string[];
   /** The number of answers that the level needs. */
   readonly required: number;

@@ -36,7 +36,7 @@ export type ScanVerdict =
 
 /** The parameters of a scan round. */
 export interface ScanRoundOptions {
-  /** The replicas that are asked, in id order. */
+  /** The replicas that are asked. Requires: the list is in id order. */
   readonly asked: readonly string[];
   /** The replica sets that may store keys in the range. */
   readonly replicas: readonly (readonly string[])[];

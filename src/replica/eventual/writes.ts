@@ -73,8 +73,8 @@ export class Writes {
   }
 
   /**
-   * Starts a write that has passed the sibling check. `parkedUntilMs` is the deadline that applies if the
-   * request must wait for a higher clock ceiling.
+   * Starts a write. `parkedUntilMs` is the deadline that applies if the request must wait for a higher clock
+   * ceiling. Requires: the write has passed the sibling check.
    */
   #start(request: WriteRequest, parkedUntilMs: number): void {
     const { queue, selfId, promises } = this.#core;

@@ -26,8 +26,8 @@ export class ExpirySweep {
   /** The keyspaces, with the most recently searched last. */
   readonly #keyspaces: Keyspace[];
   /**
-   * The size limit for a batch of several writes. The limit never exceeds the maximum record size. Why: a
-   * batch of that size always fits into a log segment.
+   * The size limit for a batch of several writes. Invariant: the limit never exceeds the maximum record size.
+   * Why: a batch of that size always fits into a log segment.
    */
   readonly #batchBytesMax: number;
   #isRemoving = false;

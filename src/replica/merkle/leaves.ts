@@ -121,7 +121,10 @@ function mix(half: number): number {
   return half ^ half >>> 16;
 }
 
-/** The initial leaves, shared by all keyspaces and never modified. Why: one array takes up to 256 KiB. */
+/**
+ * The initial leaves, shared by all keyspaces. Why: one array takes up to 256 KiB. Invariant: the array is
+ * never modified.
+ */
 const BLANK = new Uint32Array(HASH_CELLS);
 
 /** The leaves and indexes of one keyspace. */

@@ -59,8 +59,8 @@ export interface LeafHashes {
   readonly high: Uint32Array;
   readonly low: Uint32Array;
   /**
-   * The number of changes to the leaves in each group of cells. All groups have the same size, a power of
-   * two. The leaves of a group without changes are 0.
+   * The number of changes to the leaves in each group of cells. Invariant: all groups have the same size, a
+   * power of two, and the leaves of a group without changes are 0.
    */
   readonly changes: Uint32Array;
 }
@@ -101,10 +101,10 @@ export interface Comparison {
  * visible at once.
  */
 export class MerkleTree {
-  /** The total number of cells in the keyspace; a power of two. */
+  /** The total number of cells in the keyspace. Invariant: the number is a power of two. */
   readonly cellCount: number;
   readonly #leaves: LeafHashes;
-  /** The cells in the tree, ascending. */
+  /** The cells in the tree. Invariant: the cells are in ascending order. */
   readonly #cells: Uint32Array;
   /**
    * The cached hash of each group of cells, in two halves, and the group's number of changes when the hash
@@ -221,7 +221,10 @@ export class MerkleWalk {
   #asked: Split | undefined;
   readonly #found: DifferingSpan[] = [];
 
-  /** `bucketCount`: the maximum number of buckets at the lowest level; a power of two. */
+  /**
+   * `bucketCount`: the maximum number of buckets at the lowest level. Requires: `bucketCount` is a power of
+   * two.
+   */
   constructor(tree: MerkleTree, bucketCount: number) {
     this.#tree = tree;
     this.#width = tree.cellCount;

@@ -26,7 +26,10 @@ interface OwnSpan extends Span {
 interface Known {
   /** Invariant: the spans are sorted, and neither overlap nor touch. */
   readonly spans: readonly OwnSpan[];
-  /** The stamp at which each run (one process lifetime) of the origin began, in ascending order. */
+  /**
+   * The stamp at which each run (one process lifetime) of the origin began. Invariant: the stamps are in
+   * ascending order.
+   */
   readonly runs: readonly Stamp[];
 }
 

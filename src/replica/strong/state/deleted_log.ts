@@ -25,7 +25,8 @@ interface LogEnd {
 
 /**
  * The write that records the end of the stored log; undefined if the store has no member, or has recorded
- * that end already. The write must be stored before any Raft state is deleted, and is never deleted itself.
+ * that end already. The record is never deleted. Requires: the caller stores the write before deleting any
+ * Raft state.
  */
 export function deletedLogWrite(store: StoreReader, keyspace: string): StoreWrite | undefined {
   const member = read<MemberRecord>(store, keyspace, "m");

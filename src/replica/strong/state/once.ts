@@ -171,8 +171,8 @@ export class OnceClients {
   }
 
   /**
-   * Drops the outcomes below a sequence number. The caller must then call `#rehash`, and add the client to
-   * `#changed`.
+   * Drops the outcomes below a sequence number. Requires: the caller then calls `#rehash`, and adds the
+   * client to `#changed`.
    */
   #acknowledge(known: KnownClient, below: number): void {
     const { ackedBelow, outcomes } = known;

@@ -267,7 +267,7 @@ export class GroupStore {
     this.#applyAll(writes, () => {});
   }
 
-  /** Returns the writes that update the stored state. The `writes` field must be stored atomically. */
+  /** Returns the writes that update the stored state. Requires: the caller stores `writes` atomically. */
   stateWrites(state: StateMachine, applied: AppliedRecord): StateWrites {
     const { values, clients, outcomes, needless } = state.takeChanges();
     const writes: StoreWrite[] = [this.#appliedWrite({ ...applied, values: state.valuesRecord })];
