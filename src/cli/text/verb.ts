@@ -22,7 +22,7 @@ export interface Call {
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
   /**
-   * Set if a write whose answer is lost may be repeated through another replica. A console and a script choose
+   * Set if a write whose answer is lost may be repeated through another replica. Consoles and scripts choose
    * their coordinator themselves.
    */
   readonly mayRepeat?: true;

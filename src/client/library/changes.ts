@@ -25,13 +25,13 @@ export interface WatchOptions {
   readonly onReset?: () => void;
   /** Called after the application has handled a batch of changes, and every few seconds without changes. */
   readonly onProgress?: (progress: WatchProgress) => void;
-  /** Called when no replica can serve the watch. The watch keeps trying, and then calls `onProgress` again. */
+  /** Called when no replica can serve the watch. The watch keeps trying, then calls `onProgress` again. */
   readonly onFailure?: (error: QuartetError) => void;
 }
 
 /** The position of a watch. */
 export interface WatchProgress {
-  /** The cursor after all changes so far. Pass it as `after` to continue the watch, also in another process. */
+  /** The cursor after all changes so far. Pass it as `after` to resume the watch, also in another process. */
   readonly next: string;
   /** Set if changes may come late, because the replica has lost the leader or has a full disk. */
   readonly maybe_stale?: true;

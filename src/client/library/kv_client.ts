@@ -165,7 +165,8 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Makes a key expire `ttl_ms` from now, or never if `ttl_ms` is null. Resolves to undefined if the key does
-   * not exist. In an eventual keyspace, the call writes the value again and may undo a write that its get has not seen.
+   * not exist. In an eventual keyspace, the call writes the value again and may undo a write that its get
+   * has not seen.
    */
   async expire(key: WireKey, ttl_ms: number | null, options: ReadOptions = {}): Promise<Receipt | undefined> {
     const { calls, joined } = this.#parts;

@@ -45,7 +45,7 @@ export interface StepProfile {
   readonly wanderPerMille: number;
   readonly tracePerMille: number;
   readonly levelsOf: (op: Step["op"]) => readonly Level[];
-  /** Returns the keyspaces that exist at `atMs`. The list is never empty. */
+  /** Returns the keyspaces that exist at `atMs`. Invariant: the list is never empty. */
   readonly keyspacesAt: (atMs: number) => readonly StepKeyspace[];
   /** Returns a new value for each put. */
   readonly nextValue: () => string;

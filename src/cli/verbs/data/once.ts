@@ -8,7 +8,7 @@ import { isWrite, type LoggedRequest } from "../../../protocol/request.ts";
 import type { Call } from "../../text/verb.ts";
 
 /**
- * Sends a request. If the answer to an increment or a transaction is lost, repeats the request within the same
+ * Sends a request. If the answer to an increment or transaction is lost, repeats the request within the same
  * time limit. A traced request is not repeated, because a trace describes a single attempt.
  */
 export async function sendOnce(
