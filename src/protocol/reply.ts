@@ -238,7 +238,7 @@ export interface GroupStatus {
   readonly keyspace: string;
   /** The replica's role. `outside`: not a member of the group yet. */
   readonly role: "outside" | "follower" | "pre_candidate" | "candidate" | "leader";
-  /** Whether the replica has a vote with its current data directory. */
+  /** Whether the replica has a vote with its current data directory. A damaged member has none. */
   readonly voter: boolean;
   /** The leader, if known. */
   readonly leader?: string;

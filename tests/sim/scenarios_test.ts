@@ -42,7 +42,7 @@ const REACHED: Readonly<Record<string, readonly string[]>> = {
     "handoff: hints refused for a temporary reason",
     "store: full disk has room again",
   ],
-  wiped_replica_returns: ["peers: peer has a new data directory", "filling: finished"],
+  wiped_replica_returns: ["peers: peer has a new data directory", "rebuild: finished"],
   group_moves_to_other_replicas: ["group: a replica became a member"],
 };
 

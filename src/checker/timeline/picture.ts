@@ -173,7 +173,7 @@ function gaps(story: TimelineStory, { axis, height, left }: Layout): Markup[] {
   );
 }
 
-/** Marks all faults at the top, with as much text as fits. */
+/** Marks the faults of this picture at the top, with as much text as fits. */
 function faultMarks(story: TimelineStory, layout: Layout): Markup[] {
   const shown = layout.faults;
   return shown.map((fault, index) => {

@@ -416,7 +416,7 @@ export function notLeading(selfId: ReplicaId, keyspace: Keyspace, leader: Replic
   return {
     code: "no_leader",
     message: `${selfId} is not the active leader of "${keyspace.name}"` +
-      (leader === undefined ? "" : `; the leader is ${leader}`),
+      (leader === undefined || leader === selfId ? "" : `; the leader is ${leader}`),
     ...(leader === undefined ? {} : { leader }),
   };
 }

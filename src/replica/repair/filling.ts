@@ -262,8 +262,8 @@ export class Filling {
     if (this.#state !== "undecided") return;
     const isLost = known_epochs.some((epoch) => epoch !== this.#epoch);
     if (isLost || settled === true) {
-      if (isLost) mark("filling: peer knows an earlier directory");
-      else mark("filling: new member of an existing cluster");
+      if (isLost) mark("rebuild: peer knows an earlier directory");
+      else mark("rebuild: new member of an existing cluster");
       this.#state = "filling";
     } else this.#strangers.add(peer);
     this.#decide();
@@ -278,9 +278,9 @@ export class Filling {
     for (const source of this.#sources) {
       const isWaiting = source.rounds.size > 0 && nowMs - source.askedMs < PAGE_TIMEOUT_MS;
       if (source.isDone || source.awaitsPass || isWaiting) continue;
-      if (!this.#isAlive(source.peer)) mark("filling: needed peer is dead");
+      if (!this.#isAlive(source.peer)) mark("rebuild: needed peer is dead");
       else {
-        if (source.rounds.size > 0) mark("filling: page requested again");
+        if (source.rounds.size > 0) mark("rebuild: page requested again");
         this.#ask(source);
       }
     }
@@ -291,7 +291,7 @@ export class Filling {
     const source = this.#sources.find((candidate) =>
       candidate.peer === peer && candidate.rounds.has(message.round)
     );
-    if (!source || this.#state !== "filling") return mark("filling: late page ignored");
+    if (!source || this.#state !== "filling") return mark("rebuild: late page ignored");
     const { keyspace } = source;
     if (message.unknown === true) this.#noteUnknown(keyspace, peer);
     source.isNew ||= message.unknown === true || message.outdated === true;
@@ -300,7 +300,7 @@ export class Filling {
     const advance = (): void => {
       // Unless the disk has stored all keys of the page, the page is requested again.
       if (--openCount > 0) return;
-      if (!source.rounds.has(message.round)) return mark("filling: page stored twice");
+      if (!source.rounds.has(message.round)) return mark("rebuild: page stored twice");
       source.rounds.clear();
       source.after = last ?? source.after;
       // No keys are left to fetch if the peer stores only its assigned keys and shares none with this
@@ -317,7 +317,7 @@ export class Filling {
       const key = keyspace.parseKey(wireKey);
       if (!key.ok || versions.length === 0) continue;
       if (!keyspace.isStoredBy(this.#selfId, key.value)) {
-        mark("filling: key of other replicas skipped");
+        mark("rebuild: key of other replicas skipped");
         continue;
       }
       openCount++;
@@ -328,7 +328,7 @@ export class Filling {
         continue;
       }
       this.#queue.applyCopies([{ key: dataKey(keyspace.name, key.value), value }], (result) => {
-        if (result.kind !== "applied") return mark("filling: no room for a key");
+        if (result.kind !== "applied") return mark("rebuild: no room for a key");
         this.#keysFilled++;
         if (result.changes[0]!.old === undefined) this.copied.add(keyspace, key.value, value);
         advance();
@@ -356,7 +356,7 @@ export class Filling {
     this.#state = "filled";
     this.#counts = true;
     if (isLaidOutSo(before, this.#layout)) return;
-    mark("filling: layout has changed");
+    mark("rebuild: layout has changed");
     // Even if there is nothing to fetch, the new layout must be stored.
     this.#state = "filling";
     const place = { selfId: this.#selfId, members: this.#memberIds, placements: new Map() };
@@ -386,7 +386,7 @@ export class Filling {
     source.awaitsPass = false;
     source.isDone = source.passed === "agreed";
     if (source.isDone) this.#onDone(source);
-    else mark("filling: pages needed after an incomplete pass");
+    else mark("rebuild: pages needed after an incomplete pass");
   }
 
   /** Called when this replica needs no more keys of a keyspace from a peer. */
@@ -421,7 +421,7 @@ export class Filling {
   #noteUnknown(keyspace: Keyspace, peer: ReplicaId): void {
     const members = this.#unknownTo.get(keyspace);
     if (members === undefined || 2 * members.add(peer).size <= this.#memberIds.length) return;
-    mark("filling: keyspace is new");
+    mark("rebuild: keyspace is new");
     this.#end(keyspace);
     this.#noteCounting();
   }
@@ -471,7 +471,7 @@ export class Filling {
 
   #finish(): void {
     const before = this.#state;
-    if (before === "filling") mark("filling: finished");
+    if (before === "filling") mark("rebuild: finished");
     this.#state = "storing";
     this.#settle({ isFilled: before === "filling" }, (begun) => {
       if (begun === "open") {
@@ -484,7 +484,7 @@ export class Filling {
       this.#keep({ ...this.#layout, keyspaces, ...founding }, (isKept) => {
         this.#state = isKept ? "filled" : before;
         this.#counts ||= isKept;
-        if (!isKept) mark("filling: result could not be stored");
+        if (!isKept) mark("rebuild: result could not be stored");
       });
     });
   }

@@ -290,7 +290,7 @@ export class Group {
     const raft = this.#raft;
     if (raft === undefined) return outsideStatus(this.keyspace.name, this.#founding.missing(this.#others));
     return memberStatus(this.keyspace.name, raft, {
-      self: this.#self,
+      identity: this.#identity,
       applied: this.appliedIndex,
       election: this.#logger.election,
       nowMs: this.#core.queue.now.monotonicMs,

@@ -36,8 +36,8 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { self, applied, election, nowMs }: {
-    readonly self: MemberName;
+  { identity: { self, isDamaged }, applied, election, nowMs }: {
+    readonly identity: { readonly self: MemberName; readonly isDamaged: boolean };
     readonly applied: number;
     readonly election: SeenElection | undefined;
     readonly nowMs: number;
@@ -48,7 +48,7 @@ export function memberStatus(
   return {
     keyspace,
     role,
-    voter: voters.includes(self),
+    voter: voters.includes(self) && !isDamaged,
     leader: leader && replicaOf(leader),
     term,
     commit,

@@ -1,10 +1,13 @@
 /** Tests of a member that starts again in its directory: `src/replica/strong/group.ts`. @module */
 import { assertEquals } from "@std/assert";
+import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { Append } from "../../../src/consensus/messages.ts";
+import { groupKey } from "../../../src/placement/store_keys.ts";
 import type { Command } from "../../../src/replica/messages/command.ts";
 import type { GroupMessage } from "../../../src/replica/messages/group.ts";
 import { memberName } from "../../../src/replica/strong/members.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 Deno.test("H17: a member that starts again acknowledges no term before it is on disk, whatever older saves end", () => {
   const stage = ReplicaStage.whole({
@@ -80,4 +83,18 @@ Deno.test("A member that the leader adds again under an earlier name asks for it
   answerTo(second);
   assertEquals(answerTo(second).at(-1), [second, false]);
   assertEquals(answerTo(first), [[first, true]]);
+});
+
+Deno.test("A member that has lost data in a damaged table reports that it has no vote", () => {
+  const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
+  cluster.tick(1000);
+  const stage = cluster.stage("r3");
+  const isVoter = (): boolean => stage.status().groups![0]!.voter;
+  assertEquals(isVoter(), true);
+  const key = groupKey("main", "m");
+  const member = JSON.parse(decodeText(stage.disk.reader.get(key)!));
+  stage.disk.plant(key, encodeText(JSON.stringify({ ...member, isDamaged: true })));
+  stage.restart();
+  stage.tick();
+  assertEquals([stage.status().groups![0]!.members.length, isVoter()], [3, false]);
 });
