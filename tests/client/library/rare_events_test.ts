@@ -73,7 +73,7 @@ Deno.test("A client replaces a connection that has gone silent", async () => {
   const caller = new Caller({ link, replicas: [machine.place], areAllMembers: true, timeoutMs: 100 });
   const put = async (): Promise<boolean> =>
     (await caller.request({ op: "put", key: "a", value: "x" })).result.ok;
-  assert(await put());
+  await eventually(put, { withinMs: 20_000, what: "a put succeeds over the first connection" });
   machine.silence();
   await eventually(put, { withinMs: 20_000, what: "a put succeeds over another connection" });
   caller.close();

@@ -1,5 +1,5 @@
 /** Tests of a member that starts again in its directory: `src/replica/strong/group.ts`. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { Append } from "../../../src/consensus/messages.ts";
 import { groupKey } from "../../../src/placement/store_keys.ts";
@@ -90,7 +90,7 @@ Deno.test("A member that has lost data in a damaged table reports that it has no
   cluster.tick(1000);
   const stage = cluster.stage("r3");
   const isVoter = (): boolean => stage.status().groups![0]!.voter;
-  assertEquals(isVoter(), true);
+  assert(isVoter());
   const key = groupKey("main", "m");
   const member = JSON.parse(decodeText(stage.disk.reader.get(key)!));
   stage.disk.plant(key, encodeText(JSON.stringify({ ...member, isDamaged: true })));
