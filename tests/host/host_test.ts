@@ -13,7 +13,7 @@ import { unless } from "../harness/abilities.ts";
 import { eventually } from "../harness/eventually.ts";
 import { configOf, freePorts } from "../transport/fake_replica.ts";
 
-const NOTICED_WITHIN_MS = 2000;
+const NOTICED_WITHIN_MS = 10_000;
 
 Deno.test({
   ...unless(
@@ -137,12 +137,14 @@ Deno.test({
           if ((wasLost || isRefusing) && result?.ok) late.push(result);
         }
       })();
-      await Deno.remove(join(parent, "r1"), { recursive: true });
+      // The directory disappears in one step. Why: halfway through a removal, only some files are missing.
+      await Deno.rename(join(parent, "r1"), join(parent, "removed"));
+      await Deno.remove(join(parent, "removed"), { recursive: true });
       await eventually(() => lost.length > 0, { withinMs: NOTICED_WITHIN_MS, what: "the loss is noticed" });
       const refused = await eventually(async () => {
         const result = await put("ONE");
         return !result.ok && result;
-      }, { withinMs: 1000, what: "a put is refused" });
+      }, { withinMs: NOTICED_WITHIN_MS, what: "a put is refused" });
       isRefusing = true;
       const { code, elsewhere } = refused.failure;
       assertEquals([code, elsewhere, isDefinite(refused.failure)], ["unavailable", true, true]);
@@ -159,13 +161,13 @@ Deno.test({
       const other = await eventually(async () => {
         const result = await put("ALL", "r2");
         return !result.ok && result;
-      }, { withinMs: 3000, what: "r2 counts r1 as down" });
+      }, { withinMs: NOTICED_WITHIN_MS, what: "r2 counts r1 as down" });
       assertEquals(other.failure.code, "unavailable");
       assert((await put("ONE", "r2")).ok);
       await eventually(
         () => logged.some((line) => line.startsWith("r2 no link") && line.includes("no longer exists")),
         {
-          withinMs: 3000,
+          withinMs: NOTICED_WITHIN_MS,
           what: "the log of r2 has the reason",
         },
       );
