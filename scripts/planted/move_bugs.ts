@@ -67,6 +67,7 @@ export const MOVE_BUGS = {
   },
   /** Former replicas of a strong keyspace stop while the Raft group still needs their votes. */
   group_left_early: {
+    seed: 139,
     changes: [{
       file: "placement/changes.ts",
       find: `if (former !== undefined) return`,
