@@ -18,7 +18,8 @@ export async function whyNoNamespaces(): Promise<string | undefined> {
   if (Deno.build.os !== "linux") return "only Linux has network namespaces";
   const missing = await whyNoProgram("ip");
   if (missing !== undefined) return missing;
-  const name = `qt${Deno.pid}`;
+  // The name is random. Why: test files that run at the same time share one process id.
+  const name = `qt${crypto.randomUUID().slice(0, 8)}`;
   const made = await runCommand("ip", ["link", "add", name, "type", "bridge"]);
   if (made.code !== 0) return "network namespaces cannot be created here";
   await runCommand("ip", ["link", "del", name]);

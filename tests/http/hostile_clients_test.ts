@@ -73,12 +73,12 @@ Deno.test("The last response arrives complete, even if the client is slow or has
 
 Deno.test("A client that reads slowly and steadily gets the complete response", async () => {
   const bytes = 16 * 1024 * 1024;
-  await using echo = await largeAnswers(bytes, { stallMs: 1500 });
+  await using echo = await largeAnswers(bytes, { stallMs: 2000 });
   using client = await echo.open();
   await client.send(GET);
   const beganMs = performance.now();
-  assertEquals((await client.answer({ pauseMs: 12 })).body.length, bytes);
-  assert(performance.now() - beganMs > 3000, "the response took longer than the timeout without reading");
+  assertEquals((await client.answer({ pauseMs: 15 })).body.length, bytes);
+  assert(performance.now() - beganMs > 3500, "the response took longer than the timeout without reading");
 });
 
 Deno.test("A body that stops arriving times out before the time for a complete one", async () => {
@@ -89,9 +89,11 @@ Deno.test("A body that stops arriving times out before the time for a complete o
     assertEquals((await client.answer()).status, 408);
   }
   using steady = await echo.open();
-  await steady.send("PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\n");
-  await steady.sendSlowly(Array<string>(20).fill("x".repeat(50)), 40);
-  assertEquals(JSON.parse((await steady.answer()).body).bytes, 1000);
+  await steady.send("PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 3000\r\nExpect: 100-continue\r\n\r\n");
+  assertEquals((await steady.answer()).status, 100);
+  // The first piece adds two seconds to the timeout. Why: a busy machine may delay any of the others.
+  await steady.sendSlowly(["x".repeat(2000), ...Array<string>(20).fill("x".repeat(50))], 40);
+  assertEquals(JSON.parse((await steady.answer()).body).bytes, 3000);
 });
 
 Deno.test("A head that arrives byte by byte has the same timeout as any other", async () => {

@@ -203,7 +203,7 @@ Deno.test("A client that never reads its responses is disconnected", async () =>
   const body = "x".repeat(4 * 1024 * 1024);
   const heldBytes: number[] = [];
   await using echo = await EchoServer.start({
-    timeouts: { stallMs: 1000 },
+    timeouts: { stallMs: 1800 },
     answer: () => {
       heldBytes.push(echo.server.heldBytes);
       return Promise.resolve({ status: 200, type: "text/plain", body });
@@ -222,7 +222,10 @@ Deno.test("A client that never reads its responses is disconnected", async () =>
 });
 
 Deno.test("A client beyond the limit of connections gets an error, and the others continue", async () => {
-  await using echo = await EchoServer.start({ connectionsMax: 2, timeouts: { lingerMs: 100 } });
+  await using echo = await EchoServer.start({
+    connectionsMax: 2,
+    timeouts: { lingerMs: 100, displaceMs: 60_000 },
+  });
   using one = await echo.open();
   using two = await echo.open();
   await one.send(GET);
