@@ -129,11 +129,13 @@ Deno.test("An unknown Transfer-Encoding is 501", () => {
 });
 
 Deno.test("A head of blanks is parsed in linear time", () => {
+  // Quadratic time would be more than 10^11 steps: minutes, not seconds.
+  const blanks = " ".repeat(640_000);
   const beganMs = performance.now();
-  const head = parseRequestHead(`GET / HTTP/1.1${HOST}\r\nX: \t a${" ".repeat(64_000)}b \t`);
+  const head = parseRequestHead(`GET / HTTP/1.1${HOST}\r\nX: \t a${blanks}b \t`);
   assert(head.ok);
-  assertEquals(head.value.headers.get("x"), `a${" ".repeat(64_000)}b`);
-  assert(performance.now() - beganMs < 1000, "the time is not quadratic");
+  assertEquals(head.value.headers.get("x"), `a${blanks}b`);
+  assert(performance.now() - beganMs < 10_000, "the time is not quadratic");
 });
 
 Deno.test("HTTP/1.0 clients get no 100 Continue", () => {

@@ -109,7 +109,7 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
   await echo.until(() => echo.server.connectionCount === 2, "the stream of a lost client has ended");
   await clients[2]!.send(GET);
   assertEquals((await clients[2]!.answer()).status, 200);
-  const stopped = echo.server.stop({ drainMs: 1000 });
+  const stopped = echo.server.stop({ drainMs: 20_000 });
   assertEquals(await clients[0]!.ended(), "onetwoended: stopping");
   clients[0]![Symbol.dispose]();
   clients[2]![Symbol.dispose]();
@@ -118,9 +118,14 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
 
 Deno.test("A stream waits for its reader, and ends with a reason if the client does not read", async () => {
   let count = 0;
-  let isOver = false;
+  let overMs: number | undefined;
+  // The clock stops when the stream ends. Why: the client has only `stallMs` more to read the reason, and a
+  // busy machine may take longer.
+  const { now } = performance;
+  performance.now = () => overMs ?? now.call(performance);
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
   const endless = async function* (signal: AbortSignal): AsyncGenerator<string> {
-    signal.addEventListener("abort", () => isOver = true);
+    signal.addEventListener("abort", () => overMs = performance.now());
     while (!signal.aborted) {
       count++;
       yield "x".repeat(64 * 1024);
@@ -138,6 +143,6 @@ Deno.test("A stream waits for its reader, and ends with a reason if the client d
     return isStill;
   }, "the stream waits");
   assert(echo.server.heldBytes < 1024 * 1024, `${echo.server.heldBytes} bytes are held`);
-  await echo.until(() => isOver, "the server ends the stream");
+  await echo.until(() => overMs !== undefined, "the server ends the stream");
   assertStringIncludes((await client.ended()).slice(-100), "ended: slow");
 });

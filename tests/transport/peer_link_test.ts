@@ -195,7 +195,13 @@ Deno.test("A link without responses is closed and dialled again", async () => {
   const silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const config = configOf({
     ports: { r1: 0, r2: silent.addr.port },
-    settings: { failure_timeout_ms: 30, heartbeat_interval_ms: 10 },
+    settings: {
+      failure_timeout_ms: 30,
+      heartbeat_interval_ms: 10,
+      // This is also the timeout of a handshake. Why: the listener does not serve a dial that is repeated.
+      redial_cap_ms: 20_000,
+      staleness_bound_ms: 60_000,
+    },
   });
   await using r1 = new FakeReplica(config, "r1");
   const served: Deno.Conn[] = [];

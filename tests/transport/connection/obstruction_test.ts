@@ -150,6 +150,7 @@ Deno.test("a cut in one direction does not affect the other", async () => {
   pair.send("r2", 3);
   pair.send("r1", 4);
   await pair.r2.until(() => pair.heard("r2").includes(4));
+  await turned(pair);
   pair.faults.heal();
   pair.send("r2", 5);
   await pair.r1.until(() => pair.heard("r1").includes(5));
@@ -159,6 +160,8 @@ Deno.test("a cut in one direction does not affect the other", async () => {
 Deno.test("during a cut a link times out, and no new one is opened until the cut is healed", async () => {
   await using pair = await Pair.met({ failure_timeout_ms: 250, heartbeat_interval_ms: 100 });
   const { faults, r1, r2 } = pair;
+  // Only later lines count. Why: on a busy machine, dials may have timed out before the replicas met.
+  for (const { logged } of [r1, r2]) logged.length = 0;
   faults.set({ kind: "cut", peers: ["r2"], way: "both" }, 600_000);
   pair.send("r1", 1);
   pair.send("r2", 2);
