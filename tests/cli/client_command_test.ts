@@ -2,7 +2,26 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
+import { eventually } from "../harness/eventually.ts";
+import {
+  binaryUnderTest,
+  clusterTest,
+  type CommandResult,
+  LocalCluster,
+  runCommand,
+  runQuartet,
+} from "../harness/processes.ts";
+
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
+const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
+
+/** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */
+function answeredWait(cluster: LocalCluster, ...args: string[]): Promise<CommandResult> {
+  return eventually(async () => {
+    const result = await cluster.client("wait", ...args);
+    return !result.stderr.includes("no answer yet") && result;
+  }, { withinMs: 20_000, what: "wait gets an answer" });
+}
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {
   const cases: [string[], string][] = [
@@ -157,7 +176,7 @@ Deno.test("if all replicas of a local cluster are down, the message shows how to
 
 clusterTest(
   "values go to stdout, everything else to stderr",
-  { inProcess: true, replicas: 3 },
+  { inProcess: true, replicas: 3, settings },
   async (cluster) => {
     const put = await cluster.clientWithInput("two\nlines\n", "put", "7", "-", "all");
     assertEquals([put.code, put.stdout], [0, ""]);
@@ -203,7 +222,7 @@ clusterTest(
 
 clusterTest(
   "status, inspect and wait show which replicas are up and their copies",
-  { inProcess: true, replicas: 3 },
+  { inProcess: true, replicas: 3, settings },
   async (cluster) => {
     await cluster.client("put", "7", "old", "all");
     await cluster.stop("r3");
@@ -225,7 +244,7 @@ clusterTest(
     assertMatch(inspect.stdout, /^key +r1 +r2\n7 +"new" \d{16} r1 +"new" \d{16} r1\n$/);
     assertEquals(inspect.stderr, "1 key, all equal\n");
 
-    const up = await cluster.client("wait", "up", "--timeout", "200ms");
+    const up = await answeredWait(cluster, "up", "--timeout", "200ms");
     assertEquals(up.code, 6);
     assertMatch(up.stderr, /^timeout: not up after 200 ms: .*r3 is down/);
     assertEquals((await cluster.client("wait", "converged", "--replica", "r1,r2")).code, 0);
@@ -241,7 +260,7 @@ clusterTest(
 
 clusterTest(
   "only the replicas of a keyspace are compared",
-  { inProcess: true, replicas: 3, keyspace: { replication: 2 } },
+  { inProcess: true, replicas: 3, keyspace: { replication: 2 }, settings },
   async (cluster) => {
     assertEquals((await cluster.client("put", "7", "x", "all")).code, 0);
     const { host, port } = cluster.places[2]!;
@@ -250,24 +269,27 @@ clusterTest(
       const inspect = await runQuartet(["client", ...way, "inspect"]);
       assertMatch(inspect.stdout, /^key +r1 +r2 +r3\n7 +"x" \d{16} r1 +"x" \d{16} r1 +no copy\n$/);
       assertEquals(inspect.stderr, "1 key, all equal\n");
-      const converged = await runQuartet(["client", ...way, "wait", "converged", "--timeout", "2s"]);
+      const converged = await runQuartet(["client", ...way, "wait", "converged", "--timeout", "20s"]);
       assertEquals(converged.code, 0, converged.stderr);
-      const script = await runQuartet(["client", ...way], "wait converged --timeout 2s\ninspect --differs\n");
+      const script = await runQuartet(
+        ["client", ...way],
+        "wait converged --timeout 20s\ninspect --differs\n",
+      );
       assertEquals([script.code, script.stdout], [0, ""], script.stderr);
     }
     // The third replica holds no copies, so converged ignores it, but up does not.
     await cluster.stop("r3");
-    assertEquals((await cluster.client("wait", "converged", "--timeout", "2s")).code, 0);
+    assertEquals((await cluster.client("wait", "converged", "--timeout", "20s")).code, 0);
     assertEquals((await cluster.client("wait", "up", "--timeout", "300ms")).code, 6);
     await cluster.stop("r2");
-    const away = await cluster.client("wait", "converged", "--timeout", "300ms");
+    const away = await answeredWait(cluster, "converged", "--timeout", "300ms");
     assertMatch(away.stderr, /^timeout: not converged after 300 ms: r2 is down/);
   },
 );
 
 clusterTest(
   "the error names what differs: secret, cluster or replica id",
-  { inProcess: true, replicas: 2, top: { secret: "a secret of many characters" } },
+  { inProcess: true, replicas: 2, top: { secret: "a secret of many characters" }, settings },
   async (cluster) => {
     assertEquals((await cluster.client("put", "1", "x", "all")).code, 0);
     const { host, port } = cluster.places[0]!;

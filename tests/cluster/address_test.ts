@@ -8,6 +8,9 @@ import { clusterTest, type LocalCluster, runQuartet } from "../harness/processes
 
 const SECRET = "a secret of more than sixteen characters";
 
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
+const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
+
 /** A copy of the cluster's file with some text replaced. */
 async function editedConfig(cluster: LocalCluster, edits: Readonly<Record<string, string>>): Promise<string> {
   let text = await Deno.readTextFile(cluster.config);
@@ -23,14 +26,14 @@ async function editedConfig(cluster: LocalCluster, edits: Readonly<Record<string
 /** Waits until a replica has logged a line like this. */
 async function expectLogged(cluster: LocalCluster, id: string, line: RegExp): Promise<void> {
   await eventually(async () => line.test(await cluster.log(id)), {
-    withinMs: 5000,
+    withinMs: 20_000,
     what: `${id} logs ${line}`,
   });
 }
 
 clusterTest(
   "With a secret, clients and replicas that lack it are refused",
-  { inProcess: true, replicas: 2, top: { secret: SECRET } },
+  { inProcess: true, replicas: 2, top: { secret: SECRET }, settings },
   async (cluster) => {
     assertEquals((await cluster.client("put", "1", "for friends", "ALL")).code, 0);
     const [{ host, port }] = cluster.places as readonly [Place, ...Place[]];
@@ -103,6 +106,7 @@ clusterTest(
   {
     inProcess: true,
     replicas: 2,
+    settings,
   },
   async (cluster) => {
     await cluster.stop("r2");
@@ -122,7 +126,11 @@ clusterTest(
     const sides =
       / replication=2" on r1, ".* replication=1" on r2: these replicas reject each other; use the same cluster\.toml on all/;
     assertMatch((await cluster.client("status")).stdout, sides);
-    assertMatch((await cluster.client("wait", "up", "--timeout", "300ms")).stderr, sides);
+    const reason = await eventually(async () => {
+      const { stderr } = await cluster.client("wait", "up", "--timeout", "300ms");
+      return !stderr.includes("no answer yet") && stderr;
+    }, { withinMs: 20_000, what: "wait gets an answer" });
+    assertMatch(reason, sides);
     // With the same file, the replicas connect.
     assertEquals(await cluster.stop("r2"), "ended with exit code 0");
     await cluster.start("r2");

@@ -113,6 +113,8 @@ clusterTest(
       anti_entropy: false,
     },
     top: { faults: true },
+    // A long failure timeout. Why: answers may be stale while a replica without CPU counts as down.
+    settings: { failure_timeout_ms: 4000 },
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);

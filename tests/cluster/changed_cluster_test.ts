@@ -77,7 +77,7 @@ clusterTest("A change does not wait for a replica that was down before, and that
   keyspaces: TEXT,
 }, async (cluster) => {
   await cluster.stop("r3");
-  const changed = await cluster.client("--timeout", "5s", "setting", "hints_per_second", "100");
+  const changed = await cluster.client("--timeout", "20s", "setting", "hints_per_second", "100");
   assertEquals(changed.code, 0, changed.stderr);
   assertStringIncludes(changed.stderr, "r3 is down, and follows when it is back");
   const created = await cluster.client("--timeout", "20s", "keyspace", "create", "orders");

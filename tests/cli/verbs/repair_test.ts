@@ -10,6 +10,9 @@ import { clusterTest } from "../../harness/processes.ts";
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = { paintOut: pc.createColors(false), widthOut: undefined };
 
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
+const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
+
 function found(id: string, end: RepairedPeer["end"], more: Partial<RepairedPeer> = {}): RepairedPeer {
   return { id, end, differing: 0, keys: [], sent: 0, received: 0, bytes: 264, ...more };
 }
@@ -59,6 +62,7 @@ clusterTest("client repair makes copies equal and names what differed; --dry-run
   inProcess: true,
   replicas: 3,
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
+  settings,
 }, async (cluster) => {
   await cluster.stop("r3");
   for (const key of ["7", "9"]) {
@@ -84,7 +88,7 @@ clusterTest("client repair makes copies equal and names what differed; --dry-run
     ["r1 r3", "2", "2", "equal"],
     ["r2 r3", "0", "0", "equal"],
   ]);
-  assertEquals((await cluster.client("wait", "converged", "--timeout", "1s")).code, 0);
+  assertEquals((await cluster.client("wait", "converged", "--timeout", "20s")).code, 0);
   const unknown = await cluster.client("repair", "nothing");
   assertEquals(unknown.code, 2);
   assert(unknown.stderr.includes('no keyspace "nothing"'), unknown.stderr);

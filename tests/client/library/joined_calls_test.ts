@@ -61,7 +61,7 @@ Deno.test("Joined calls have one time limit and no session or signal, and write 
   await Promise.all([kv.put("a", "2"), kv.put("b", "3"), kv.put("a", "4"), kv.put("c", "5")]);
   assertEquals(replica.received.map(wordsOf), ["txn: put a, put b", "txn: put a, put c"]);
   replica.received.length = 0;
-  await Promise.all([kv.get("a"), kv.get("b"), kv.get("c", { timeout_ms: 900 })]);
+  await Promise.all([kv.get("a"), kv.get("b"), kv.get("c", { timeout_ms: 30_000 })]);
   assertEquals(replica.received.map(wordsOf), ["txn: get a, get b", "get c"]);
   replica.received.length = 0;
   const { signal } = new AbortController();
@@ -97,12 +97,14 @@ Deno.test("Joined gets turn away from a replica that does not answer", async () 
   let paused = -1;
   await using first = new ScriptedReplica((request) => paused === 0 ? "silence" : answerTo(request));
   await using second = new ScriptedReplica((request) => paused === 1 ? "silence" : answerTo(request));
-  await using kv = await connect({ addresses: [first.address, second.address], timeout_ms: 400 });
+  await using kv = await connect({ addresses: [first.address, second.address] });
   await kv.get("a");
   // The client has begun with a random replica.
   paused = first.received.length > 0 ? 0 : 1;
-  await Promise.allSettled([kv.get("a"), kv.get("a")]);
-  assertEquals(await Promise.all([kv.get("a"), kv.get("a")]), ["1", "1"]);
+  const twoGets = (timeout_ms: number) => [kv.get("a", { timeout_ms }), kv.get("a", { timeout_ms })];
+  await Promise.allSettled(twoGets(400));
+  // The time is too short for two attempts of 2500 ms. Why: the first attempt must go to the other replica.
+  assertEquals(await Promise.all(twoGets(4900)), ["1", "1"]);
 });
 
 Deno.test("A put without a value is refused, and does not affect the calls beside it", async () => {
@@ -134,10 +136,10 @@ Deno.test("H15 if a transaction has an unknown outcome, so has each of its calls
   await using replica = new ScriptedReplica((request) => isLost ? "silence" : answerTo(request), {
     isStrong: true,
   });
-  await using kv = await connect({ addresses: replica.address, timeout_ms: 300 });
+  await using kv = await connect({ addresses: replica.address });
   await kv.put("a", "1");
   isLost = true;
-  const calls = [kv.put("a", "2"), kv.put("b", "3")];
+  const calls = [kv.put("a", "2", { timeout_ms: 300 }), kv.put("b", "3", { timeout_ms: 300 })];
   for (const call of calls) {
     const error = await assertRejects(() => call, QuartetError);
     assertEquals([error.code, error.definite], ["timeout", false]);

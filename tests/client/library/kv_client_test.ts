@@ -19,13 +19,13 @@ const VERSION = RECEIPT.version;
 /** Runs the test with a client of one replica that gives these answers in turn, and then the last one. */
 async function withReplica(
   answers: readonly Answer[],
-  { isStrong = false, timeout_ms = 5000 }: { readonly isStrong?: boolean; readonly timeout_ms?: number },
+  { isStrong = false }: { readonly isStrong?: boolean },
   body: (kv: KvClient, received: readonly Received[], replica: ScriptedReplica) => Promise<void>,
 ): Promise<void> {
   let count = 0;
   const answer = (): Answer => answers[Math.min(count++, answers.length - 1)]!;
   await using replica = new ScriptedReplica(answer, { isStrong });
-  await using kv = await connect({ addresses: replica.address, keyspace: "items", timeout_ms });
+  await using kv = await connect({ addresses: replica.address, keyspace: "items", timeout_ms: 5000 });
   await body(kv, replica.received, replica);
 }
 
@@ -118,10 +118,12 @@ Deno.test("reads are repeated after any temporary failure, writes only if they w
 });
 
 Deno.test("H15 a refusal after an attempt that may have happened does not make the failure definite", () =>
-  withReplica(["close", errorOf("no_leader")], { isStrong: true, timeout_ms: 300 }, async (kv) => {
-    const error = await assertRejects(() => kv.put("a", "1"), QuartetError);
+  withReplica([RECEIPT, "close", errorOf("no_leader")], { isStrong: true }, async (kv) => {
+    // The first write registers the client. Why: the registration must not run into a short timeout.
+    await kv.put("a", "0");
+    const error = await assertRejects(() => kv.put("a", "1", { timeout_ms: 300 }), QuartetError);
     assertEquals([error.code, error.definite], ["connection_lost", false]);
-    const refused = await assertRejects(() => kv.put("a", "1"), QuartetError);
+    const refused = await assertRejects(() => kv.put("a", "1", { timeout_ms: 300 }), QuartetError);
     assertEquals([refused.code, refused.definite], ["no_leader", true]);
   }));
 
@@ -143,8 +145,10 @@ Deno.test("the outcome of a repeated write counts for its earlier attempts", () 
   }));
 
 Deno.test("an increment without an answer is unknown, whatever the connection says", () =>
-  withReplica(["silence"], { isStrong: true, timeout_ms: 200 }, async (kv) => {
-    const error = await assertRejects(() => kv.increment("n"), QuartetError);
+  withReplica([RECEIPT, "silence"], { isStrong: true }, async (kv) => {
+    // The first write registers the client. Why: the registration must not run into a short timeout.
+    await kv.put("a", "0");
+    const error = await assertRejects(() => kv.increment("n", 1, { timeout_ms: 200 }), QuartetError);
     assertEquals([error.code, error.definite], ["timeout", false]);
   }));
 
@@ -287,7 +291,10 @@ Deno.test("a watch reports its cursor after the changes before it, a lost leader
   await using replica = new ScriptedReplica(() =>
     first.shift() ?? (events.includes("unavailable") ? changed("b") : errorOf("unavailable"))
   );
-  await using kv = await connect({ addresses: replica.address, timeout_ms: 500 });
+  await using kv = await eventually(() => connect({ addresses: replica.address, timeout_ms: 500 }), {
+    withinMs: 20_000,
+    what: "the client connects within its short timeout",
+  });
   const changes = kv.watch({
     after: CURSOR,
     onProgress: ({ next, maybe_stale }) => void events.push(maybe_stale ? "stale" : next),

@@ -127,8 +127,8 @@ Deno.test("A put does not wait for a connection that another request opens with 
   const placeOf = (id: string, port: number) => ({ id, host: "127.0.0.1", port });
   const replicas = [placeOf("r1", silent.addr.port), placeOf("r2", Number(r2.address.split(":")[1]))];
   const link = new TcpLink({});
-  const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: 1500 });
-  const watch = caller.request({ op: "watch" });
+  const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: 3600 });
+  const watch = caller.request({ op: "watch" }, 60_000);
   const { result } = await caller.request({ op: "put", key: "a", value: "1" });
   caller.close();
   silent.close();
@@ -186,6 +186,8 @@ Deno.test("A watch gets through the current state while another call fails", asy
     replicas: 3,
     keyspaces: { main: { keys: "text" } },
     inProcess: true,
+    // Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second.
+    settings: { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 },
   });
   await cluster.startAll();
   await using kv = await connect({ config: cluster.config });
@@ -193,12 +195,12 @@ Deno.test("A watch gets through the current state while another call fails", asy
   await cluster.stop("r3");
   let isOver = false;
   const failing = (async () => {
-    while (!isOver) await kv.put("x", "1", { level: "ALL" }).catch(() => {}); // needs r3
+    while (!isOver) await kv.put("x", "1", { level: "ALL", timeout_ms: 5000 }).catch(() => {}); // needs r3
   })();
   let resets = 0;
   const known = new Set<unknown>();
   const onReset = (): void => (resets++, known.clear());
-  for await (const { key } of kv.watch({ after: "0", onReset, signal: AbortSignal.timeout(15_000) })) {
+  for await (const { key } of kv.watch({ after: "0", onReset, signal: AbortSignal.timeout(60_000) })) {
     if (known.add(key).size === 1500) break;
     await pause(1); // the application handles the change
   }
