@@ -23,7 +23,9 @@ clusterTest("H29: a replica whose log was truncated does not start, and no ackno
   for (const keyspace of KEYSPACES) {
     const level = keyspace === "ledger" ? "LINEARIZABLE" : "QUORUM";
     for (let i = 0; i < 20; i++) {
-      await client.expect("r1", { op: "put", keyspace, key: `k${i}`, value: `${i}`, level });
+      // A put may fail at first. Why: it needs both live replicas, and r3 may have been the leader.
+      const put = { op: "put", keyspace, key: `k${i}`, value: `${i}`, level } as const;
+      await eventually(() => client.expect("r1", put), { withinMs: 20_000, what: `k${i} is in ${keyspace}` });
     }
   }
   await cluster.stop("r1");

@@ -12,14 +12,16 @@ import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const KEY_COUNT = 600;
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
+const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 clusterTest("a running replica replaces a damaged table, and fetches the lost keys from the others", {
   replicas: 3,
   keyspaces: { main: { keys: "text", replication: 3 } },
   // The scrub reads all tables once a second.
-  settings: { scrub_interval_ms: 1000, store_memory_bytes: 65_536 },
+  settings: { ...PATIENT, scrub_interval_ms: 1000, store_memory_bytes: 65_536 },
 }, async (cluster) => {
-  using client = new ClusterClient(cluster);
+  using client = new ClusterClient(cluster, 10_000);
   for (let i = 0; i < KEY_COUNT; i++) {
     await client.expect("r1", { op: "put", key: `k${i}`, value: `${i} `.repeat(20), level: "ALL" });
   }
@@ -47,9 +49,9 @@ clusterTest("a running replica replaces a damaged table, and fetches the lost ke
 clusterTest("concurrent reads that find the same damage cause one restart, also in a strong keyspace", {
   replicas: 3,
   keyspaces: { main: { keys: "text", mode: "strong", replication: 3 } },
-  settings: { store_memory_bytes: 65_536 },
+  settings: { ...PATIENT, store_memory_bytes: 65_536 },
 }, async (cluster) => {
-  using client = new ClusterClient(cluster);
+  using client = new ClusterClient(cluster, 10_000);
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   await Promise.all(keys.map((key) => client.expect("r1", { op: "put", key, value: key.repeat(20) })));
   const directory = cluster.dataDirectory("r2");

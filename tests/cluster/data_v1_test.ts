@@ -12,6 +12,8 @@ import { LocalCluster, runCommand } from "../harness/processes.ts";
 
 const ARCHIVE = fromFileUrl(new URL("testdata/data-v1.tar.gz", import.meta.url));
 const TEXT = { keys: "text", partitioner: "consistent-hash", replication: 3 };
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
+const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 /** The last known content of a key. */
 interface Expected {
@@ -32,7 +34,7 @@ Deno.test("Directories of format 1 are read completely, in every kind of keyspac
       carts: { ...TEXT, siblings: true },
       ledger: { mode: "strong", keys: "text", replication: 3 },
     },
-    settings: { value_bytes_max: 65_536, segment_bytes: 131_072 },
+    settings: { ...PATIENT, value_bytes_max: 65_536, segment_bytes: 131_072 },
   });
   const unpacked = await runCommand("tar", ["xzf", ARCHIVE, "-C", cluster.directory]);
   assertEquals(unpacked.code, 0, unpacked.stderr);

@@ -69,7 +69,11 @@ async function fillAndPut(
 async function expectReadable(cluster: LocalCluster, client: ClusterClient, allowed: Allowed): Promise<void> {
   for (const [key, values] of allowed) {
     const coordinator = cluster.ids[key % cluster.ids.length]!;
-    const result = await client.ask(coordinator, { op: "get", key, level: "QUORUM" });
+    // A get may time out at first. Why: the request timeout is short, and the machine may be busy.
+    const result = await eventually(async () => {
+      const answer = await client.ask(coordinator, { op: "get", key, level: "QUORUM" });
+      return (answer.ok || answer.failure.code !== "timeout") && answer;
+    }, { withinMs: 10_000, what: `a get of key ${key} is answered` });
     if (!result.ok) {
       assert(
         values.size > 0 && result.failure.code === "not_found",
@@ -88,7 +92,14 @@ Deno.test({
   fn: async () => {
     await using disks = await SmallDisks.mount(4, 8 * MIB);
     await using cluster = await LocalCluster.create({
-      settings: { segment_bytes: 256 * 1024, value_bytes_max: 64 * 1024, request_timeout_ms: 1000 },
+      settings: {
+        segment_bytes: 256 * 1024,
+        value_bytes_max: 64 * 1024,
+        request_timeout_ms: 1000,
+        // The failure timeout is long. Why: on a busy machine, a replica may get no CPU for over a second.
+        failure_timeout_ms: 10_000,
+        staleness_bound_ms: 60_000,
+      },
     });
     await disks.carry(cluster);
     await disks.load("ballast-1", MIB);

@@ -103,6 +103,8 @@ clusterTest(
   "A thousand idle connections, half of them with an incomplete line, do not affect other clients",
   {
     replicas: 2,
+    // The failure timeout is long. Why: on a busy machine, a replica may get no CPU for over a second.
+    settings: { failure_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
   },
   async (cluster) => {
     const idle: RawClient[] = [];

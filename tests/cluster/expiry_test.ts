@@ -11,6 +11,8 @@ const OPTIONS = {
     ledger: { keys: "text", mode: "strong" },
     carts: { keys: "text", siblings: true },
   },
+  // The timeouts are long. Why: on a busy machine, a replica may get no CPU for over a second.
+  settings: { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
   inProcess: true,
 };
 

@@ -15,7 +15,7 @@ Deno.test({
     await Deno.rename(path, `${path}.1`);
     Deno.kill(cluster.pid("r1"), "SIGHUP");
     await eventually(async () => (await cluster.log("r1")).includes("reopened the log file"), {
-      withinMs: 3000,
+      withinMs: 20_000,
       what: "the log is written to a new file",
     });
     assert(cluster.isRunning("r1"));

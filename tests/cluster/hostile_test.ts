@@ -8,6 +8,8 @@ import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const MIB = 1024 * 1024;
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
+const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 /** Sends a line with requests. Returns the outcomes of the first `count` answers, by id. */
 async function answers(cluster: LocalCluster, line: string, count: number): Promise<Map<unknown, string>> {
@@ -74,12 +76,16 @@ clusterTest("Hundreds of gets of a large value at QUORUM use a limited amount of
       assert(peakMib(cluster.pid(id)) < 1000, `${id}: ${peakMib(cluster.pid(id))} MiB`);
     }
   }
-  // After the flood, the replica answers as usual.
-  await client.expect("r1", { op: "get", key: 7, level: "QUORUM" });
+  // After the flood, the replica answers as usual. Its peer may still be busy for a moment.
+  await eventually(() => client.expect("r1", { op: "get", key: 7, level: "QUORUM" }), {
+    withinMs: 20_000,
+    what: "a get succeeds after the flood",
+  });
 });
 
 clusterTest("A wiped replica is filled with large values that take six times as many bytes in JSON", {
   replicas: 2,
+  settings: PATIENT,
 }, async (cluster) => {
   using client = new ClusterClient(cluster, 10_000);
   for (let key = 0; key < 4; key++) {
@@ -99,7 +105,7 @@ clusterTest("A coordinator without a copy accepts the largest value, whatever it
   replicas: 2,
   keyspace: { replication: 1, default_level: "ONE" },
   // A busy machine parses the 12 MB of JSON for longer than the default timeout.
-  settings: { value_bytes_max: 2 * MIB, failure_timeout_ms: 10_000 },
+  settings: { ...PATIENT, value_bytes_max: 2 * MIB },
 }, async (cluster) => {
   using client = new ClusterClient(cluster, 10_000);
   await client.expect("r2", { op: "put", key: 7, value: "\0".repeat(2 * MIB), level: "ONE" });

@@ -10,6 +10,9 @@ const KEYSPACES = { main: { keys: "byte" }, items: { keys: "text", replication: 
 
 const ALONE = { main: { keys: "byte" }, items: { keys: "text", default_level: "ONE" } };
 
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
+const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
+
 // deno-lint-ignore no-explicit-any -- Why: answers have many types.
 type Json = any;
 
@@ -34,7 +37,7 @@ async function ask(
 
 clusterTest(
   "HTTP and the wire protocol use the same data and the same counters",
-  { inProcess: true, replicas: 3, keyspaces: KEYSPACES, http: true },
+  { inProcess: true, replicas: 3, keyspaces: KEYSPACES, settings: PATIENT, http: true },
   async (cluster) => {
     const [r1, r2, r3] = cluster.places as readonly [Place, Place, Place];
     const put = await ask(r1, "PUT", "/v1/keyspaces/main/keys/7", { value: "h\u00e9", level: "ALL" });

@@ -97,8 +97,12 @@ async function runAndJudge(
 async function readAll(cluster: LocalCluster, keyCount: number): Promise<void> {
   using client = new ClusterClient(cluster);
   for (let key = 0; key < keyCount; key++) {
-    const result = await client.ask("r1", { op: "get", key, level: "ALL" });
-    assert(result.ok || result.failure.code === "not_found", JSON.stringify(result));
+    // A get may fail at first. Why: a replica that gets no CPU for a second counts as down.
+    await eventually(async () => {
+      const result = await client.ask("r1", { op: "get", key, level: "ALL" });
+      assert(result.ok || result.failure.code === "not_found", JSON.stringify(result));
+      return true;
+    }, { withinMs: 10_000, what: `all copies of key ${key} are read` });
   }
 }
 

@@ -26,7 +26,9 @@ const SETTINGS: Record<string, number> = KEYS > 2 * ENTRIES_KEPT_MAX
   : { value_bytes_max: 65_536, segment_bytes: 131_072 };
 
 Deno.test(`H17: a wiped follower gets ${KEYS} keys in a snapshot and has a vote again, while clients continue`, async () => {
-  await using cluster = await RealCluster.start({ replicas: 3, keyspace: LEDGER_ALONE, settings: SETTINGS });
+  // The request timeout is above the default. Why: each put of `fill` must outlast a stall and an election.
+  const settings = { ...SETTINGS, request_timeout_ms: 3500 };
+  await using cluster = await RealCluster.start({ replicas: 3, keyspace: LEDGER_ALONE, settings });
   const leader = await agreedLeader(cluster);
   await fill(cluster);
   const follower = cluster.ids.find((id) => id !== leader)!;

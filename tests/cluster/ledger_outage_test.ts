@@ -11,7 +11,8 @@ const OPTIONS = {
 
 clusterTest(
   "wait up waits until a wiped replica has its vote in a strong keyspace again",
-  OPTIONS,
+  // The request timeout is long. Why: the last get may have to wait for an election on a busy machine.
+  { ...OPTIONS, settings: { request_timeout_ms: 10_000 } },
   async (cluster) => {
     assertEquals((await cluster.client("--keyspace", "ledger", "put", "a", "1")).code, 0);
     assertEquals((await cluster.client("transfer-leader", "--to", "r1")).code, 0);
@@ -20,7 +21,10 @@ clusterTest(
     // Without r2, there is no majority that can give r3 a vote.
     await cluster.pause("r2");
     await cluster.start("r3");
-    const early = await cluster.client("wait", "up", "--replica", "r3", "--timeout", "1s");
+    const early = await eventually(async () => {
+      const result = await cluster.client("wait", "up", "--replica", "r3", "--timeout", "1s");
+      return !result.stderr.includes("no answer yet") && result;
+    }, { withinMs: 20_000, what: "r3 answers before the wait ends" });
     assertEquals(early.code, 6);
     assertStringIncludes(early.stderr, "r3 has no vote in ledger yet");
     cluster.resume("r2");

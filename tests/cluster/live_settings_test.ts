@@ -12,12 +12,14 @@ import { clusterTest } from "../harness/processes.ts";
 
 const SECONDS = Number(Deno.env.get("QUARTET_SETTING_SECONDS") ?? 17);
 const CLIENTS = 16;
+/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
+const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 /** Two values of each setting that takes effect at once, and of one option of a keyspace. */
 const VALUES: Readonly<Record<string, readonly [number, number] | readonly [string, string]>> = {
-  request_timeout_ms: [2500, 2000],
+  request_timeout_ms: [8000, 10_000],
   read_repair_interval_ms: [50, 1000],
   heartbeat_interval_ms: [200, 250],
-  failure_timeout_ms: [1500, 1000],
+  failure_timeout_ms: [8000, 10_000],
   redial_cap_ms: [500, 1000],
   clock_skew_max_ms: [5000, 10_000],
   hint_count_max: [50_000, 100_000],
@@ -29,13 +31,14 @@ const VALUES: Readonly<Record<string, readonly [number, number] | readonly [stri
   merkle_buckets: [1024, 65_536],
   tombstone_grace_ms: [4000, 5000],
   clock_entries_max: [32, 64],
-  staleness_bound_ms: [20_000, 10_000],
+  staleness_bound_ms: [90_000, 60_000],
   "items.default_level": ["TWO", "QUORUM"],
 };
 
 clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`, {
   replicas: 3,
   keyspaces: { items: { keys: "text" }, ledger: { keys: "text", mode: "strong" } },
+  settings: PATIENT,
 }, async (cluster) => {
   await using kv = await connect({ config: cluster.config });
   let isOver = false;

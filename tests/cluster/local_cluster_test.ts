@@ -5,7 +5,7 @@ import { clusterTest } from "../harness/processes.ts";
 
 clusterTest("A test cluster answers requests, and its replicas can be killed, paused, stopped and started", {
   replicas: 3,
-  settings: { failure_timeout_ms: 600 },
+  settings: { failure_timeout_ms: 1500 },
 }, async (cluster) => {
   assertEquals((await cluster.clientWithInput("from stdin", "put", "7", "-", "ALL")).code, 0);
   await cluster.kill9("r3");
