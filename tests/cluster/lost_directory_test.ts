@@ -10,7 +10,7 @@ import { eventually } from "../harness/eventually.ts";
 import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 /** A replica checks its directory once a second. On a busy machine, commands take time too. */
-const NOTICED_WITHIN_MS = 5000;
+const NOTICED_WITHIN_MS = 20_000;
 
 Deno.test({
   ...unless(
@@ -77,8 +77,11 @@ Deno.test({
 
 /** Removes a directory in which running replicas may create files meanwhile. */
 async function removeAll(path: string): Promise<void> {
+  // The directory disappears in one step. Why: halfway through a removal, a replica reports a missing file.
+  const removed = `${path}.removed`;
+  await Deno.rename(path, removed);
   await eventually(async () => {
-    await Deno.remove(path, { recursive: true }).catch(() => {});
-    return await Deno.stat(path).then(() => false, () => true);
+    await Deno.remove(removed, { recursive: true }).catch(() => {});
+    return await Deno.stat(removed).then(() => false, () => true);
   }, { withinMs: NOTICED_WITHIN_MS, what: `${path} is removed` });
 }

@@ -19,7 +19,9 @@ Deno.test("HTTP answers after the data directory is lost while the first request
     await client.line();
     await client.send('{"id":1,"op":"put","key":7,"value":"x","level":"ALL"}\n');
   }
-  await Deno.remove(cluster.dataDirectory("r1"), { recursive: true });
+  // The directory disappears in one step. Why: a removal fails if the replica creates a file meanwhile.
+  const data = cluster.dataDirectory("r1");
+  await Deno.rename(data, `${data}.away`);
   const health = async (): Promise<number> => {
     const response = await fetch(`http://${host}:${httpPort}/healthz`, { headers: { connection: "close" } });
     await response.body?.cancel();

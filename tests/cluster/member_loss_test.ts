@@ -5,6 +5,8 @@ import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster } from "../harness/processes.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };
+/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
+const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Waits until all replicas have votes. */
 async function waitForVotes(cluster: LocalCluster): Promise<void> {
@@ -34,6 +36,7 @@ clusterTest("H17: the configuration can change after two of three replicas got n
 
 clusterTest("member: a lost replica is removed with --gone, and nothing waits for it", {
   replicas: 3,
+  settings: SETTINGS,
   keyspaces: RING,
 }, async (cluster) => {
   const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
@@ -47,6 +50,7 @@ clusterTest("member: a lost replica is removed with --gone, and nothing waits fo
 
 clusterTest("setting: changes at the same time either happen or report a conflict", {
   replicas: 3,
+  settings: SETTINGS,
   keyspaces: RING,
 }, async (cluster) => {
   const values = ["101", "102", "103", "104", "105", "106"];
@@ -61,6 +65,7 @@ clusterTest("setting: changes at the same time either happen or report a conflic
 
 clusterTest("member: a lost replica is replaced with --gone, and nothing waits for it", {
   replicas: 4,
+  settings: SETTINGS,
   keyspaces: RING,
 }, async (cluster) => {
   const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
@@ -199,7 +204,7 @@ clusterTest("member: a new replica of a cluster of one that never starts can be 
     for await (const connection of listener) connection.close();
   })().catch(() => {});
   const address = `127.0.0.1:${(listener.addr as Deno.NetAddr).port}`;
-  const added = await cluster.client("--timeout", "2s", "member", "add", "r2", address, "--yes");
+  const added = await cluster.client("--timeout", "3s", "member", "add", "r2", address, "--yes");
   assertStringIncludes(added.stderr, "waits for r2");
   const removed = await cluster.client("--timeout", "20s", "member", "remove", "r2", "--gone", "--yes");
   assertEquals(removed.code, 0, removed.stderr);

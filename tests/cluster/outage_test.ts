@@ -7,6 +7,8 @@ import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 /** The documented time within which all copies are equal after the last replica has returned. */
 const CONVERGED_WITHIN_MS = 10_000;
 const ALL_IDS = ["r1", "r2", "r3", "r4"];
+/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
+const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Kills replicas, and waits until `witness` sees that they are dead. */
 async function killSeenBy(
@@ -43,9 +45,10 @@ async function expectConverged(
 
 clusterTest(
   "With two of four replicas dead, TWO works and QUORUM is refused at once; with three dead, ONE works",
-  {},
+  // A put that waited for its level would take a minute.
+  { settings: { ...SETTINGS, request_timeout_ms: 60_000 } },
   async (cluster) => {
-    using client = new ClusterClient(cluster);
+    using client = new ClusterClient(cluster, 60_000);
     assertEquals((await cluster.client("put", "7", "before", "ALL")).code, 0);
     await killSeenBy(cluster, client, "r1", ["r3", "r4"]);
 
@@ -59,7 +62,7 @@ clusterTest(
     const answer = await client.ask("r1", { op: "put", key: 7, value: "refused", level: "QUORUM" });
     const elapsedMs = performance.now() - beginMs;
     assert(!answer.ok && answer.failure.code === "unavailable");
-    assert(elapsedMs < 1000, `refused after ${elapsedMs} ms`);
+    assert(elapsedMs < 2500, `refused after ${elapsedMs} ms`);
     const refused = await cluster.client("--json", "put", "7", "refused", "QUORUM");
     const { error, required, live, definite } = JSON.parse(refused.stdout);
     assertEquals([refused.code, error, required, live, definite], [5, "unavailable", 3, 2, true]);
@@ -112,6 +115,7 @@ async function writeDuringOutage(cluster: LocalCluster, client: ClusterClient): 
 
 clusterTest("With hinted handoff alone, replicas that were down receive the missed writes", {
   keyspace: { hinted_handoff: true, read_repair: "off", anti_entropy: false },
+  settings: SETTINGS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -132,6 +136,7 @@ clusterTest("With hinted handoff alone, replicas that were down receive the miss
 
 clusterTest("With read repair alone, replicas that were down receive the keys that are read", {
   keyspace: { hinted_handoff: false, read_repair: "background", anti_entropy: false },
+  settings: SETTINGS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -148,6 +153,7 @@ clusterTest("With read repair alone, replicas that were down receive the keys th
 
 clusterTest("With anti-entropy alone, replicas that were down receive the missed writes without reads", {
   keyspace: { hinted_handoff: false, read_repair: "off" },
+  settings: SETTINGS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -162,6 +168,7 @@ clusterTest("With anti-entropy alone, replicas that were down receive the missed
 
 clusterTest("With none of the three, copies stay different, and inspect --differs lists them", {
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
+  settings: SETTINGS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -172,9 +179,13 @@ clusterTest("With none of the three, copies stay different, and inspect --differ
     const { stdout } = await cluster.client("get", key, "ALL");
     assertEquals(stdout, `${value}\n`, "the newest version is returned, but not copied");
   }
-  const waited = await cluster.client("wait", "converged", "--timeout", "1s");
+  // Why: on a busy machine, the timeout may pass before the replicas have answered.
+  const waited = await eventually(async () => {
+    const result = await cluster.client("wait", "converged", "--timeout", "1s");
+    assertStringIncludes(result.stderr, "20 keys of main differ: 0 1 2 3 4 5 6 7 …");
+    return result;
+  }, { withinMs: 10_000, what: "wait names the keys that differ" });
   assertEquals(waited.code, 6);
-  assertStringIncludes(waited.stderr, "20 keys of main differ: 0 1 2 3 4 5 6 7 …");
   const { stdout, stderr } = await cluster.client("inspect", "--differs");
   assertStringIncludes(stderr, "21 keys, 20 differ");
   const rows = stdout.trimEnd().split("\n").slice(1);

@@ -6,16 +6,22 @@ import { clusterTest } from "../harness/processes.ts";
 
 clusterTest("A paused replica does not block the others, and receives the missed writes when it continues", {
   keyspace: { read_repair: "off" },
+  // Why: on a busy machine, a live replica can be silent for more than a second.
+  settings: { failure_timeout_ms: 2500 },
 }, async (cluster) => {
-  using client = new ClusterClient(cluster, 1000);
+  using client = new ClusterClient(cluster);
+  using impatient = new ClusterClient(cluster, 1000);
   await client.expect("r1", { op: "put", key: 1, value: "before", level: "ALL" });
   // Connects before the pause. Why: requests on an open connection are not refused, and must time out.
-  await client.expect("r3", { op: "get", key: 1 });
+  await eventually(() => impatient.expect("r3", { op: "get", key: 1 }), {
+    withinMs: 10_000,
+    what: "the client is connected to r3",
+  });
   await cluster.pause("r3");
 
   const beginMs = performance.now();
   const [caught, others] = await Promise.all([
-    client.ask("r3", { op: "put", key: 2, value: "caught", level: "ONE" }),
+    impatient.ask("r3", { op: "put", key: 2, value: "caught", level: "ONE" }),
     client.expect("r1", { op: "put", key: 1, value: "meanwhile", level: "QUORUM" }),
   ]);
   assertEquals(others.kind, "written");
@@ -39,7 +45,7 @@ clusterTest("A paused replica does not block the others, and receives the missed
   await eventually(async () => {
     const { peers } = await client.status("r1");
     return peers.some(({ id, alive }) => id === "r3" && !alive);
-  }, { withinMs: 5000, what: "r1 sees that r3 is dead" });
+  }, { withinMs: 10_000, what: "r1 sees that r3 is dead" });
   assertEquals((await cluster.client("put", "3", "all", "ALL")).code, 5);
   for (const key of [4, 5, 6]) {
     await client.expect("r2", { op: "put", key, value: "missed", level: "THREE" });

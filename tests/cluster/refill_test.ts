@@ -16,6 +16,8 @@ const VALUE = "v".repeat(128);
 const LANES = 64;
 const DIFFERING = Number(Deno.env.get("QUARTET_DIFFERING") ?? 1000);
 const FILL = Number(Deno.env.get("QUARTET_FILL") ?? 2000);
+/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
+const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Writes `count` keys through one replica. */
 async function putMany(
@@ -79,7 +81,7 @@ for (const differing of [1, DIFFERING]) {
 
 clusterTest(
   `A wiped replica is filled with ${FILL} keys while clients continue`,
-  { keyspace: { keys: "text", hinted_handoff: false, read_repair: "off" } },
+  { keyspace: { keys: "text", hinted_handoff: false, read_repair: "off" }, settings: SETTINGS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     await putMany(client, { through: "r1", count: FILL, level: "ALL" });

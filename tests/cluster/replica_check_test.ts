@@ -253,7 +253,9 @@ Deno.test("--check finds a mistyped key, a value out of range and a broken line 
 });
 
 Deno.test("--check finds peers with another secret, cluster, keyspace or id, and does not disturb a running replica", async () => {
-  await using cluster = await LocalCluster.start({ replicas: 2, top: { secret: SECRET } });
+  // Why: on a busy machine, a live replica can be silent for more than a second.
+  const settings = { failure_timeout_ms: 3000 };
+  await using cluster = await LocalCluster.start({ replicas: 2, top: { secret: SECRET }, settings });
   const { config } = cluster;
   const [r1, r2] = cluster.places;
   const before = await eventually(async () => {
@@ -355,9 +357,12 @@ Deno.test("--check finds no problem if commands have changed the cluster since t
   assertStringIncludes(result.stdout, "the cluster has changed since then");
   await cluster.start("r3");
   const { host, port } = cluster.places[0]!;
-  // The change goes on after the timeout: it waits for the new replica.
-  await cluster.client("--timeout", "100ms", "member", "add", "r4", `${host}:${port + 10}`, "--yes");
-  const ready = async (): Promise<boolean> => (await check(cluster, "r4")).code === 0;
+  const ready = async (): Promise<boolean> => {
+    // The change goes on after the timeout: it waits for the new replica. The command is repeated. Why: on a
+    // busy machine, the timeout may pass before the change is sent.
+    await cluster.client("--timeout", "100ms", "member", "add", "r4", `${host}:${port + 10}`, "--yes");
+    return (await check(cluster, "r4")).code === 0;
+  };
   await eventually(ready, { withinMs: 20_000, what: "r4, which the file lacks, can start" });
 });
 

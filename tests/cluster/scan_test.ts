@@ -9,6 +9,8 @@ import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 
 const ITEMS = { keys: "text", partitioner: "consistent-hash", replication: 3, default_level: "QUORUM" };
 const MAIN = { keys: "text", partitioner: "all", replication: 4, default_level: "QUORUM" };
+/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
+const SETTINGS = { failure_timeout_ms: 3000 };
 
 type Asked = Omit<Extract<Request, { op: "scan" }>, "op">;
 
@@ -36,7 +38,7 @@ function keysOf(pages: readonly Page[]): WireKey[] {
 
 clusterTest(
   "scan: every replica lists the same keys in short pages, even if one replica is down",
-  { inProcess: true, keyspaces: { items: ITEMS, main: MAIN } },
+  { inProcess: true, keyspaces: { items: ITEMS, main: MAIN }, settings: SETTINGS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     const keys = Array.from({ length: 40 }, (_, index) => `k${String(index).padStart(2, "0")}`);
@@ -84,6 +86,7 @@ clusterTest(
     inProcess: true,
     replicas: 3,
     keyspaces: { items: { ...ITEMS, replication: 2 }, bytes: { keys: "byte", replication: 3 } },
+    settings: SETTINGS,
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);

@@ -16,6 +16,8 @@ const OPTIONS = {
   replicas: 3,
   keyspace: { keys: "text", siblings: true, siblings_max: 3, default_level: "ONE" },
   top: { faults: true },
+  // Why: on a busy machine, a live replica can be silent for more than a second.
+  settings: { failure_timeout_ms: 3000 },
 };
 
 async function json(cluster: LocalCluster, ...words: string[]): Promise<Answer> {
@@ -45,6 +47,8 @@ clusterTest(
       assertEquals((await expectOk(cluster, "get", "cart", "--coordinator", id)).stdout, `${value}\n`);
     }
     await expectOk(cluster, "fault", "heal");
+    // Why: copies can be equal before all links are up, and the writes at ALL need these links.
+    await cluster.waitUp();
     await expectOk(cluster, "wait", "converged", "--timeout", "10s");
     for (const id of ["r1", "r2", "r3"]) {
       const { value, siblings } = await json(cluster, "get", "cart", "--coordinator", id);

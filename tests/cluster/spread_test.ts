@@ -94,7 +94,7 @@ clusterTest(
     await eventually(async () => {
       const { peers } = await client.status("r4");
       return (peers.find(({ id }) => id === "r1")!.heard_ms_ago ?? 0) > 50;
-    }, { withinMs: 2000, what: "r1 falls silent" });
+    }, { withinMs: WITHIN_MS, what: "r1 falls silent" });
     // Sends each request three times. Why: the replicas of the key take turns, so r1 would coordinate one of
     // the requests.
     for (const level of ["ONE", "TWO"] as const) {

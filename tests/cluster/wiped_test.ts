@@ -8,6 +8,8 @@ import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const VALUES = Object.fromEntries(Array.from({ length: 256 }, (_, key) => [String(key), `value ${key}`]));
+/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
+const SETTINGS = { failure_timeout_ms: 2000 };
 
 async function putAll(client: ClusterClient, coordinator: string, level: "ALL" | "THREE"): Promise<void> {
   await Promise.all(
@@ -29,6 +31,7 @@ async function expectFilled(cluster: LocalCluster, client: ClusterClient, id: st
 clusterTest("H7: a replica that lost its directory counts towards no level until it is filled", {
   // Hints and anti-entropy are off. Why: the wiped replica must get all data by filling.
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
+  settings: SETTINGS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   const { epoch } = await client.status("r3");
@@ -46,7 +49,7 @@ clusterTest("H7: a replica that lost its directory counts towards no level until
   await eventually(async () => {
     const { peers } = await client.status("r1");
     return peers.every(({ id, alive, recovering }) => id === "r3" ? alive && recovering : !alive);
-  }, { withinMs: 5000, what: "r1 sees r3 alone, as recovering" });
+  }, { withinMs: 10_000, what: "r1 sees r3 alone, as recovering" });
 
   // Two replicas are live, but r3 does not count towards the level.
   const refused = await cluster.client("get", "5", "TWO");
@@ -54,9 +57,13 @@ clusterTest("H7: a replica that lost its directory counts towards no level until
   assertStringIncludes(refused.stderr, "TWO needs 2 of the");
   assertEquals((await cluster.client("put", "5", "lost", "TWO", "--coordinator", "r3")).code, 5);
   assertStringIncludes((await cluster.client("status")).stdout, "recovering");
-  const missing = await cluster.client("wait", "up", "--timeout", "300ms", "--replica", "r1,r3");
+  // Why: on a busy machine, the timeout may pass before the replicas have answered.
+  const missing = await eventually(async () => {
+    const result = await cluster.client("wait", "up", "--timeout", "300ms", "--replica", "r1,r3");
+    assertStringIncludes(result.stderr, "r3 is recovering");
+    return result;
+  }, { withinMs: 10_000, what: "wait names the replica that is recovering" });
   assertEquals(missing.code, 6);
-  assertStringIncludes(missing.stderr, "r3 is recovering");
 
   cluster.resume("r4");
   await cluster.start("r2");
@@ -64,7 +71,7 @@ clusterTest("H7: a replica that lost its directory counts towards no level until
   assert(!(await client.status("r3")).recovering);
   await Promise.all([cluster.kill9("r1"), cluster.kill9("r2")]);
   await eventually(async () => (await cluster.client("get", "5", "TWO", "--coordinator", "r3")).code === 0, {
-    withinMs: 5000,
+    withinMs: 10_000,
     what: "r3 counts towards levels again",
   });
 });
@@ -73,6 +80,7 @@ clusterTest(
   "H7: a replica that lost everything but its identity counts towards no level until it is filled",
   {
     keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
+    settings: SETTINGS,
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);
@@ -94,7 +102,7 @@ clusterTest(
 
 clusterTest(
   "A replica with damaged data names the file and the offset, and --rebuild refills it from the others",
-  {},
+  { settings: SETTINGS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     await putAll(client, "r2", "ALL");

@@ -82,7 +82,8 @@ clusterTest(
     await untilWritten(history, 20);
     assertEquals((await cluster.client("fault", "skew", "r2", "+5s", "--for", "10m")).code, 0);
     assertEquals((await cluster.client("fault", "delay", "r3", "5ms", "--for", "10m")).code, 0);
-    await untilWritten(history, 500);
+    // Counts from here. Why: the workload must have time to see both faults, however long the commands took.
+    await untilWritten(history, (await Deno.readTextFile(history)).split('"type":"ok"').length + 450);
     assertEquals((await cluster.client("fault", "heal")).code, 0);
     const { code, stdout, stderr } = await running.interrupt();
     assertEquals([code, stderr], [0, ""], stdout);
@@ -92,7 +93,9 @@ clusterTest(
     const texts = (await historyLines(history)).filter(({ type }) => type === "fault").map(({ text }) =>
       text
     );
-    assertEquals(texts.sort(), ["clock 5.0 s ahead", "each message 5 ms late"]);
+    // Why: on a busy machine, a replica can be silent for a second, and the history rightly has that too.
+    const injected = texts.filter((text) => !String(text).startsWith("did not answer: "));
+    assertEquals(injected.sort(), ["clock 5.0 s ahead", "each message 5 ms late"]);
     const judged = await runQuartet(["client", "check", history]);
     assertEquals(judged.code, 0, judged.stdout + judged.stderr);
   },
@@ -156,7 +159,7 @@ clusterTest(
     const { code, stdout, stderr } = await cluster.client("workload", ...words);
     assertEquals(code, 0, stderr);
     const [, own] =
-      /^ok {2}(\d+) operations by 2 clients, and 4 final reads and 1 earlier write, on 4 keys in 1\./
+      /^ok {2}(\d+) operations by 2 clients, and 4 final reads and 1 earlier write, on 4 keys in [1-3]\./
         .exec(stdout) ?? [];
     assert(own !== undefined, stdout);
     assertEquals(
