@@ -176,7 +176,9 @@ async function run(args: readonly string[]): Promise<number> {
     );
   }
   if (isQuick) {
-    print(`${slow.length} slow test files (${SLOW_LIST}) did not run; deno task test --all runs them too`);
+    print(
+      `${slow.length} slow test files (${SLOW_LIST}) did not run; ${typedDeno()} task test --all runs them too`,
+    );
   }
   return code;
 }

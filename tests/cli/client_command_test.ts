@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import {
   binaryUnderTest,
@@ -11,9 +12,6 @@ import {
   runCommand,
   runQuartet,
 } from "../harness/processes.ts";
-
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
-const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 
 /** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */
 function answeredWait(cluster: LocalCluster, ...args: string[]): Promise<CommandResult> {
@@ -176,7 +174,7 @@ Deno.test("if all replicas of a local cluster are down, the message shows how to
 
 clusterTest(
   "values go to stdout, everything else to stderr",
-  { inProcess: true, replicas: 3, settings },
+  { inProcess: true, replicas: 3, settings: PATIENT },
   async (cluster) => {
     const put = await cluster.clientWithInput("two\nlines\n", "put", "7", "-", "all");
     assertEquals([put.code, put.stdout], [0, ""]);
@@ -222,7 +220,7 @@ clusterTest(
 
 clusterTest(
   "status, inspect and wait show which replicas are up and their copies",
-  { inProcess: true, replicas: 3, settings },
+  { inProcess: true, replicas: 3, settings: PATIENT },
   async (cluster) => {
     await cluster.client("put", "7", "old", "all");
     await cluster.stop("r3");
@@ -260,7 +258,7 @@ clusterTest(
 
 clusterTest(
   "only the replicas of a keyspace are compared",
-  { inProcess: true, replicas: 3, keyspace: { replication: 2 }, settings },
+  { inProcess: true, replicas: 3, keyspace: { replication: 2 }, settings: PATIENT },
   async (cluster) => {
     assertEquals((await cluster.client("put", "7", "x", "all")).code, 0);
     const { host, port } = cluster.places[2]!;
@@ -289,7 +287,7 @@ clusterTest(
 
 clusterTest(
   "the error names what differs: secret, cluster or replica id",
-  { inProcess: true, replicas: 2, top: { secret: "a secret of many characters" }, settings },
+  { inProcess: true, replicas: 2, top: { secret: "a secret of many characters" }, settings: PATIENT },
   async (cluster) => {
     assertEquals((await cluster.client("put", "1", "x", "all")).code, 0);
     const { host, port } = cluster.places[0]!;

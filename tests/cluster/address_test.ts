@@ -2,14 +2,12 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { StartError } from "../../src/cli/local/replica_process.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import type { Place } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../harness/processes.ts";
 
 const SECRET = "a secret of more than sixteen characters";
-
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
-const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 
 /** A copy of the cluster's file with some text replaced. */
 async function editedConfig(cluster: LocalCluster, edits: Readonly<Record<string, string>>): Promise<string> {
@@ -33,7 +31,7 @@ async function expectLogged(cluster: LocalCluster, id: string, line: RegExp): Pr
 
 clusterTest(
   "With a secret, clients and replicas that lack it are refused",
-  { inProcess: true, replicas: 2, top: { secret: SECRET }, settings },
+  { inProcess: true, replicas: 2, top: { secret: SECRET }, settings: PATIENT },
   async (cluster) => {
     assertEquals((await cluster.client("put", "1", "for friends", "ALL")).code, 0);
     const [{ host, port }] = cluster.places as readonly [Place, ...Place[]];
@@ -106,7 +104,7 @@ clusterTest(
   {
     inProcess: true,
     replicas: 2,
-    settings,
+    settings: PATIENT,
   },
   async (cluster) => {
     await cluster.stop("r2");

@@ -1,13 +1,11 @@
 /** Tests of changes of the agreed configuration while the cluster runs, on real processes. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };
 const KEYS = Array.from({ length: 20 }, (_, index) => `k${index}`);
-
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
-const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 
 /** Changes the cluster file. */
 async function edit(cluster: LocalCluster, change: (text: string) => string): Promise<void> {
@@ -28,7 +26,7 @@ async function check(cluster: LocalCluster): Promise<void> {
 clusterTest("setting: takes effect everywhere, and survives a restart", {
   replicas: 3,
   keyspaces: RING,
-  settings,
+  settings: PATIENT,
 }, async (cluster) => {
   const changed = await cluster.client("--json", "setting", "hints_per_second", "100");
   const { took_ms, ...rest } = JSON.parse(changed.stdout);
@@ -52,7 +50,7 @@ clusterTest("setting: takes effect everywhere, and survives a restart", {
 clusterTest("apply: more copies and a new keyspace, while the former replicas keep serving", {
   replicas: 3,
   keyspaces: RING,
-  settings,
+  settings: PATIENT,
 }, async (cluster) => {
   await fill(cluster);
   const none = await cluster.client("apply", "--yes");
@@ -79,7 +77,7 @@ clusterTest("apply: more copies and a new keyspace, while the former replicas ke
 clusterTest("member: a replica leaves and stops by itself, and returns with a new directory", {
   replicas: 3,
   keyspaces: RING,
-  settings,
+  settings: PATIENT,
 }, async (cluster) => {
   await fill(cluster);
   const r3 = cluster.places.find(({ id }) => id === "r3")!;

@@ -9,6 +9,7 @@ import type { Result } from "../../src/base/failure.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Receipt, Reply } from "../../src/protocol/reply.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
@@ -113,8 +114,7 @@ clusterTest(
       anti_entropy: false,
     },
     top: { faults: true },
-    // A long failure timeout. Why: answers may be stale while a replica without CPU counts as down.
-    settings: { failure_timeout_ms: 4000 },
+    settings: PATIENT_PEERS,
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);

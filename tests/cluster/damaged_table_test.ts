@@ -7,13 +7,12 @@ import { Table } from "../../src/storage/table/table.ts";
 import { tableNumbers } from "../../src/storage/table/table_writer.ts";
 import { DenoDisk } from "../../src/host/deno_disk.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { flipBit } from "../harness/damage.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const KEY_COUNT = 600;
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
-const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 clusterTest("a running replica replaces a damaged table, and fetches the lost keys from the others", {
   replicas: 3,

@@ -7,13 +7,12 @@ import { assert, assertEquals } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
 import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { LocalCluster, runCommand } from "../harness/processes.ts";
 
 const ARCHIVE = fromFileUrl(new URL("testdata/data-v1.tar.gz", import.meta.url));
 const TEXT = { keys: "text", partitioner: "consistent-hash", replication: 3 };
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
-const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 /** The last known content of a key. */
 interface Expected {

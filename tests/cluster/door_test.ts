@@ -3,6 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CONNECTIONS_MAX, FILES_RESERVED } from "../../src/protocol/limits.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster } from "../harness/processes.ts";
 import { RawClient } from "../transport/fake_replica.ts";
@@ -103,8 +104,7 @@ clusterTest(
   "A thousand idle connections, half of them with an incomplete line, do not affect other clients",
   {
     replicas: 2,
-    // The failure timeout is long. Why: on a busy machine, a replica may get no CPU for over a second.
-    settings: { failure_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
+    settings: PATIENT,
   },
   async (cluster) => {
     const idle: RawClient[] = [];

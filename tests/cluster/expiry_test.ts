@@ -1,6 +1,7 @@
 /** Tests of values that expire on real processes: command line, console, HTTP and restarts. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { connect } from "../../src/client/library/connect.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 import { eventually } from "../harness/eventually.ts";
 
@@ -11,8 +12,7 @@ const OPTIONS = {
     ledger: { keys: "text", mode: "strong" },
     carts: { keys: "text", siblings: true },
   },
-  // The timeouts are long. Why: on a busy machine, a replica may get no CPU for over a second.
-  settings: { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 },
+  settings: PATIENT,
   inProcess: true,
 };
 

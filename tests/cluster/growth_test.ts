@@ -12,6 +12,7 @@ import { pause } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../src/client/library/quartet_error.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { type CommandResult, LocalCluster, runQuartet } from "../harness/processes.ts";
 
@@ -19,13 +20,8 @@ const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);
 const CLIENTS = 8;
 /** Each client writes only its own keys. */
 const KEYS_EACH = 12;
-/**
- * Timeouts above the defaults. Why: eight replicas share the machine with other tests, and a replica that
- * gets no CPU for `failure_timeout_ms` counts as down.
- */
-const SETTINGS = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 /** Time to notice a closed connection, and a silent replica. */
-const NOTICE_MS = { kill9: 1000, pause: SETTINGS.failure_timeout_ms + 1000 };
+const NOTICE_MS = { kill9: 1000, pause: PATIENT.failure_timeout_ms + 1000 };
 const FIRST = ["r1", "r2", "r3"];
 const MOST = [...FIRST, "r4", "r5", "r6", "r7"];
 const LAST = ["r1", "r2", "r8"];
@@ -160,7 +156,7 @@ function checkValue({ key, acked, latest, deletes }: Own, value: string | undefi
 Deno.test(`A cluster of three replicas grows to seven and shrinks again while applications use it (seed ${SEED})`, async () => {
   await using cluster = await LocalCluster.create({
     replicas: 8,
-    settings: SETTINGS,
+    settings: PATIENT,
     keyspaces: {
       items: { keys: "text", replication: 3, partitioner: "consistent-hash", default_level: "QUORUM" },
     },

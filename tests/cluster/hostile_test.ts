@@ -4,12 +4,11 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const MIB = 1024 * 1024;
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
-const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 /** Sends a line with requests. Returns the outcomes of the first `count` answers, by id. */
 async function answers(cluster: LocalCluster, line: string, count: number): Promise<Map<unknown, string>> {
@@ -105,7 +104,7 @@ clusterTest("A coordinator without a copy accepts the largest value, whatever it
   replicas: 2,
   keyspace: { replication: 1, default_level: "ONE" },
   // A busy machine parses the 12 MB of JSON for longer than the default timeout.
-  settings: { ...PATIENT, value_bytes_max: 2 * MIB },
+  settings: { ...PATIENT, value_bytes_max: 2 * MIB, failure_timeout_ms: 10_000 },
 }, async (cluster) => {
   using client = new ClusterClient(cluster, 10_000);
   await client.expect("r2", { op: "put", key: 7, value: "\0".repeat(2 * MIB), level: "ONE" });

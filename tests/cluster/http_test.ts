@@ -1,5 +1,6 @@
 /** Tests of the HTTP API of real replicas, with valid and invalid requests. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import type { Place } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../harness/processes.ts";
@@ -9,9 +10,6 @@ import { RawHttp } from "../http/raw_http.ts";
 const KEYSPACES = { main: { keys: "byte" }, items: { keys: "text", replication: 2, default_level: "ONE" } };
 
 const ALONE = { main: { keys: "byte" }, items: { keys: "text", default_level: "ONE" } };
-
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
-const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 
 // deno-lint-ignore no-explicit-any -- Why: answers have many types.
 type Json = any;

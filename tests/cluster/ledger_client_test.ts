@@ -1,5 +1,6 @@
 /** Tests of the client's verbs for strong keyspaces, on real replicas. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const OPTIONS = {
@@ -38,7 +39,12 @@ clusterTest(
       "-",
       "--absent",
     );
-    assertEquals([piped.code, (await ledger("get", "b", "ONE")).text.split("\n")[0]], [0, "from stdin"]);
+    assertEquals(piped.code, 0, piped.stderr);
+    // A get at ONE reads the coordinator's copy, which may lag behind.
+    await eventually(async () => (await ledger("get", "b", "ONE")).text.startsWith("from stdin\n"), {
+      withinMs: 10_000,
+      what: "the coordinator has the value",
+    });
     const repaired = await ledger("repair", "ledger");
     assertEquals(repaired.code, 2);
     assertStringIncludes(repaired.text, "its log keeps all copies equal");

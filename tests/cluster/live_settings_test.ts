@@ -8,12 +8,11 @@ import { print } from "../../scripts/print.ts";
 import { pause } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const SECONDS = Number(Deno.env.get("QUARTET_SETTING_SECONDS") ?? 17);
 const CLIENTS = 16;
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for over a second. */
-const PATIENT = { failure_timeout_ms: 10_000, request_timeout_ms: 10_000, staleness_bound_ms: 60_000 };
 /** Two values of each setting that takes effect at once, and of one option of a keyspace. */
 const VALUES: Readonly<Record<string, readonly [number, number] | readonly [string, string]>> = {
   request_timeout_ms: [8000, 10_000],

@@ -1,12 +1,11 @@
 /** Tests of configuration changes after replicas or their disks were lost, on real processes. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster } from "../harness/processes.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };
-/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
-const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Waits until all replicas have votes. */
 async function waitForVotes(cluster: LocalCluster): Promise<void> {
@@ -36,7 +35,7 @@ clusterTest("H17: the configuration can change after two of three replicas got n
 
 clusterTest("member: a lost replica is removed with --gone, and nothing waits for it", {
   replicas: 3,
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
   keyspaces: RING,
 }, async (cluster) => {
   const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
@@ -50,7 +49,7 @@ clusterTest("member: a lost replica is removed with --gone, and nothing waits fo
 
 clusterTest("setting: changes at the same time either happen or report a conflict", {
   replicas: 3,
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
   keyspaces: RING,
 }, async (cluster) => {
   const values = ["101", "102", "103", "104", "105", "106"];
@@ -65,7 +64,7 @@ clusterTest("setting: changes at the same time either happen or report a conflic
 
 clusterTest("member: a lost replica is replaced with --gone, and nothing waits for it", {
   replicas: 4,
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
   keyspaces: RING,
 }, async (cluster) => {
   const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);

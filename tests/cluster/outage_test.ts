@@ -1,14 +1,13 @@
 /** Tests of requests while real replicas are down, and of the repair of their copies afterwards. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 /** The documented time within which all copies are equal after the last replica has returned. */
 const CONVERGED_WITHIN_MS = 10_000;
 const ALL_IDS = ["r1", "r2", "r3", "r4"];
-/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
-const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Kills replicas, and waits until `witness` sees that they are dead. */
 async function killSeenBy(
@@ -46,7 +45,7 @@ async function expectConverged(
 clusterTest(
   "With two of four replicas dead, TWO works and QUORUM is refused at once; with three dead, ONE works",
   // A put that waited for its level would take a minute.
-  { settings: { ...SETTINGS, request_timeout_ms: 60_000 } },
+  { settings: { ...PATIENT_PEERS, request_timeout_ms: 60_000 } },
   async (cluster) => {
     using client = new ClusterClient(cluster, 60_000);
     assertEquals((await cluster.client("put", "7", "before", "ALL")).code, 0);
@@ -115,7 +114,7 @@ async function writeDuringOutage(cluster: LocalCluster, client: ClusterClient): 
 
 clusterTest("With hinted handoff alone, replicas that were down receive the missed writes", {
   keyspace: { hinted_handoff: true, read_repair: "off", anti_entropy: false },
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -136,7 +135,7 @@ clusterTest("With hinted handoff alone, replicas that were down receive the miss
 
 clusterTest("With read repair alone, replicas that were down receive the keys that are read", {
   keyspace: { hinted_handoff: false, read_repair: "background", anti_entropy: false },
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -153,7 +152,7 @@ clusterTest("With read repair alone, replicas that were down receive the keys th
 
 clusterTest("With anti-entropy alone, replicas that were down receive the missed writes without reads", {
   keyspace: { hinted_handoff: false, read_repair: "off" },
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);
@@ -168,7 +167,7 @@ clusterTest("With anti-entropy alone, replicas that were down receive the missed
 
 clusterTest("With none of the three, copies stay different, and inspect --differs lists them", {
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   await writeDuringOutage(cluster, client);

@@ -7,6 +7,7 @@ import { assert, assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
 import { unless } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { NamespaceCluster, whyNoNamespaces } from "../harness/namespaces.ts";
 import { clusterTest } from "../harness/processes.ts";
@@ -16,8 +17,6 @@ const VALUE = "v".repeat(128);
 const LANES = 64;
 const DIFFERING = Number(Deno.env.get("QUARTET_DIFFERING") ?? 1000);
 const FILL = Number(Deno.env.get("QUARTET_FILL") ?? 2000);
-/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
-const SETTINGS = { failure_timeout_ms: 3000 };
 
 /** Writes `count` keys through one replica. */
 async function putMany(
@@ -81,7 +80,7 @@ for (const differing of [1, DIFFERING]) {
 
 clusterTest(
   `A wiped replica is filled with ${FILL} keys while clients continue`,
-  { keyspace: { keys: "text", hinted_handoff: false, read_repair: "off" }, settings: SETTINGS },
+  { keyspace: { keys: "text", hinted_handoff: false, read_repair: "off" }, settings: PATIENT_PEERS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     await putMany(client, { through: "r1", count: FILL, level: "ALL" });

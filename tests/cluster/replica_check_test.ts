@@ -5,6 +5,7 @@ import { ROOT } from "../../scripts/repository.ts";
 import { StartError } from "../../src/cli/local/replica_process.ts";
 import type { Status } from "../../src/protocol/reply.ts";
 import { unless, WHY_NOT_LINUX, whyNoMount } from "../harness/abilities.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { type CommandResult, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
 
@@ -253,9 +254,11 @@ Deno.test("--check finds a mistyped key, a value out of range and a broken line 
 });
 
 Deno.test("--check finds peers with another secret, cluster, keyspace or id, and does not disturb a running replica", async () => {
-  // Why: on a busy machine, a live replica can be silent for more than a second.
-  const settings = { failure_timeout_ms: 3000 };
-  await using cluster = await LocalCluster.start({ replicas: 2, top: { secret: SECRET }, settings });
+  await using cluster = await LocalCluster.start({
+    replicas: 2,
+    top: { secret: SECRET },
+    settings: PATIENT_PEERS,
+  });
   const { config } = cluster;
   const [r1, r2] = cluster.places;
   const before = await eventually(async () => {

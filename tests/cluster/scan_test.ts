@@ -4,13 +4,12 @@ import { quartetCommand } from "../../scripts/quartet_command.ts";
 import type { Page } from "../../src/protocol/reply.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 
 const ITEMS = { keys: "text", partitioner: "consistent-hash", replication: 3, default_level: "QUORUM" };
 const MAIN = { keys: "text", partitioner: "all", replication: 4, default_level: "QUORUM" };
-/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
-const SETTINGS = { failure_timeout_ms: 3000 };
 
 type Asked = Omit<Extract<Request, { op: "scan" }>, "op">;
 
@@ -38,7 +37,7 @@ function keysOf(pages: readonly Page[]): WireKey[] {
 
 clusterTest(
   "scan: every replica lists the same keys in short pages, even if one replica is down",
-  { inProcess: true, keyspaces: { items: ITEMS, main: MAIN }, settings: SETTINGS },
+  { inProcess: true, keyspaces: { items: ITEMS, main: MAIN }, settings: PATIENT_PEERS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     const keys = Array.from({ length: 40 }, (_, index) => `k${String(index).padStart(2, "0")}`);
@@ -86,7 +85,7 @@ clusterTest(
     inProcess: true,
     replicas: 3,
     keyspaces: { items: { ...ITEMS, replication: 2 }, bytes: { keys: "byte", replication: 3 } },
-    settings: SETTINGS,
+    settings: PATIENT_PEERS,
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);

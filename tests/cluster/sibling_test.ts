@@ -1,5 +1,6 @@
 /** Tests of siblings on real processes: writes on both sides of a partition, and their resolution. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 /** The fields in the output of `--json` that these tests use. */
@@ -16,8 +17,7 @@ const OPTIONS = {
   replicas: 3,
   keyspace: { keys: "text", siblings: true, siblings_max: 3, default_level: "ONE" },
   top: { faults: true },
-  // Why: on a busy machine, a live replica can be silent for more than a second.
-  settings: { failure_timeout_ms: 3000 },
+  settings: PATIENT_PEERS,
 };
 
 async function json(cluster: LocalCluster, ...words: string[]): Promise<Answer> {

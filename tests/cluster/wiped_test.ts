@@ -3,13 +3,12 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { join } from "@std/path";
 import { StartError } from "../../src/cli/local/replica_process.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { flipBit, newestLog } from "../harness/damage.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const VALUES = Object.fromEntries(Array.from({ length: 256 }, (_, key) => [String(key), `value ${key}`]));
-/** A longer failure timeout. Why: on a busy machine, a live replica can be silent for more than a second. */
-const SETTINGS = { failure_timeout_ms: 2000 };
 
 async function putAll(client: ClusterClient, coordinator: string, level: "ALL" | "THREE"): Promise<void> {
   await Promise.all(
@@ -31,7 +30,7 @@ async function expectFilled(cluster: LocalCluster, client: ClusterClient, id: st
 clusterTest("H7: a replica that lost its directory counts towards no level until it is filled", {
   // Hints and anti-entropy are off. Why: the wiped replica must get all data by filling.
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
-  settings: SETTINGS,
+  settings: PATIENT_PEERS,
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
   const { epoch } = await client.status("r3");
@@ -80,7 +79,7 @@ clusterTest(
   "H7: a replica that lost everything but its identity counts towards no level until it is filled",
   {
     keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
-    settings: SETTINGS,
+    settings: PATIENT_PEERS,
   },
   async (cluster) => {
     using client = new ClusterClient(cluster);
@@ -102,7 +101,7 @@ clusterTest(
 
 clusterTest(
   "A replica with damaged data names the file and the offset, and --rebuild refills it from the others",
-  { settings: SETTINGS },
+  { settings: PATIENT_PEERS },
   async (cluster) => {
     using client = new ClusterClient(cluster);
     await putAll(client, "r2", "ALL");

@@ -3,6 +3,15 @@ import { join } from "@std/path";
 
 type Fields = Readonly<Record<string, string | number | boolean>>;
 
+/**
+ * Settings for tests that need every live replica to count. Why: on a busy machine, a replica may get no CPU
+ * for longer than the default failure timeout.
+ */
+export const PATIENT_PEERS = { failure_timeout_ms: 3000 };
+
+/** Like `PATIENT_PEERS`, for tests in which no request has to time out. */
+export const PATIENT = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
+
 /** The configuration of a test cluster. */
 export interface ClusterOptions {
   /** The number of replicas, which are named r1, r2, and so on; default: 4. */

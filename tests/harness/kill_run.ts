@@ -25,6 +25,8 @@ const COPIES = 4;
 const REQUEST_TIMEOUT_MS = 3000;
 /** The pause of a client between two requests, so that the replicas are not overloaded. */
 const THINK_MS = 4;
+/** The pause after a failure. Why: otherwise quick refusals outnumber the successes if restarts are slow. */
+const BACK_OFF_MS = 20;
 /** How often a client changes its coordinator although the last request succeeded. */
 const MOVES_PER_MILLE = 100;
 /**
@@ -111,7 +113,7 @@ export class KillRun {
       // A client sometimes changes its coordinator after a success too. Why: a replica that has just
       // restarted is the most likely to lack a write.
       if (!isOk || random.chance(MOVES_PER_MILLE)) turn++;
-      await pause(THINK_MS);
+      await pause(isOk ? THINK_MS : BACK_OFF_MS);
     }
   }
 

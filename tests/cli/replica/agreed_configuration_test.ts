@@ -56,6 +56,7 @@ Deno.test("A malformed configuration in a question is refused, and ends no repli
     const reply = await opened.value.answer({ op: "vote", question, from: "r2" });
     assertEquals(reply.ok ? reply.value : reply.failure.code, "malformed_request", JSON.stringify(value));
   }
+  await Deno.remove(dataDirectory, { recursive: true });
 });
 
 const LEAKS = { sanitizeOps: false, sanitizeResources: false };
@@ -92,4 +93,5 @@ Deno.test("A change without a majority names the replicas that voted", LEAKS, as
     reply.ok || reply.failure.message,
     "a change needs the votes of more than half of r1 r2 r3; only r1 voted",
   );
+  await Deno.remove(dataDirectory, { recursive: true });
 });

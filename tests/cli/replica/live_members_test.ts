@@ -52,5 +52,6 @@ Deno.test("A replica starts though its process ended while it moved its old data
     await start(await open());
     const names = (await Array.fromAsync(Deno.readDir(data))).map(({ name }) => name);
     assertEquals(names.includes(MANIFEST), crashAt === 1, `crash at rename ${crashAt}`);
+    await Deno.remove(data, { recursive: true });
   }
 });

@@ -5,13 +5,11 @@ import { fail, ok } from "../../../src/base/failure.ts";
 import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { REPAIR, type RepairAnswer, repairLines } from "../../../src/cli/verbs/repair.ts";
 import type { RepairedPeer } from "../../../src/protocol/reply.ts";
+import { PATIENT } from "../../harness/cluster_toml.ts";
 import { clusterTest } from "../../harness/processes.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = { paintOut: pc.createColors(false), widthOut: undefined };
-
-/** Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second. */
-const settings = { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 };
 
 function found(id: string, end: RepairedPeer["end"], more: Partial<RepairedPeer> = {}): RepairedPeer {
   return { id, end, differing: 0, keys: [], sent: 0, received: 0, bytes: 264, ...more };
@@ -62,7 +60,7 @@ clusterTest("client repair makes copies equal and names what differed; --dry-run
   inProcess: true,
   replicas: 3,
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
-  settings,
+  settings: PATIENT,
 }, async (cluster) => {
   await cluster.stop("r3");
   for (const key of ["7", "9"]) {

@@ -7,6 +7,7 @@ import { Client } from "../../../src/client/client.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
+import { PATIENT } from "../../harness/cluster_toml.ts";
 import { eventually } from "../../harness/eventually.ts";
 import { LocalCluster } from "../../harness/processes.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -186,8 +187,7 @@ Deno.test("A watch gets through the current state while another call fails", asy
     replicas: 3,
     keyspaces: { main: { keys: "text" } },
     inProcess: true,
-    // Timeouts above the defaults. Why: on a busy machine, a replica may get no CPU for more than a second.
-    settings: { failure_timeout_ms: 4000, request_timeout_ms: 10_000, staleness_bound_ms: 30_000 },
+    settings: PATIENT,
   });
   await cluster.startAll();
   await using kv = await connect({ config: cluster.config });
