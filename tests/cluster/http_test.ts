@@ -1,7 +1,6 @@
 /** Tests of the HTTP API of real replicas, with valid and invalid requests. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT } from "../harness/cluster_toml.ts";
-import type { Place } from "../harness/cluster_toml.ts";
+import { PATIENT, type Place } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../harness/processes.ts";
 import { parsePrometheus } from "../http/prometheus_text.ts";
