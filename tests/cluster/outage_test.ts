@@ -61,7 +61,7 @@ clusterTest(
     const answer = await client.ask("r1", { op: "put", key: 7, value: "refused", level: "QUORUM" });
     const elapsedMs = performance.now() - beginMs;
     assert(!answer.ok && answer.failure.code === "unavailable");
-    assert(elapsedMs < 2500, `refused after ${elapsedMs} ms`);
+    assert(elapsedMs < 1000, `refused after ${elapsedMs} ms`);
     const refused = await cluster.client("--json", "put", "7", "refused", "QUORUM");
     const { error, required, live, definite } = JSON.parse(refused.stdout);
     assertEquals([refused.code, error, required, live, definite], [5, "unavailable", 3, 2, true]);

@@ -93,9 +93,7 @@ clusterTest(
     const texts = (await historyLines(history)).filter(({ type }) => type === "fault").map(({ text }) =>
       text
     );
-    // Why: on a busy machine, a replica can be silent for a second, and the history rightly has that too.
-    const injected = texts.filter((text) => !String(text).startsWith("did not answer: "));
-    assertEquals(injected.sort(), ["clock 5.0 s ahead", "each message 5 ms late"]);
+    assertEquals(texts.sort(), ["clock 5.0 s ahead", "each message 5 ms late"]);
     const judged = await runQuartet(["client", "check", history]);
     assertEquals(judged.code, 0, judged.stdout + judged.stderr);
   },
@@ -194,7 +192,9 @@ clusterTest(
     const carried = await judged("--sessions");
     assertEquals([carried.code, carried.sessions], [0, true], carried.stdout + carried.stderr);
     assertMatch(carried.stdout, /24 sessions with all guarantees; all reads respect causality/);
-    const plain = await judged();
+    // Without sessions a violation is likely in each run, but not certain.
+    let plain = await judged();
+    for (let run = 1; run < 5 && plain.code === 0; run++) plain = await judged();
     assertEquals([plain.code, plain.sessions], [1, false], plain.stdout + plain.stderr);
   },
 );
