@@ -29,4 +29,6 @@ export interface Bug {
   readonly isRare?: true;
   /** The test file that finds the bug. Set if the simulator skips the changed code or hides the bug. */
   readonly test?: string;
+  /** A part of the name of the test in that file. The other tests of the file then need not run. */
+  readonly testName?: string;
 }

@@ -13,8 +13,8 @@ const READ_ROUND = "replica/eventual/read_round.ts";
 const READ_REPAIR = "replica/eventual/read_repair.ts";
 const NEW_VERSIONS = "replica/eventual/new_versions.ts";
 const FORWARDS = "replica/eventual/forwards.ts";
-const HINTS = "replica/hints/hints.ts";
-const COMPLETE_TOLD = "replica/sessions/complete_told.ts";
+const FEED_LOG = "replica/feed/feed_log.ts";
+const POSITIONS = "replica/feed/positions.ts";
 
 const ADD_OLDEST: SourceChange = {
   file: READ_ROUND,
@@ -30,9 +30,9 @@ const ADD_OLDEST: SourceChange = {
 export const EVENTUAL_BUGS = {
   forget_owed: {
     changes: [{
-      file: HINTS,
-      find: "this.#owed = [...entriesOf(this.#store, OWED_RANGE)];",
-      put: "",
+      file: FEED_LOG,
+      find: "entriesOf(this.#store, FEED_LOG_RANGE)",
+      put: "[]",
     }],
     draw: { faults: ["kill"] },
   },
@@ -65,25 +65,16 @@ export const EVENTUAL_BUGS = {
   },
   forget_hints: {
     seed: 6,
-    changes: [{ file: HINTS, find: "entriesOf(this.#store, HINT_RANGE)", put: "[]" }],
+    changes: [{ file: POSITIONS, find: "cursors.get(id) ?? 0", put: "cursors.has(id) ? this.#run : 0" }],
     draw: { faults: ["partition", "kill"] },
   },
   hint_wrong_replica: {
-    changes: [
-      {
-        file: HINTS,
-        find: "key: hintKey(id, keyspace.name, key),",
-        put:
-          "key: hintKey([...this.#targets.keys()].find((other) => other !== id) ?? id, keyspace.name, key),",
-      },
-      {
-        file: HINTS,
-        find: "for (const change of result.changes) this.#count(id, change);",
-        put: `for (const change of result.changes) {
-          this.#count([...this.#targets.keys()].find((other) => other !== id) ?? id, change);
-        }`,
-      },
-    ],
+    changes: [{
+      file: FEED_LOG,
+      find: "own.filter((name) => !this.#add(id, name, record))",
+      put:
+        "own.filter((name) => !this.#add([...this.readerIds].find((other) => other !== id) ?? id, name, record))",
+    }],
     draw: { faults: ["kill"] },
   },
   repair_with_older: {
@@ -180,15 +171,15 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     seed: 6,
     changes: [{
       file: FRAMES,
-      find: "const targets = lacking.filter((id) => id !== selfId);",
-      put: "const targets = lacking.filter((id) => id !== selfId).slice(0, 1);",
+      find: "this.#keep(frame, lacking);",
+      put: "this.#keep(frame, lacking.slice(0, 1));",
     }],
     draw: { faults: ["partition"] },
   },
   deliver_one_batch: {
     seed: 6,
     changes: [{
-      file: "replica/hints/handoff.ts",
+      file: "replica/feed/catch_up.ts",
       find: "delivery.isWaiting = false;\n    for (const { index, code }",
       put: "for (const { index, code }",
     }],
@@ -281,24 +272,24 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
   complete_too_early: {
     seed: 6,
     changes: [
-      { file: COMPLETE_TOLD, find: "if (books.isOwed) mark(", put: "if (false) mark(" },
-      { file: COMPLETE_TOLD, find: "Math.min(books.latest, books.oldest - 1)", put: "books.latest" },
+      { file: POSITIONS, find: "if (log.waiting(id).count > 0) mark(", put: "if (false) mark(" },
+      { file: POSITIONS, find: "Math.min(latest, oldestMissing(id) - 1)", put: "latest" },
     ],
     draw: { faults: ["partition"], ...SESSIONS },
   },
   span_over_gap: {
     changes: [{
       file: FRAMES,
-      find: "frames[0]!.after = Math.max(this.#closedUntil, this.#complete.run);",
+      find: "frames[0]!.after = Math.max(this.#closedUntil, this.#positions.run);",
       put: "frames[0]!.after = 0;",
     }],
     draw: { faults: ["partition"], ...SESSIONS },
   },
   last_write_is_enough: {
     changes: [{
-      file: "replica/sessions/completeness.ts",
-      find: "this.#heard.has(origin, { after, until });",
-      put: "this.#heard.has(origin, { after: until - 1 + 0 * after, until });",
+      file: "replica/sessions/coverage.ts",
+      find: "this.#positions.has(origin, { after, until })",
+      put: "this.#positions.has(origin, { after: until - 1, until })",
     }],
     draw: { faults: ["partition"], ...SESSIONS },
   },
@@ -313,17 +304,23 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
   forget_lives: {
     seed: 62,
     changes: [{
-      file: COMPLETE_TOLD,
-      find: "  begin(run: Stamp): void {\n",
-      put: "  begin(run: Stamp): void {\n    return;\n",
+      file: POSITIONS,
+      find: "this.#run = clock.latest(0);",
+      put: "",
+    }, {
+      file: POSITIONS,
+      find: "      this.#openGap(member);\n    }\n    log.recover(",
+      put: "    }\n    log.recover(",
     }],
     draw: { faults: ["blackout", "power"], ...SESSIONS },
   },
   tombstone_collected_early: {
     changes: [{
-      file: "replica/tombstones/collecting.ts",
-      find: "this.#proof.floor(space)",
-      put: "Math.max(this.promise, ...[...this.#agreed.values()].map(({ stamp }) => stamp))",
+      file: "replica/feed/floors.ts",
+      find:
+        "kept.raise(keyspace, { own, proven: common, isRemoving: space.isHeld && space.hasTombstone(common) });",
+      put:
+        "kept.raise(keyspace, { own, proven: limit, isRemoving: space.isHeld && space.hasTombstone(limit) });",
     }],
     draw: { faults: ["partition"], ...COMPARED_ONLY, hasDeletes: true, graceMs: 200 },
     judge: "kept_writes",

@@ -49,7 +49,7 @@ export const MOVE_BUGS = {
   former_floor_kept: {
     seed: 18,
     changes: [{
-      file: "replica/tombstones/promises.ts",
+      file: "replica/feed/kept_floors.ts",
       find: `const floor = isSame ? kept.floor : 0;`,
       put: `const floor = kept.floor;`,
     }],
@@ -180,21 +180,23 @@ export const MOVE_BUGS = {
   /** Tombstones are removed although a member still has keys to hand over. */
   foreign_keys_ignored: {
     changes: [{
-      file: "replica/tombstones/proof.ts",
-      find: `account.isRecovering || account.foreign.includes(name)`,
-      put: `account.isRecovering`,
+      file: "replica/feed/floors.ts",
+      find: `this.#foreign = this.#options.spaces.filter((space) => space.hasForeignKeys())`,
+      put: `this.#foreign = this.#options.spaces.filter(() => false)`,
     }],
-    test: "tests/replica/tombstones/proof_test.ts",
+    test: "tests/replica/tombstones/collecting_test.ts",
+    testName: "no longer owns them",
   },
   /**
    * An anti-entropy comparison with a member is still trusted after the member has lost its data directory.
    */
   lost_directory_compared: {
     changes: [{
-      file: "replica/tombstones/proof.ts",
-      find: `agreement !== undefined && agreement.epoch === this.#accounts.get(asked)?.epoch`,
-      put: `agreement !== undefined`,
+      file: "replica/feed/floors.ts",
+      find: `if (view !== this.#view) return`,
+      put: `if (false) return`,
     }],
-    test: "tests/replica/tombstones/proof_test.ts",
+    test: "tests/replica/feed/floors_test.ts",
+    testName: "a pass from before a member got a new directory",
   },
 } as const satisfies Record<string, Bug>;

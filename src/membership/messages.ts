@@ -25,9 +25,9 @@ export interface Heartbeat {
    */
   readonly settled?: true;
   /**
-   * States that the receiver has on disk every write that the sender created for the receiver's keys in
-   * eventual keyspaces with a stamp in (`after`, `until`], or a newer version. Valid only while the
-   * receiver's directory epoch equals `epoch` (HAZARD H12).
+   * The receiver's position in the sender's feed (`until`), and the end of its last gap there (`after`). The
+   * receiver has on disk every write of the feed in (`after`, `until`], or a newer version. Valid only while
+   * the receiver's directory epoch equals `epoch` (HAZARD H12).
    */
   readonly complete?: { readonly epoch: string; readonly after: number; readonly until: number };
   /**
@@ -36,10 +36,9 @@ export interface Heartbeat {
    */
   readonly run?: number;
   /**
-   * The sender's report for tombstone collection. Absent if no keyspace collects tombstones, or while the
-   * sender does not know its `promise` stamp.
+   * The sender's floors. Absent if no keyspace collects tombstones, or while the sender has no floors yet.
    */
-  readonly collection?: CollectionAccount;
+  readonly collection?: FloorReport;
   /**
    * The newest heartbeat counts that the sender knows (`gossip.ts`). Absent in clusters of up to four
    * members.
@@ -61,29 +60,24 @@ export interface Lives {
   readonly ages: readonly number[];
 }
 
-/** One member's report for the collection of tombstones (`replica/tombstones/proof.ts`). */
-export interface CollectionAccount {
-  /**
-   * Identifies the sender's members and keyspaces. A receiver with different members or keyspaces does not
-   * use the report as proof.
-   */
+/** One member's report on its floors (`replica/feed/floors.ts`). */
+export interface FloorReport {
+  /** Identifies the sender's view. A receiver with another view does not raise its floors. */
   readonly layout: string;
   /**
-   * The sender promises to create no more stamps at or below this stamp. The sender accepts writes with such
-   * stamps only through anti-entropy, or while fetching missing keys.
+   * The sender's lowest position. The sender refuses frames up to this stamp, and creates only greater ones.
    */
   readonly promise: number;
   /** By keyspace: the greatest stamp up to which the sender may have removed tombstones. */
   readonly floors?: Readonly<Record<string, number>>;
+  /** By keyspace: the sender's floor. Absent while no member waits for higher floors. */
+  readonly own?: Readonly<Record<string, number>>;
+  /** The sender's clock when its view began. Only anti-entropy raises a floor over this stamp. */
+  readonly doubt?: number;
   /** Keyspaces in which the sender still has keys that belong to other replicas. */
   readonly foreign?: readonly string[];
-  /** Whether the sender needs its peers to advance their `promise`, for example to remove tombstones. */
+  /** Whether the sender waits for higher floors, for example to remove tombstones. */
   readonly wants?: true;
-  /**
-   * By peer: the sender's last anti-entropy pass that left both replicas with equal data. Holds the peer's
-   * epoch and the lower of the two `promise` stamps.
-   */
-  readonly agreed?: Readonly<Record<string, readonly [epoch: string, stamp: number]>>;
 }
 
 /** The fields of a heartbeat that report which of the sender's writes the receiver has. */

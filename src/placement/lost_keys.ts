@@ -9,11 +9,11 @@ import {
   DATA_RANGE,
   dataRange,
   FILLED_KEY,
+  FLOORS_KEY,
   groupKey,
   isIndexKey,
   KEYS_KEY,
   LEAF_STATE_KEY,
-  PROMISE_KEY,
 } from "./store_keys.ts";
 
 /**
@@ -22,8 +22,7 @@ import {
  * Raft group as a new member.
  *
  * Returns undefined if the directory is from an old version, or if the peers may not have the lost data. The
- * peers may lack the replica's votes and promises, its Raft logs, its hints and pending-hint records, and
- * unreplicated keys.
+ * peers may lack the replica's votes and floors, its Raft logs, the log of its feed, and unreplicated keys.
  */
 export function writesForLost(
   lost: readonly KeyRange[],
@@ -56,8 +55,8 @@ export function writesForLost(
     // Old directories have a list of key ranges here.
     if (!("keyspaces" in layout)) return undefined;
     writes.set(FILLED_KEY, encodeLayout(outdate(layout, outdated)));
-    const promise = store.get(PROMISE_KEY);
-    if (promise !== undefined) writes.set(PROMISE_KEY, withoutFloors(promise, outdated));
+    const floors = store.get(FLOORS_KEY);
+    if (floors !== undefined) writes.set(FLOORS_KEY, withoutFloors(floors, outdated));
   }
   return [...writes].map(([key, value]) => ({ key, value }));
 }
@@ -84,13 +83,13 @@ function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
 }
 
 /**
- * Resets the tombstone collection floors of outdated keyspaces in the record at `PROMISE_KEY`. Why: a replica
+ * Resets the tombstone collection floors of outdated keyspaces in the record at `FLOORS_KEY`. Why: a replica
  * rejects versions at or below its floor as already known, and so could not fetch the lost versions again.
  */
-function withoutFloors(promise: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
-  const { keyspaces, ...kept } = JSON.parse(decodeText(promise));
+function withoutFloors(record: Uint8Array, outdated: ReadonlySet<string>): Uint8Array {
+  const { keyspaces, ...kept } = JSON.parse(decodeText(record));
   const floors = Object.entries(keyspaces).map(([name, floor]) =>
-    [name, outdated.has(name) ? { ...floor as object, floor: 0 } : floor] as const
+    [name, outdated.has(name) ? { ...floor as object, floor: 0, own: 0 } : floor] as const
   );
   return encodeText(JSON.stringify({ ...kept, keyspaces: Object.fromEntries(floors) }));
 }

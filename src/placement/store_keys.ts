@@ -3,8 +3,8 @@
  *
  * ```
  * "d" keyspace 00 key            the versions of a key (versions/record.ts)
- * "h" target 00 keyspace 00 key  a hint: `target` may lack a write of the key (replica/hints/hint_record.ts)
- * "o" stamp as 8 bytes           replicas that may lack recent writes (replica/hints/owed_record.ts)
+ * "h" target 00 keyspace 00 key  a hint of an earlier quartet version (replica/feed/old_hint.ts)
+ * "o" stamp as 8 bytes           the log of the feed: the keys of a frame (replica/feed/log_record.ts)
  * "c" name                       state of this replica; see CEILING_KEY and the keys after it
  * "p"                            never stored; see PROBE_KEY
  * "m" replica id                 the known epochs of a member (JSON)
@@ -34,13 +34,14 @@ export const FILLED_KEY = "cfilled" as ByteString;
 /** The kind of each keyspace that this directory has or had (JSON; `key_kinds.ts`). */
 export const KEYS_KEY = "ckeys" as ByteString;
 
-/**
- * The replica's tombstone collection state: its promised stamp and its progress (JSON; `promise_record.ts`).
- */
-export const PROMISE_KEY = "cpromise" as ByteString;
+/** The replica's lowest position and its floors (JSON; `replica/feed/floor_record.ts`). */
+export const FLOORS_KEY = "cpromise" as ByteString;
 
-/** By origin: the stamp ranges for which this replica has every write (JSON; `replica/sessions/spans.ts`). */
+/** By origin: the stamp ranges for which this replica has every write (JSON; `replica/feed/spans.ts`). */
 export const SPANS_KEY = "cspans" as ByteString;
+
+/** Pairs of a reader and its cursor in the local feed (JSON; `replica/feed/positions.ts`). */
+export const CURSORS_KEY = "ccursors" as ByteString;
 
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */
 export const COPIED_KEY = "ccopied" as ByteString;
@@ -181,14 +182,14 @@ export function keyOfDataKey(storeKey: ByteString): ByteString {
   return storeKey.slice(storeKey.indexOf("\0") + 1) as ByteString;
 }
 
+/** The keyspace in a store key made by `dataKey`. */
+export function keyspaceOfDataKey(storeKey: ByteString): string {
+  return storeKey.slice(1, storeKey.indexOf("\0"));
+}
+
 /** The store key of a hint. */
 export function hintKey(target: ReplicaId, keyspace: string, key: ByteString): ByteString {
   return `h${target}\0${keyspace}\0${key}` as ByteString;
-}
-
-/** The range of all hints for one replica. */
-export function hintRange(target: ReplicaId): KeyRange {
-  return rangeOf(`h${target}\0`);
 }
 
 /** The range of all hints. */
@@ -208,15 +209,15 @@ export function partsOfHintKey(
 }
 
 /**
- * The store key of a record that lists replicas that may lack some writes. `stamp` is the stamp of the first
- * of these writes. Requires: this replica created the stamp, so that the stamp is unique.
+ * The store key of a frame's record in the log of the feed. `stamp` is the first stamp of the frame.
+ * Requires: this replica created the stamp, so that the stamp is unique.
  */
-export function owedKey(stamp: Stamp): ByteString {
+export function feedLogKey(stamp: Stamp): ByteString {
   return `o${stampText(stamp)}` as ByteString;
 }
 
-/** The stamp in a store key made by `owedKey`. */
-export function stampOfOwedKey(storeKey: ByteString): Stamp {
+/** The stamp in a store key made by `feedLogKey`. */
+export function stampOfFeedLogKey(storeKey: ByteString): Stamp {
   return stampAt(storeKey, 1);
 }
 
@@ -240,8 +241,8 @@ function stampAt(text: ByteString, begin: number): Stamp {
   return STAMP_VIEW.getFloat64(0);
 }
 
-/** The range of all store keys made by `owedKey`. */
-export const OWED_RANGE: KeyRange = rangeOf("o");
+/** The range of all store keys made by `feedLogKey`. */
+export const FEED_LOG_RANGE: KeyRange = rangeOf("o");
 
 /** The store key of a member's known epochs. */
 export function memberKey(id: ReplicaId): ByteString {

@@ -370,5 +370,11 @@ assert(VALUE_BYTES_CEILING < STORE_BYTES_WAITING_MAX, "the largest value can nev
  */
 export const BATCH_BYTES_MAX = 64 * 1024;
 
+/**
+ * The approximate memory for all hints, unless half of `hint_bytes_max` is more. Beyond this size, a replica
+ * gets hints only up to an equal share of it.
+ */
+export const BACKLOG_MEMORY_BYTES = 32 * 1024 * 1024;
+
 /** Maximum number of keys in one write to another replica. The byte limit is usually reached first. */
 export const WRITE_ENTRIES_MAX = 1024;

@@ -8,7 +8,7 @@ import { keyspacesIn, type Merged } from "../placement/key_kinds.ts";
 import { dataRange, KEYS_KEY, partsOfHintKey } from "../placement/store_keys.ts";
 import type { Merge } from "../ports.ts";
 import { mergeRecords, mergeSiblings } from "../versions/merge_records.ts";
-import { mergeHints } from "./hints/hint_record.ts";
+import { mergeHints } from "./feed/old_hint.ts";
 import { isDrop } from "./repair/surplus.ts";
 import { isCollect, mergeCollect } from "./tombstones/collect_record.ts";
 

@@ -4,8 +4,8 @@
  *
  * `step` passes each event to the part that owns it. `Requests` takes client requests; `Writes`, `Reads` and
  * `Scans` coordinate them, and `Forwards` sends them to other coordinators. `StrongRequests` and `Groups`
- * handle strong keyspaces. `Copies` answers peers. `Hints`, `Repairs` and `Filling` bring copies up to date,
- * and `Peers` tracks the other members. All parts add their effects to one `EffectQueue`.
+ * handle strong keyspaces. `Copies` answers peers. `CatchUp`, `Repairs` and `Filling` bring copies up to
+ * date, and `Peers` tracks the other members. All parts add their effects to one `EffectQueue`.
  * @module
  */
 import { assert, unreachable } from "../base/assert.ts";
@@ -36,19 +36,21 @@ import { Writes } from "./eventual/writes.ts";
 import { Frames } from "./eventual/frames.ts";
 import { NewVersions } from "./eventual/new_versions.ts";
 import { ExpirySweep } from "./expiry/expiry_sweep.ts";
-import { HintedHandoff } from "./hints/handoff.ts";
-import { Hints } from "./hints/hints.ts";
+import { CatchUp } from "./feed/catch_up.ts";
+import { FeedLog } from "./feed/feed_log.ts";
+import { Floors } from "./feed/floors.ts";
+import { KeptFloors } from "./feed/kept_floors.ts";
+import { Positions } from "./feed/positions.ts";
 import type { ReadMessage, WriteMessage } from "./messages/copies.ts";
 import { Filling } from "./repair/filling.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { Repairs } from "./repair/repairs.ts";
 import { Requests } from "./requests.ts";
-import { Completeness, type Outstanding } from "./sessions/completeness.ts";
+import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
 import { StrongRequests } from "./strong/requests.ts";
-import { layoutNameOf } from "./tombstones/collected_space.ts";
+import { collectedSpacesOf, layoutNameOf } from "./tombstones/collected_space.ts";
 import { Collecting } from "./tombstones/collecting.ts";
-import { Promises } from "./tombstones/promises.ts";
 import { Watches } from "./watch/watches.ts";
 
 /** The minimum interval between two probes of a full disk. */
@@ -62,13 +64,12 @@ export class Replica {
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #clock: Clock;
   readonly #core: CollectingCore;
-  readonly #complete: Completeness;
-  readonly #promises: Promises;
+  readonly #positions: Positions;
   readonly #collecting: Collecting;
   readonly #expired: ExpirySweep;
   readonly #filling: Filling;
-  readonly #hints: Hints;
-  readonly #handoff: HintedHandoff;
+  readonly #feedLog: FeedLog;
+  readonly #catchUp: CatchUp;
   readonly #repairs: Repairs;
   readonly #writes: Writes;
   readonly #reads: Reads;
@@ -108,10 +109,10 @@ export class Replica {
       isRecovering,
       isSettled: () => this.#filling.isSettled,
       onReplaced: (peer) => this.#frames.onReplaced(peer),
-      reportFor: (peer) => this.#isReady ? this.#complete.reportFor(peer) : {},
-      account: () => this.#collecting.account(),
+      reportFor: (peer) => this.#isReady ? this.#positions.reportFor(peer) : {},
+      account: () => this.#core.floors.report(),
       awaited: () => [...this.#core.questions.awaited(), ...this.#frames.awaited()],
-      isUninformed: (peer) => !this.#complete.isTold(peer, this.#frames.sentUntil),
+      isUninformed: (peer) => !this.#positions.isTold(peer, this.#frames.sentUntil),
       entropy: options.entropy,
       warnings,
     });
@@ -122,32 +123,33 @@ export class Replica {
     this.#keyspaces = keyspacesOf(config);
     // Hints, repair and anti-entropy only concern eventual keyspaces.
     const keyspaces = new Map([...this.#keyspaces].filter(([, { config: { mode } }]) => mode === "eventual"));
-    this.#clock = new Clock();
-    this.#promises = new Promises({
+    const clock = this.#clock = new Clock();
+    const layout = layoutNameOf(config);
+    const shared = {
       queue,
       store,
-      clock: this.#clock,
-      selfId: id,
-      layout: layoutNameOf(config),
-      keyspaces,
-    });
-    this.#collecting = new Collecting({
-      queue,
       counters,
-      clock: this.#clock,
-      promises: this.#promises,
-      leaves: options.leaves,
-      log,
+      clock,
       config,
       selfId: id,
       epoch,
       peerIds: peers.ids(),
-      keyspaces,
-      isAlive: (other) => peers.isAlive(other),
       isRecovering,
-      hints: () => ({ isAnyWaiting: this.#hints.isAnyOwed, hasOld: this.#handoff.hasOld }),
-      lossesUntil: () => this.#complete.lossesUntil,
+    };
+    const onGap = (peer: ReplicaId): void => positions.onGap(peer);
+    const feedLog = this.#feedLog = new FeedLog({ ...shared, settings: config.settings, onGap });
+    const positions: Positions = this.#positions = new Positions({
+      ...shared,
+      log: feedLog,
+      isShared: [...keyspaces.values()].some((each) => peers.ids().some((peer) => each.isSharedBy(id, peer))),
+      oldestMissing: (peer) => this.#frames.oldestMissing(peer),
     });
+    const kept = new KeptFloors({ ...shared, layout, keyspaces });
+    const spaces = collectedSpacesOf(keyspaces.values(), options);
+    const isAlive = (peer: ReplicaId): boolean => peers.isAlive(peer);
+    const onObserved = (): void => this.#onObserved();
+    const floors = new Floors({ ...shared, positions, kept, spaces, layout, isAlive, onObserved });
+    this.#collecting = new Collecting({ ...shared, kept, floors, spaces, log, isAlive });
     const core = {
       selfId: id,
       epoch,
@@ -158,7 +160,8 @@ export class Replica {
       peers,
       warnings,
       questions: new Questions({ queue, nextRound }),
-      promises: this.#promises,
+      kept,
+      floors,
       collecting: this.#collecting,
       nextRound,
       isRecovering,
@@ -178,62 +181,41 @@ export class Replica {
       nextRound,
       isAlive: (other) => peers.isAlive(other) && !this.#collecting.isPeerLeftOut(other),
       settle: (directory, done) => this.#collecting.settle(directory, done),
-      clock: this.#clock,
+      clock,
       log,
       recordBytesMax: recordBytesMax(config.settings),
       leaves: options.leaves,
     });
-    const complete = new Completeness({
-      queue,
-      store,
-      clock: this.#clock,
-      selfId: id,
-      epoch,
-      peerIds: peers.ids(),
+    const coverage = new Coverage({
+      core,
+      kept,
+      positions,
       keyspaces: [...keyspaces.values()],
-      provenOf: (keyspace) => this.#promises.provenOf(keyspace),
-      outstanding: this.#outstanding(),
-      originOf: (peer) => peers.originOf(peer),
       lacksKeysOf: (keyspace) => this.#filling.lacksKeysOf(keyspace),
     });
-    this.#complete = complete;
-    this.#hints = new Hints({
-      queue,
-      store,
-      settings: config.settings,
-      counters,
-      peerIds: peers.ids(),
-      onDropped: complete.onMissed,
-    });
-    this.#handoff = new HintedHandoff({
-      core,
-      hints: this.#hints,
-      keyspaces,
-      collecting: this.#collecting,
-      complete,
-    });
+    this.#catchUp = new CatchUp({ core, log: feedLog, keyspaces });
     const versions = new NewVersions({ core, origin: originOf(id, epoch) });
-    this.#frames = new Frames({ core, clock: this.#clock, versions, hints: this.#hints, complete });
-    this.#writes = new Writes({ core, clock: this.#clock, versions, frames: this.#frames });
-    this.#reads = new Reads({ core, clock: this.#clock, complete, keyspaces });
-    this.#scans = new Scans({ core, clock: this.#clock, keyspaces });
+    this.#frames = new Frames({ core, clock, versions, log: feedLog, positions, addSeen: coverage.addSeen });
+    this.#writes = new Writes({ core, clock, versions, frames: this.#frames });
+    this.#reads = new Reads({ core, clock, coverage, keyspaces });
+    this.#scans = new Scans({ core, clock, keyspaces });
     this.#repairs = new Repairs({
       core,
-      clock: this.#clock,
+      clock,
       leaves: options.leaves,
       log,
       entropy: options.entropy,
       keyspaces,
       filling: this.#filling,
-      onObserved: () => this.#onObserved(),
-      complete,
-      onAgreed: (peer, until) => this.#handoff.onCompared(peer, until),
-      isAwaited: (peer) => this.#handoff.needsComparison(peer),
+      onObserved,
+      positions,
+      onAgreed: (peer, until) => this.#catchUp.onCompared(peer, until),
+      isAwaited: (peer) => this.#catchUp.needsComparison(peer),
     });
-    this.#copies = new Copies({ complete, core, clock: this.#clock, log, keyspaces, filling: this.#filling });
+    this.#copies = new Copies({ positions, coverage, core, clock, log, keyspaces, filling: this.#filling });
     this.#groups = new Groups({
       core,
-      clock: this.#clock,
+      clock,
       keyspaces: this.#keyspaces.values(),
       entropy: options.entropy,
       witness: options.witness,
@@ -248,7 +230,7 @@ export class Replica {
     this.#watches = new Watches(core, this.#groups);
     this.#requests = new Requests({
       core,
-      clock: this.#clock,
+      clock,
       keyspaces: this.#keyspaces,
       groups: this.#groups,
       strong: this.#strong,
@@ -326,8 +308,7 @@ export class Replica {
     for (const id of died) this.#onDied(id);
     this.#writes.tick();
     this.#frames.tick();
-    if (this.#isReady) this.#hints.tick();
-    if (this.#isReady) this.#complete.tick();
+    if (this.#isReady) this.#positions.tick();
     this.#core.questions.tick();
     this.#forwards.tick();
     if (this.#isReady) this.#groups.tick();
@@ -336,7 +317,7 @@ export class Replica {
     this.#scans.tick();
     this.#queue.traces.tick();
     this.#filling.tick();
-    if (this.#isReady) this.#handoff.tick();
+    if (this.#isReady) this.#catchUp.tick();
     if (this.#isReady) this.#repairs.tick();
     if (this.#isReady) this.#expired.tick();
     if (this.#isReady) this.#collecting.tick();
@@ -352,28 +333,21 @@ export class Replica {
   #recover(): void {
     const ceiling = this.#core.store.get(CEILING_KEY);
     this.#clock.recover(ceiling && decodeStamp(ceiling));
-    this.#promises.recover();
+    this.#core.kept.recover();
+    this.#core.floors.recover();
     this.#collecting.recover();
     this.#filling.recover();
     this.#core.peers.recover();
-    this.#hints.recover();
-    this.#complete.begin();
+    this.#positions.recover();
     this.#groups.recover();
     this.#isReady = true;
-  }
-
-  #outstanding(): Outstanding {
-    return {
-      oldestMissing: (id) => this.#frames.oldestMissing(id),
-      isOwedTo: (id) => this.#hints.isOwed(id),
-    };
   }
 
   #onDied(id: ReplicaId): void {
     this.#frames.onDied(id);
     this.#core.questions.onDied(id);
     this.#groups.onDied(id);
-    this.#handoff.onDied(id);
+    this.#catchUp.onDied(id);
     this.#repairs.onDied(id);
   }
 
@@ -401,7 +375,7 @@ export class Replica {
     switch (message.type) {
       case "heartbeat":
       case "heartbeat_ack":
-        this.#complete.onHeartbeat(from, message);
+        this.#positions.onHeartbeat(from, message);
         this.#core.peers.onHeartbeat(from, message);
         this.#forwards.onHeard(from);
         if (this.#core.peers.isRecovered) this.#collecting.onHeartbeat(from, message);
@@ -460,9 +434,9 @@ export class Replica {
       ...this.#options.hostStatus?.(),
       ...(warnings.length > 0 && { warnings }),
       peers: peers.ids().map((peer) => ({
-        ...peers.status(peer, this.#hints.waiting(peer)),
+        ...peers.status(peer, this.#feedLog.waiting(peer)),
         ...this.#repairs.status(peer),
-        ...this.#complete.status(peer),
+        ...this.#positions.status(peer, peers.originOf(peer)),
       })),
       ...this.#collecting.status(),
       ...this.#groups.status(),

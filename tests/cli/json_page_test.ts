@@ -31,7 +31,7 @@ import { workloadObject } from "../../src/cli/workload/verb.ts";
 import { dataKey, hintKey } from "../../src/placement/store_keys.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Change, Held, Status } from "../../src/protocol/reply.ts";
-import { encodeHint } from "../../src/replica/hints/hint_record.ts";
+import { encodeHint } from "../../src/replica/feed/old_hint.ts";
 import type { Finding as RunFinding } from "../../src/sim/run_judges.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
 import { decodeReply } from "../../src/transport/codec/reply.ts";

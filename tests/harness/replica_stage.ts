@@ -195,6 +195,11 @@ export class ReplicaStage {
     return this.#replica.metrics();
   }
 
+  /** The number of hints for each peer. */
+  hints(): number[] {
+    return this.status().peers.map(({ hints }) => hints);
+  }
+
   counter(name: string): number {
     return this.status().counters[name] ?? 0;
   }

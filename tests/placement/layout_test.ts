@@ -136,12 +136,12 @@ Deno.test("A member with pending hints is removed: the others start and drop its
   before.tick(2000);
   for (let key = 0; key < 9; key++) ask(before, "r1", { op: "put", key, value: "x", level: "ONE" });
   before.tick(1000);
-  assertEquals(before.stage("r1").disk.keys("hr4").length, 9);
+  assertEquals(before.stage("r1").hints(), [0, 0, 9]);
   // No replica has reported yet that r4 has it.
   before.stage("r1").put(10, "x", "ONE");
   const after = new StagedCluster({ memberCount: 3, settings }, { before });
   after.tick(1000);
-  assertEquals(after.stage("r1").disk.keys("hr4"), []);
+  assertEquals(after.stage("r1").disk.keys("o"), []);
   assertEquals(ask(after, "r1", { op: "get", key: 10, level: "ALL" }), "value x answered=r1,r2,r3");
 });
 

@@ -4,7 +4,7 @@ import { type ByteString, decodeText, encodeText } from "../../src/base/bytes.ts
 import { encodeLayout, layoutOf } from "../../src/placement/layout.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import { writesForLost } from "../../src/placement/lost_keys.ts";
-import { FILLED_KEY, PROMISE_KEY } from "../../src/placement/store_keys.ts";
+import { FILLED_KEY, FLOORS_KEY } from "../../src/placement/store_keys.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../src/ports.ts";
 import { configOf } from "../harness/replica_stage.ts";
 
@@ -25,7 +25,7 @@ function writesAfter(...lost: [string, string][]): Record<string, unknown> | und
   const held = new Map<string, Uint8Array>([
     [FILLED_KEY, encodeLayout(layoutOf(members, [...keyspacesOf(config).values()]))],
     ["rledger\0m", encodeText('{"term":7}')],
-    [PROMISE_KEY, encodeText(JSON.stringify({ promise: 9, keyspaces: { main: FLOOR, carts: FLOOR } }))],
+    [FLOORS_KEY, encodeText(JSON.stringify({ promise: 9, keyspaces: { main: FLOOR, carts: FLOOR } }))],
   ]);
   const store: StoreReader = {
     get: (key) => held.get(key),
@@ -53,9 +53,9 @@ Deno.test("Lost keys of an eventual keyspace are fetched again, and only of this
 
 Deno.test("Lost keys are accepted again, although old deletes of the keyspace were forgotten", () => {
   const writes = writesAfter(["dmain\0a", "dmain\0b"])!;
-  assertEquals(writes[PROMISE_KEY], {
+  assertEquals(writes[FLOORS_KEY], {
     promise: 9,
-    keyspaces: { main: { ...FLOOR, floor: 0 }, carts: FLOOR },
+    keyspaces: { main: { ...FLOOR, floor: 0, own: 0 }, carts: FLOOR },
   });
 });
 

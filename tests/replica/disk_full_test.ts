@@ -71,11 +71,11 @@ Deno.test("Disk full: a write that was already sent reaches every replica once t
   const [sent] = stage.takeSent("write");
   for (const peer of ["r2", "r3"]) stage.ack(peer, sent!.message.round);
   assertMatch(stage.outcome(put), /^timeout /);
-  assertEquals([stage.values(7), stage.status().peers.map(({ hints }) => hints)], [[], [0, 0, 1]]);
+  assertEquals([stage.values(7), stage.hints()], [[], [0, 0, 0]]);
   stage.disk.roomBytes = Infinity;
   stage.tick(200);
   stage.tick(20);
-  assertEquals([stage.values(7), stage.status().peers.map(({ hints }) => hints)], [[BIG], [0, 0, 1]]);
+  assertEquals([stage.values(7), stage.hints()], [[BIG], [0, 0, 1]]);
 });
 
 Deno.test("H15: a write that no replica received and the local disk has no room for never happens", () => {
@@ -87,7 +87,7 @@ Deno.test("H15: a write that no replica received and the local disk has no room 
     assertEquals(stage.outcome(put), "disk_full definite");
     stage.disk.roomBytes = Infinity;
     stage.tick(5000);
-    assertEquals([stage.values(7), stage.disk.keys("h"), stage.disk.keys("o")], [[], [], []]);
+    assertEquals([stage.values(7), stage.disk.keys("o")], [[], []]);
   }
 });
 

@@ -8,16 +8,16 @@ import {
   dataRange,
   decodeStamp,
   encodeStamp,
+  FEED_LOG_RANGE,
+  feedLogKey,
   hintKey,
-  hintRange,
   keyOfDataKey,
-  OWED_RANGE,
-  owedKey,
+  keyspaceOfDataKey,
   partsOfHintKey,
   PROBE_KEY,
 } from "../../src/placement/store_keys.ts";
-import { decodeHint, encodeDelivered, encodeHint, mergeHints } from "../../src/replica/hints/hint_record.ts";
-import { decodeOwed, encodeOwed } from "../../src/replica/hints/owed_record.ts";
+import { decodeHint, encodeDelivered, encodeHint, mergeHints } from "../../src/replica/feed/old_hint.ts";
+import { decodeLogged, encodeLogged } from "../../src/replica/feed/log_record.ts";
 import { mergeOf, mergeStored } from "../../src/replica/merge.ts";
 import { decodeRecord, encodeRecord } from "../../src/versions/record.ts";
 
@@ -72,7 +72,7 @@ Deno.test("Owed records can contain any key and record", () => {
   fc.assert(
     fc.property(fc.array(write, { minLength: 1, maxLength: 4 }), fc.boolean(), (writes, hasRecord) => {
       const owed = { writes, targets: ["r2", "r3"], ...(hasRecord ? { record: record(7, "é😀") } : {}) };
-      assertEquals(decodeOwed(encodeOwed(owed)), owed);
+      assertEquals(decodeLogged(encodeLogged(owed)), owed);
     }),
   );
 });
@@ -81,25 +81,25 @@ Deno.test("An owed record is hardly larger than its key and record, whatever the
   const key = "\0".repeat(9) as ByteString;
   const writes = [{ keyspace: "main", key }];
   const owed = { writes, targets: ["r2"], record: record(7, "\0\n\u0080".repeat(9999)) };
-  const bytes = encodeOwed(owed);
+  const bytes = encodeLogged(owed);
   assert(bytes.length < owed.record.length + 200, `${bytes.length} bytes for ${owed.record.length}`);
-  assertEquals(decodeOwed(bytes), owed);
+  assertEquals(decodeLogged(bytes), owed);
 });
 
 Deno.test("Store keys can be split into their parts, and ranges include exactly their own keys", () => {
   fc.assert(fc.property(anyName, anyName, anyKey, (target, keyspace, key) => {
     assertEquals(keyOfDataKey(dataKey(keyspace, key)), key);
+    assertEquals(keyspaceOfDataKey(dataKey(keyspace, key)), keyspace);
     assertEquals(partsOfHintKey(hintKey(target, keyspace, key)), { target, keyspace, key });
     for (const other of ["main", "a", "ab", "a-b"]) {
       const inRange = (at: ByteString, range: { begin: ByteString; end: ByteString }): boolean =>
         at >= range.begin && at < range.end;
       assertEquals(inRange(dataKey(keyspace, key), dataRange(other)), keyspace === other);
-      assertEquals(inRange(hintKey(target, keyspace, key), hintRange(other)), target === other);
     }
   }));
   fc.assert(fc.property(fc.maxSafeNat(), fc.maxSafeNat(), (a, b) => {
-    assertEquals(owedKey(a) < owedKey(b), a < b);
-    assert(owedKey(a) >= OWED_RANGE.begin && owedKey(a) < OWED_RANGE.end);
+    assertEquals(feedLogKey(a) < feedLogKey(b), a < b);
+    assert(feedLogKey(a) >= FEED_LOG_RANGE.begin && feedLogKey(a) < FEED_LOG_RANGE.end);
     assertEquals(decodeStamp(encodeStamp(a)), a);
   }));
 });

@@ -7,8 +7,9 @@ import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 for (const bug of TESTED_BUGS) {
   Deno.test(`A test finds the planted bug ${bug}`, async () => {
     await using copy = await PlantedCopy.make([bug]);
+    const { test, testName = "" } = bugOf(bug);
     const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-      args: ["test", "-A", "--no-check", join(copy.root, bugOf(bug).test!)],
+      args: ["test", "-A", "--no-check", "--filter", testName, join(copy.root, test!)],
       cwd: copy.root,
       env: { NO_COLOR: "1" },
     }).output();

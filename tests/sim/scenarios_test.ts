@@ -27,19 +27,19 @@ const SEEN: Readonly<Record<string, readonly string[]>> = {
 /** Marks that each scenario must reach: without them it would test something else. */
 const REACHED: Readonly<Record<string, readonly string[]>> = {
   missed_write: ["reads: local copy is stale"],
-  hint_delivered: ["frames: hints needed for missing replicas", "handoff: hints delivered"],
-  coordinator_dies_owing: ["hints: made from an owed record after a restart", "handoff: hints delivered"],
+  hint_delivered: ["frames: hints needed for missing replicas", "catch up: keys delivered"],
+  coordinator_dies_owing: ["feed log: record found after a restart", "catch up: keys delivered"],
   clocks_a_minute_apart: ["clock: raised the ceiling less because stamps run ahead"],
   clock_too_far_ahead: ["writes: refused because the clock is ahead"],
   both_sides_of_a_partition: [
     "peers: peer died while its link was up",
     "copies: write was superseded on arrival",
-    "handoff: hints delivered",
+    "catch up: keys delivered",
   ],
   disk_full: [
     "engine: commit refused by a full disk",
     "copies: write refused because there is no room",
-    "handoff: hints refused for a temporary reason",
+    "catch up: keys refused for a temporary reason",
     "store: full disk has room again",
   ],
   wiped_replica_returns: ["peers: peer has a new data directory", "rebuild: finished"],

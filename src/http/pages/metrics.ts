@@ -130,6 +130,10 @@ const SINGLES: Readonly<Record<string, readonly [family: string, help: string, a
     "Keys that differed in anti-entropy passes that this replica started.",
     "quartet_anti_entropy_differing_keys_total",
   ],
+  anti_entropy_restored: [
+    "quartet_anti_entropy_restored_total",
+    "Old keys that anti-entropy brought although every replica should have had them. A disk may be faulty.",
+  ],
   anti_entropy_too_large: [
     "quartet_anti_entropy_too_large_total",
     "Copies from a peer that are too large for this replica to store.",

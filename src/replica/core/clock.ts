@@ -58,6 +58,11 @@ export class Clock {
     this.#last = Math.max(this.#last, this.#ceiling);
   }
 
+  /** No stamp that was issued, or observed since the start, is greater than this one. */
+  get last(): Stamp {
+    return this.#last;
+  }
+
   /** Advances the clock to at least this stamp, so that later stamps are greater. */
   observe(stamp: Stamp): void {
     if (stamp > this.#seen) this.#seen = stamp;

@@ -221,7 +221,7 @@ export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp
 }
 
 /** A replica with a new data directory must first learn which stamps its peers still accept (HAZARD H14). */
-export function promisesUnknown(selfId: ReplicaId): Failure {
+export function floorsUnknown(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
     message: `${selfId} has a new data directory and does not yet know which writes are too old for it: ` +
@@ -230,12 +230,12 @@ export function promisesUnknown(selfId: ReplicaId): Failure {
 }
 
 /** The write's stamp is too old. Only anti-entropy may still deliver such a write (HAZARD H14). */
-export function promised(selfId: ReplicaId, stamp: Stamp, promise: Stamp): Failure {
+export function tooLate(selfId: ReplicaId, stamp: Stamp, limit: Stamp): Failure {
   return {
     code: "clock_skew",
     message:
       `this write has the timestamp ${wallMsOf(stamp)}, and ${selfId} accepts only writes later than ` +
-      `${wallMsOf(promise)} (in ms): the write was delayed, or the clock of its coordinator is behind; ` +
+      `${wallMsOf(limit)} (in ms): the write was delayed, or the clock of its coordinator is behind; ` +
       "try again",
   };
 }

@@ -4,7 +4,7 @@ import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import { type ClusterConfig, type Member, placeText } from "../../config/cluster.ts";
 import { FailureDetector } from "../../membership/failure_detector.ts";
-import type { CollectionAccount, CompleteFields, Heartbeat } from "../../membership/messages.ts";
+import type { CompleteFields, FloorReport, Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { MEMBER_RANGE, memberKey } from "../../placement/store_keys.ts";
 import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
@@ -62,7 +62,7 @@ export class Peers {
   readonly #isRecovering: () => boolean;
   readonly #isSettled: () => boolean;
   readonly #onReplaced: (id: ReplicaId) => void;
-  readonly #account: () => CollectionAccount | undefined;
+  readonly #account: () => FloorReport | undefined;
   readonly #reportFor: (id: ReplicaId) => CompleteFields;
   readonly #awaited: () => Iterable<ReplicaId>;
   readonly #isUninformed: (id: ReplicaId) => boolean;
@@ -94,8 +94,8 @@ export class Peers {
     readonly onReplaced: (id: ReplicaId) => void;
     /** The fields of a heartbeat that report which writes of this replica the peer has. */
     readonly reportFor: (id: ReplicaId) => CompleteFields;
-    /** The report of this replica about tombstone collection; undefined if there is none. */
-    readonly account: () => CollectionAccount | undefined;
+    /** The report of this replica on its floors; undefined if there is none. */
+    readonly account: () => FloorReport | undefined;
     /** The peers that have not answered a request yet. */
     readonly awaited: () => Iterable<ReplicaId>;
     /** Whether a heartbeat must still confirm to the peer that the peer has all writes of this replica. */
@@ -175,6 +175,12 @@ export class Peers {
     const isKnown = peer?.epoch !== undefined && peer.epochs.includes(peer.epoch);
     const epoch = isKnown ? peer.epoch : peer?.epochs.at(-1);
     return epoch === undefined ? undefined : originOf(id, epoch);
+  }
+
+  /** Whether a peer has had a data directory with this epoch, and now has another one. */
+  hasReplaced(id: ReplicaId, epoch: string): boolean {
+    const peer = this.#peers.get(id);
+    return peer?.epoch !== undefined && peer.epoch !== epoch && peer.epochs.includes(epoch);
   }
 
   /** The live replicas of `ids`; `ids` itself if every replica is live. */

@@ -90,13 +90,11 @@ export class Trace {
     });
   }
 
-  /** Records, for each of `targets` that missed the write, whether its hint is stored, pending or dropped. */
-  hinted(
-    targets: readonly ReplicaId[],
-    { isStored, dropped }: { readonly isStored: boolean; readonly dropped: readonly ReplicaId[] },
-  ): void {
+  /** Records the `targets` that missed the write, and for each whether its hint is kept or dropped. */
+  hinted(targets: readonly ReplicaId[], dropped: readonly ReplicaId[]): void {
+    this.step("owed", { replicas: targets });
     const kept = targets.filter((id) => !dropped.includes(id));
-    if (kept.length > 0) this.step(isStored ? "hint_kept" : "hint_waits", { replicas: kept });
+    if (kept.length > 0) this.step("hint_kept", { replicas: kept });
     if (dropped.length > 0) this.step("hint_dropped", { replicas: dropped });
   }
 

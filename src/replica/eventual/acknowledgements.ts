@@ -7,7 +7,7 @@ import { mark } from "../../base/mark.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import { owedKey } from "../../placement/store_keys.ts";
+import { feedLogKey } from "../../placement/store_keys.ts";
 import type { StoreWrite } from "../../ports.ts";
 import type { Level } from "../../protocol/level.ts";
 import { WRITE_ENTRIES_MAX } from "../../protocol/limits.ts";
@@ -16,7 +16,7 @@ import type { Stamp } from "../../versions/stamp.ts";
 import type { Version } from "../../versions/version.ts";
 import type { RequestId } from "../core/event.ts";
 import type { Trace } from "../core/trace.ts";
-import { encodeOwed } from "../hints/owed_record.ts";
+import { encodeLogged } from "../feed/log_record.ts";
 import type { RefusedEntry } from "../messages/copies.ts";
 import type { Causal } from "../sessions/tokens.ts";
 
@@ -108,10 +108,8 @@ export class Frame {
   isClosed = false;
   /** Whether the frame no longer waits for other replicas, because its deadline has passed. */
   isLate = false;
-  /** Whether `Frames` has begun to finish the frame, so that late acknowledgements do not finish it again. */
-  isFinishing = false;
-  /** Whether the traces of the writes have ended. */
-  isTraced = false;
+  /** Whether the frame has waited for room on the local disk. Its traces have then ended. */
+  isDelayed = false;
   /** The number of writes whose clients have no answer yet. */
   unansweredCount = 0;
   /** The last reason why a replica did not acknowledge, for error messages. */
@@ -253,11 +251,11 @@ export class Frame {
 }
 
 /**
- * An upper bound for the size of a write in a batch. Includes its entry in the pending-hint record
- * (`owedWriteOf`), but not the ids of its replicas.
+ * An upper bound for the size of a write in a batch. Includes its entry in the log of the feed,
+ * but not the ids of its replicas.
  */
 export function bytesOf({ request: { keyspace, key }, record }: PendingWrite): number {
-  // The keyspace name appears twice: in the store key and in the pending-hint record.
+  // The keyspace name appears twice: in the store key and in the log of the feed.
   return 2 * keyspace.name.length + (JSON_CHARS_MAX + 1) * key.length + record.length + WRITE_SLACK_BYTES;
 }
 
@@ -266,8 +264,16 @@ export function hasRoom(frame: Frame, bytes: number, bytesMax: number): boolean 
   return frame.bytes + bytes <= bytesMax && frame.writes.length < WRITE_ENTRIES_MAX;
 }
 
-/** The pending-hint record, which lists the writes of an unfinished frame and their replicas (HAZARD H8). */
-export function owedWriteOf(frame: Frame): StoreWrite {
+/**
+ * Appends the store writes of a frame to `batch`, and returns it: the versions, and then the frame's record
+ * in the log of the feed (HAZARD H8).
+ */
+export function withWritesOf(frame: Frame, batch: StoreWrite[]): readonly StoreWrite[] {
+  for (const { request: { keyspace, key }, record } of frame.writes) {
+    batch.push({ key: keyspace.storeKey(key), value: record });
+  }
+  if (!frame.hasHints) return batch;
   const writes = frame.writes.map(({ request: { keyspace, key } }) => ({ keyspace: keyspace.name, key }));
-  return { key: owedKey(frame.firstStamp), value: encodeOwed({ writes, targets: frame.others }) };
+  batch.push({ key: feedLogKey(frame.firstStamp), value: encodeLogged({ writes, targets: frame.others }) });
+  return batch;
 }

@@ -31,8 +31,9 @@ import type {
   Superseded,
   WriteMessage,
 } from "../messages/copies.ts";
+import type { Positions } from "../feed/positions.ts";
 import type { Filling } from "../repair/filling.ts";
-import type { Completeness } from "../sessions/completeness.ts";
+import type { Coverage } from "../sessions/coverage.ts";
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
 const WRITE_SLACK_BYTES = 16;
@@ -73,11 +74,13 @@ export class Copies {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
-  readonly #complete: Completeness;
+  readonly #positions: Positions;
+  readonly #coverage: Coverage;
   readonly #filling: Pick<Filling, "standingOf">;
 
   constructor(options: {
-    readonly complete: Completeness;
+    readonly positions: Positions;
+    readonly coverage: Coverage;
     readonly core: CollectingCore;
     readonly clock: Clock;
     readonly log: Log;
@@ -86,7 +89,8 @@ export class Copies {
   }) {
     this.#filling = options.filling;
     this.#core = options.core;
-    this.#complete = options.complete;
+    this.#positions = options.positions;
+    this.#coverage = options.coverage;
     this.#clock = options.clock;
     this.#log = options.log;
     this.#keyspaces = options.keyspaces;
@@ -97,12 +101,16 @@ export class Copies {
    * (HAZARD H9).
    */
   onWrite(from: ReplicaId, message: WriteMessage): void {
-    const { queue, selfId, config } = this.#core;
+    const { queue, selfId, config, peers } = this.#core;
     if (queue.isOverloaded) return this.#refuse(from, message.round, failures.diskSlow(selfId));
     const limit = recordBytesMax(config.settings);
     const incoming: Incoming[] = [];
     const refused: RefusedEntry[] = [];
-    const { entries, cause } = message;
+    const { entries, cause, epoch } = message;
+    // The feed of a replaced directory has ended (`replica/feed/floors.ts`).
+    if (epoch !== undefined && peers.hasReplaced(from, epoch)) {
+      return mark("copies: write of a replaced directory ignored");
+    }
     for (let index = 0; index < entries.length; index++) {
       const found = this.#examine(entries[index]!, cause, limit);
       if (found === "known") continue;
@@ -135,14 +143,14 @@ export class Copies {
     cause: WriteMessage["cause"],
     limit: number,
   ): Omit<Incoming, "index"> | Failure | "known" {
-    const { promises, selfId } = this.#core;
+    const { kept, selfId } = this.#core;
     const keyspace = this.#keyspaces.get(entry.keyspace);
     const key = keyspace?.parseKey(entry.key);
     if (keyspace === undefined) return failures.malformed(`unknown keyspace "${entry.keyspace}"`);
     if (!key!.ok) return failures.malformed(key!.failure.message);
     let { versions } = entry;
-    if (!promises.mayStore(keyspace, versions)) {
-      const sifted = promises.sift(keyspace, versions, cause);
+    if (!kept.mayStore(keyspace, versions, cause)) {
+      const sifted = kept.sift(keyspace, versions, cause);
       if (sifted.kind === "refused") return sifted.failure;
       if (sifted.kind === "known") return "known";
       ({ versions } = sifted);
@@ -186,7 +194,7 @@ export class Copies {
     if (refused.length === entries.length) return this.#refuse(from, round, refused[0]!);
     if (after !== undefined && refused.length === 0) {
       const { origin, stamp } = entries.at(-1)!.versions[0]!;
-      this.#complete.onStored(origin, { after, until: stamp });
+      this.#positions.onStored(origin, { after, until: stamp });
     }
     const isRecovering = this.#core.isRecovering();
     if (isRecovering) mark("copies: write acknowledged while recovering");
@@ -204,7 +212,7 @@ export class Copies {
     const target = this.#find(from, message);
     if (!target) return;
     const { vector } = message;
-    const covered = vector && this.#complete.coveredOf(vector, target.keyspace);
+    const covered = vector && this.#coverage.coveredOf(vector, target.keyspace);
     const floor = this.#core.collecting.deletedUntil(target.keyspace);
     const value = this.#core.collecting.isLeftOut ? undefined : this.#core.store.get(target.storeKey);
     const bytes = value?.length ?? 0;

@@ -1,16 +1,16 @@
 /**
  * The unfinished frames of one replica: collects client writes into frames (batches), sends and stores each
- * frame, answers its clients, and stores hints for the replicas that missed it.
+ * frame, answers its clients, and passes the keys that a replica missed to the log of the feed.
  *
  * A frame is sent while the local disk commits it, or after the commit in keyspaces with siblings. Writes
  * that arrive while the disk is busy join the next frame. This way, many writes share messages and syncs.
  * @module
  */
+import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { owedKey } from "../../placement/store_keys.ts";
-import type { StoreChange, StoreResult, StoreWrite } from "../../ports.ts";
+import type { StoreChange } from "../../ports.ts";
 import { BATCH_BYTES_MAX } from "../../protocol/limits.ts";
 import { hasLiveValue } from "../../versions/expiry.ts";
 import { decodeRecord, firstDot, isSameFirst } from "../../versions/record.ts";
@@ -18,12 +18,13 @@ import type { Stamp } from "../../versions/stamp.ts";
 import { compareVersions, type Version } from "../../versions/version.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Clock } from "../core/clock.ts";
+import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
-import type { Hints } from "../hints/hints.ts";
+import type { FeedLog } from "../feed/feed_log.ts";
+import type { Positions } from "../feed/positions.ts";
 import type { NamedEntry, RefusedMessage, WrittenMessage } from "../messages/copies.ts";
-import type { Completeness } from "../sessions/completeness.ts";
-import type { CollectingCore } from "../tombstones/collecting.ts";
-import { bytesOf, Frame, hasRoom, owedWriteOf, type PendingWrite } from "./acknowledgements.ts";
+import type { AddSeen } from "../sessions/tokens.ts";
+import { bytesOf, Frame, hasRoom, type PendingWrite, withWritesOf } from "./acknowledgements.ts";
 import type { NewVersions } from "./new_versions.ts";
 import { PutWindow, type WriteLoad } from "./put_window.ts";
 import { receiptOf } from "./write_answer.ts";
@@ -31,27 +32,21 @@ import { receiptOf } from "./write_answer.ts";
 /** A frame usually accepts writes for at most this time, so that their deadlines are nearly the same. */
 const JOIN_MS_MAX = 50;
 
-/** The maximum number of pending-hint records (`owedWriteOf`) that one batch removes. */
-const REMOVALS_MAX = 64;
-
-const NOTHING = new Uint8Array(0);
-
 /** The frames of one replica. */
 export class Frames {
-  readonly #core: CollectingCore;
+  readonly #core: Core;
   readonly #clock: Clock;
   readonly #versions: NewVersions;
-  readonly #hints: Hints;
-  readonly #complete: Completeness;
+  readonly #log: FeedLog;
+  readonly #positions: Positions;
+  readonly #addSeen: AddSeen;
   readonly #bytesMax: number;
   /** The unfinished frames by number. Invariant: in order of their first stamps. */
   readonly #frames = new Map<number, Frame>();
   /** The frames that can still take more writes. */
   #open: Frame[] = [];
-  /** Frames that cannot finish while the disk is full. */
+  /** Frames that were sent, and that wait for room on the local disk. */
   #delayed: Frame[] = [];
-  /** Queued deletions of pending-hint records. Stored with the next frames, or separately on a tick. */
-  #removals: StoreWrite[] = [];
   /** The greatest stamp in a closed frame. */
   #closedUntil: Stamp = 0;
   readonly #window = new PutWindow();
@@ -59,17 +54,19 @@ export class Frames {
   #unansweredBytes = 0;
 
   constructor(options: {
-    readonly core: CollectingCore;
+    readonly core: Core;
     readonly clock: Clock;
     readonly versions: NewVersions;
-    readonly hints: Hints;
-    readonly complete: Completeness;
+    readonly log: FeedLog;
+    readonly positions: Positions;
+    readonly addSeen: AddSeen;
   }) {
     this.#core = options.core;
     this.#clock = options.clock;
     this.#versions = options.versions;
-    this.#hints = options.hints;
-    this.#complete = options.complete;
+    this.#log = options.log;
+    this.#positions = options.positions;
+    this.#addSeen = options.addSeen;
     // The record size limit also applies. Why: a batch of that size fits into any WAL segment.
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
@@ -141,7 +138,7 @@ export class Frames {
     const frames = this.#open;
     this.#open = [];
     // Sets `after` only if there is a single frame. Why: the stamps of several frames may interleave.
-    if (frames.length === 1) frames[0]!.after = Math.max(this.#closedUntil, this.#complete.run);
+    if (frames.length === 1) frames[0]!.after = Math.max(this.#closedUntil, this.#positions.run);
     for (const frame of frames) {
       this.#closedUntil = Math.max(this.#closedUntil, frame.lastStamp);
       this.#close(frame);
@@ -149,31 +146,19 @@ export class Frames {
   }
 
   #close(frame: Frame): void {
-    for (const { request: { keyspace }, version } of frame.writes) {
-      const sifted = this.#core.promises.sift(keyspace, [version], "put");
-      if (sifted.kind !== "refused") continue;
-      // Anti-entropy may already have proved that no more versions this old exist (HAZARD H14).
-      mark("frames: waited for the disk until the promise was later");
-      return this.#abandon(frame, sifted.failure);
-    }
     frame.isClosed = true;
     if (!frame.isStoredFirst) this.#send(frame, frame.writes.map(({ version }) => [version]));
-    const removals = this.#removals.splice(0, REMOVALS_MAX);
-    const writes = [...removals];
-    for (const { request: { keyspace, key }, record } of frame.writes) {
-      writes.push({ key: keyspace.storeKey(key), value: record });
-    }
-    if (frame.hasHints) writes.push(owedWriteOf(frame));
-    this.#core.queue.apply(writes, (result) => {
+    const removals = this.#log.takeRemovals();
+    this.#core.queue.apply(withWritesOf(frame, [...removals]), (result) => {
       if (result.kind === "applied") return this.#onStored(frame, result.changes, removals.length);
-      this.#removals.push(...removals);
+      this.#log.putBack(removals);
       this.#onUnstored(frame);
     });
   }
 
   /** Sends a frame to the other live replicas. `versions` has the versions to send for each write. */
   #send(frame: Frame, versions: readonly (readonly Version[])[]): void {
-    const { queue, peers } = this.#core;
+    const { queue, peers, epoch } = this.#core;
     const others = frame.others;
     const alive = peers.aliveOf(others);
     frame.isSent = alive.length > 0;
@@ -184,7 +169,7 @@ export class Frames {
       trace?.asked(others, alive);
     }
     const after = frame.isStoredFirst ? undefined : frame.after;
-    queue.send(alive, { type: "write", round: frame.number, cause: "put", entries, after });
+    queue.send(alive, { type: "write", round: frame.number, cause: "put", entries, after, epoch });
     if (alive.length === others.length) return;
     for (const id of others) if (!alive.includes(id)) frame.onFailure(id);
   }
@@ -232,7 +217,6 @@ export class Frames {
     }
     frame.refusal = failure.message;
     frame.onFailure(selfId);
-    this.#complete.onMissed(selfId);
     this.#advance(frame);
   }
 
@@ -258,7 +242,7 @@ export class Frames {
     const counts = recovering !== true;
     if (!counts) mark("frames: acknowledgement from a recovering replica");
     frame.onAck(from, { counts });
-    this.#complete.onAcked(from);
+    this.#positions.onAcked(from);
     if (refused !== undefined) {
       mark("frames: replica refused some writes");
       frame.onRefused(from, refused);
@@ -294,16 +278,15 @@ export class Frames {
     for (const frame of this.#frames.values()) frame.onLost(id);
   }
 
-  /** Handles frames past their deadline, and finishes those that a full disk delayed. */
+  /** Handles frames past their deadline, stores those that a full disk delayed, and tidies the log. */
   tick(): void {
     const { queue } = this.#core;
     // Checks all frames. Why: after `request_timeout_ms` is lowered, newer frames may have earlier deadlines.
     for (const frame of this.#frames.values()) {
       if (frame.deadlineMs <= queue.now.monotonicMs) this.#onLate(frame);
     }
-    if (queue.isDiskFull) return;
-    for (const frame of this.#delayed.splice(0)) this.#finish(frame);
-    if (this.#open.length === 0) this.#remove();
+    if (!queue.isDiskFull) { for (const frame of this.#delayed.splice(0)) this.#storeLate(frame); }
+    this.#log.tick({ isIdle: this.#open.length === 0 });
   }
 
   #onLate(frame: Frame): void {
@@ -367,7 +350,7 @@ export class Frames {
         }
       }
     }
-    if (frame.isSettled && !frame.isFinishing) this.#finish(frame);
+    if (frame.isSettled && !frame.isDelayed) this.#finish(frame);
   }
 
   #reply(frame: Frame, write: PendingWrite): void {
@@ -375,7 +358,7 @@ export class Frames {
     this.#window.onAnswered(write.request.value?.length ?? 0);
     this.#core.queue.reply(write.request.id, {
       kind: "written",
-      receipt: receiptOf(frame, write, this.#complete.addSeen),
+      receipt: receiptOf(frame, write, this.#addSeen),
     });
   }
 
@@ -395,105 +378,53 @@ export class Frames {
   }
 
   /**
-   * With hinted handoff, stores hints for replicas that lack writes, and retries a failed local write. The
-   * frame stays unfinished while the disk is full. Requires: every replica has acknowledged or failed.
+   * Adds the writes that replicas have missed to their backlogs. Without hinted handoff, these writes become
+   * a gap instead. Requires: every replica has acknowledged or failed.
    */
   #finish(frame: Frame): void {
-    frame.isFinishing = true;
-    const { selfId } = this.#core;
+    if (frame.hasHints && !frame.isOnDisk(frame.self)) return this.#delay(frame);
     const lacking = frame.replicas.filter((id) => frame.isMissedBy(id));
-    if (!frame.hasHints) {
-      for (const id of lacking) if (id !== selfId) this.#complete.onMissed(id);
-      return this.#onFinished(frame);
-    }
-    if (lacking.length === 0) return this.#onFinished(frame);
-    const targets = lacking.filter((id) => id !== selfId);
-    if (targets.length > 0) mark("frames: hints needed for missing replicas");
-    for (const { request } of frame.writes) {
-      if (!frame.isTraced && targets.length > 0) request.trace?.step("owed", { replicas: targets });
-    }
-    let openCount = 1;
-    let isStored = true;
-    const dropped = new Map<ReplicaId, readonly PendingWrite[]>();
-    const close = (result: StoreResult["kind"]): void => {
-      if (result !== "applied") isStored = false;
-      if (--openCount > 0) return;
-      this.#endTraces(frame, targets, { isStored, dropped });
-      if (isStored) this.#onFinished(frame);
-      else this.#delayed.push(frame);
-    };
-    if (lacking.includes(selfId)) {
-      openCount++;
-      this.#storeLate(frame, close);
-    }
-    for (const id of targets) {
-      openCount++;
-      const missed = frame.writes.filter(({ refusedBy }) => !frame.isOnDisk(id) || refusedBy.includes(id));
-      const left = this.#hints.keep(id, missed, close);
-      if (left.length > 0) dropped.set(id, left);
-    }
-    close("applied");
-  }
-
-  #onFinished(frame: Frame): void {
+    if (!frame.hasHints) { for (const id of lacking) this.#positions.onGap(id); }
+    else if (lacking.length > 0) this.#keep(frame, lacking);
+    else this.#log.release(frame.firstStamp);
     this.#frames.delete(frame.number);
-    if (frame.hasHints && frame.isOnDisk(frame.self)) {
-      // The deletion is stored with the next frame. Why: the deletion then needs no separate sync.
-      this.#removals.push({ key: owedKey(frame.firstStamp), value: NOTHING });
-    }
-    this.#endTraces(frame, [], { isStored: true, dropped: new Map() });
+    if (!frame.isDelayed) { for (const { request } of frame.writes) request.trace?.release(); }
   }
 
-  /**
-   * Retries the local write of a frame after the disk was full. Versions that are now too old to store are
-   * skipped; anti-entropy can restore them if any replica has them.
-   */
-  #storeLate(frame: Frame, done: (result: StoreResult["kind"]) => void): void {
-    const { queue, promises } = this.#core;
-    const copies = frame.writes.filter(({ request: { keyspace }, version }) =>
-      promises.mayStore(keyspace, [version])
-    );
-    // Report skipped writes as missed. Why: a hint cannot deliver a write that is not stored locally.
-    if (copies.length < frame.writes.length) {
-      for (const id of frame.replicas) if (frame.isMissedBy(id)) this.#complete.onMissed(id);
+  /** Leaves a frame unfinished until the local disk has room. Meanwhile the frame holds the cursors back. */
+  #delay(frame: Frame): void {
+    frame.isDelayed = true;
+    this.#delayed.push(frame);
+    const replicas = frame.others.filter((id) => frame.isMissedBy(id));
+    for (const { request: { trace } } of frame.writes) {
+      if (replicas.length > 0) {
+        for (const what of ["owed", "hint_waits"] as const) trace?.step(what, { replicas });
+      }
+      trace?.release();
     }
-    if (copies.length === 0) return done("applied");
-    const writes = copies.map(({ request: { keyspace, key }, record }) => ({
-      key: keyspace.storeKey(key),
-      value: record,
-    }));
-    queue.apply(writes, (result) => {
-      if (result.kind === "applied") mark("frames: local copies stored late");
-      done(result.kind);
+  }
+
+  #storeLate(frame: Frame): void {
+    this.#core.queue.apply(withWritesOf(frame, []), ({ kind }) => {
+      if (kind !== "applied") return void this.#delayed.push(frame);
+      mark("frames: local copies stored late");
+      frame.onAck(frame.self, { counts: false });
+      this.#finish(frame);
     });
   }
 
-  /** Ends the traces of a frame. `targets` are the replicas that needed hints. */
-  #endTraces(frame: Frame, targets: readonly ReplicaId[], { isStored, dropped }: {
-    readonly isStored: boolean;
-    readonly dropped: ReadonlyMap<ReplicaId, readonly PendingWrite[]>;
-  }): void {
-    if (frame.isTraced) return;
-    frame.isTraced = true;
-    for (const write of frame.writes) {
-      const { trace } = write.request;
-      if (trace === undefined) continue;
-      if (targets.length > 0) {
-        const isDropped = (id: ReplicaId): boolean => dropped.get(id)?.includes(write) ?? false;
-        trace.hinted(targets, { isStored, dropped: targets.filter(isDropped) });
-      }
-      trace.release();
-    }
-  }
-
-  #remove(): void {
-    for (const all = this.#removals.splice(0); all.length > 0;) {
-      const removals = all.splice(0, REMOVALS_MAX);
-      this.#core.queue.apply(removals, (result) => {
-        if (result.kind === "applied") return;
-        mark("frames: owed records could not be removed");
-        this.#removals.push(...removals);
-      });
+  #keep(frame: Frame, lacking: readonly ReplicaId[]): void {
+    mark("frames: hints needed for missing replicas");
+    const nameOf = ({ request: { keyspace, key } }: PendingWrite): ByteString => keyspace.storeKey(key);
+    const missedBy = (id: ReplicaId): ByteString[] =>
+      frame.writes.filter(({ refusedBy }) => !frame.isOnDisk(id) || refusedBy.includes(id)).map(nameOf);
+    for (const id of lacking) this.#positions.onMissed(id);
+    const dropped = this.#log.keep(
+      { stamp: frame.firstStamp, names: frame.writes.map(nameOf) },
+      new Map(frame.others.map((id) => [id, lacking.includes(id) ? missedBy(id) : []])),
+    );
+    for (const write of frame.isDelayed ? [] : frame.writes) {
+      write.request.trace?.hinted(lacking, lacking.filter((id) => dropped.get(id)!.includes(nameOf(write))));
     }
   }
 }

@@ -19,7 +19,7 @@ import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { AnswerMessage } from "../messages/copies.ts";
-import type { Completeness } from "../sessions/completeness.ts";
+import type { Coverage } from "../sessions/coverage.ts";
 import {
   alreadyRepaired,
   type Blocking,
@@ -38,7 +38,7 @@ const NO_REPLICAS: readonly ReplicaId[] = [];
 export class Reads {
   readonly #core: CollectingCore;
   readonly #clock: Clock;
-  readonly #complete: Completeness;
+  readonly #coverage: Coverage;
   /** A list that contains only this replica. */
   readonly #self: readonly ReplicaId[];
   readonly #repairs = new Map<string, ReadRepair>();
@@ -52,12 +52,12 @@ export class Reads {
   constructor(options: {
     readonly core: CollectingCore;
     readonly clock: Clock;
-    readonly complete: Completeness;
+    readonly coverage: Coverage;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
     this.#core = options.core;
     this.#clock = options.clock;
-    this.#complete = options.complete;
+    this.#coverage = options.coverage;
     this.#self = [options.core.selfId];
     for (const keyspace of options.keyspaces.values()) {
       if (keyspace.config.readRepair === "off") continue;
@@ -146,7 +146,7 @@ export class Reads {
   /** Adds the local copy to the answers. */
   #onLocal({ request, round, vector }: Pending, value: Uint8Array | undefined): void {
     const { selfId } = this.#core;
-    const covered = vector && this.#complete.coveredOf(vector, request.keyspace);
+    const covered = vector && this.#coverage.coveredOf(vector, request.keyspace);
     const held = value ? decodeRecord(value) : [];
     this.#observe(held);
     const counts = !this.#core.isRecovering();
@@ -193,7 +193,7 @@ export class Reads {
     this.#core.counters.add("session_gets", 1);
     if (
       keyspace.config.siblings || !holdsCopy || this.#core.isRecovering() ||
-      this.#complete.coveredOf(session.vector, keyspace).length < Object.keys(session.vector).length
+      this.#coverage.coveredOf(session.vector, keyspace).length < Object.keys(session.vector).length
     ) return false;
     this.#core.counters.add("session_gets_fresh", 1);
     return true;
@@ -351,7 +351,7 @@ export class Reads {
     const held = withoutExpired(outcome.held, peers.agreedWallMs);
     const answer = readAnswer(request, { ...outcome, held }, {
       coordinator: selfId,
-      addSeen: this.#complete.addSeen,
+      addSeen: this.#coverage.addSeen,
     });
     if (answer.ok) queue.reply(request.id, answer.value);
     else queue.refuse(request.id, answer.failure);
@@ -406,13 +406,13 @@ export class Reads {
     const targets = plan?.targets.filter((id) => !asked.has(id)) ?? [];
     if (!plan || targets.length === 0) return;
     for (const id of targets) asked.add(id);
-    const { queue, selfId, counters, config, promises } = this.#core;
+    const { queue, selfId, counters, config, kept } = this.#core;
     counters.add("read_repairs", targets.length);
     trace?.repairing(targets, plan.held);
     const others = targets.filter((id) => id !== selfId);
     this.#sendRepair(pending, others, plan.held);
     if (others.length === targets.length) return;
-    const sifted = promises.sift(keyspace, plan.held, "repair");
+    const sifted = kept.sift(keyspace, plan.held, "repair");
     if (sifted.kind === "known") return this.#noteKnown(pending);
     if (sifted.kind === "refused") return this.#noteRefused(pending, sifted.failure);
     const record = encodeRecord(sifted.versions);

@@ -77,7 +77,7 @@ export class Writes {
    * ceiling. Requires: the write has passed the sibling check.
    */
   #start(request: WriteRequest, parkedUntilMs: number): void {
-    const { queue, selfId, promises } = this.#core;
+    const { queue, selfId, kept } = this.#core;
     const { keyspace, level } = request;
     const replicas = keyspace.replicasOf(request.key);
     const required = requiredCount(level, keyspace.copies);
@@ -107,9 +107,9 @@ export class Writes {
         failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(replicas) }),
       );
     }
-    if (!promises.isKnown && collectsTombstones(keyspace.config)) {
-      mark("writes: refused until the promises of others are known");
-      return queue.refuse(request.id, failures.promisesUnknown(selfId));
+    if (!kept.isKnown && collectsTombstones(keyspace.config)) {
+      mark("writes: refused until the floors of others are known");
+      return queue.refuse(request.id, failures.floorsUnknown(selfId));
     }
     if (request.causal !== UNTOLD) this.#clock.observe(greatestOf(request.causal));
     const stamp = this.#clock.next(queue.now.wallMs);

@@ -26,6 +26,8 @@ export interface WriteMessage {
    * stamp, up to the last entry. Absent if there may be other such writes, or if the keyspace keeps siblings.
    */
   readonly after?: number;
+  /** The sender's directory epoch, if the writes belong to its feed. */
+  readonly epoch?: string;
 }
 
 /**
@@ -182,6 +184,20 @@ export interface NamedEntry extends Entry {
   readonly keyspace: string;
 }
 
+/** A message of anti-entropy about keys that the sender has read. */
+interface WithFloor {
+  /** The sender's floor in the keyspace when it read the keys (`replica/feed/floors.ts`); absent if 0. */
+  readonly floor?: number;
+}
+
+/** The part of the gaps in the feeds that a successful pass closes (`replica/feed/floors.ts`). */
+export interface Closing {
+  /** The view in which the pass began. */
+  readonly view: string;
+  /** The lowest position of both replicas when the pass began. */
+  readonly until: number;
+}
+
 /**
  * Anti-entropy: asks the receiver to compare the hashes of these ranges (`replica/merkle/tree.ts`). The
  * hashes cover only the cells that both replicas share.
@@ -205,7 +221,7 @@ export interface ComparedMessage {
   readonly lacking: readonly number[];
   /** The epoch of the sender's data directory. */
   readonly epoch?: string;
-  /** The sender's promise (`Promises`); absent if the sender has none or is recovering. */
+  /** The sender's lowest position (`FloorReport`); absent if the sender has none or is recovering. */
   readonly promise?: number;
 }
 
@@ -213,7 +229,7 @@ export interface ComparedMessage {
  * Anti-entropy: lists the sender's keys in these cells, so that the receiver can compare them with its own.
  * Keys are ordered by cell, and within a cell by bytes.
  */
-export interface ListMessage {
+export interface ListMessage extends WithFloor {
   readonly type: "list";
   readonly round: number;
   readonly keyspace: string;
@@ -236,7 +252,7 @@ export interface ListMessage {
  * The answer to `list`: the versions that the receiver lacks, and the keys whose versions the sender wants.
  * In a dry run, `wants` lists the keys that differ.
  */
-export interface ListedMessage {
+export interface ListedMessage extends WithFloor {
   readonly type: "listed";
   readonly round: number;
   readonly entries: readonly Entry[];
@@ -248,7 +264,7 @@ export interface ListedMessage {
 }
 
 /** Anti-entropy: asks the receiver to store these versions. */
-export interface GiveMessage {
+export interface GiveMessage extends WithFloor {
   readonly type: "give";
   readonly round: number;
   readonly keyspace: string;
@@ -264,7 +280,7 @@ export interface GiveMessage {
  * Acknowledges `give`: the sender has stored all versions that were new to it. `entries` lists the keys for
  * which the sender may have further versions, each key with all its versions.
  */
-export interface GivenMessage {
+export interface GivenMessage extends WithFloor {
   readonly type: "given";
   readonly round: number;
   readonly entries: readonly Entry[];
@@ -272,8 +288,11 @@ export interface GivenMessage {
   readonly more?: true;
 }
 
-/** Anti-entropy: reports that the sender's pass has ended. The receiver sends no answer. */
-export interface PassedMessage {
+/**
+ * Anti-entropy: reports that the sender's pass has ended. The fields of `Closing` are present if the pass has
+ * closed gaps. The receiver sends no answer.
+ */
+export interface PassedMessage extends Partial<Closing> {
   readonly type: "passed";
   readonly round: number;
   /** The number of keys that differed. */

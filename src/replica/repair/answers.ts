@@ -40,13 +40,13 @@ export class RepairAnswers {
     if (comparison === undefined) {
       return this.refuse(from, message.round, failures.malformed("the ranges are invalid for this keyspace"));
     }
-    const { epoch, collecting: { promise } } = this.#repair.core;
+    const { epoch, floors } = this.#repair.core;
     this.#repair.send(from, {
       type: "compared",
       round: message.round,
       ...comparison,
       epoch,
-      promise: promise || undefined,
+      promise: floors.closing.until || undefined,
     });
   }
 
@@ -73,7 +73,7 @@ export class RepairAnswers {
       isCut = count === REPAIR_KEYS_MAX;
       if (isCut) break;
       const record = this.#repair.read(keyspace, key);
-      const lack = this.#lackOf(keyspace, key, claims.get(key), record);
+      const lack = this.#lackOf(keyspace, key, claims.get(key), record, message.floor);
       if (lack !== "none") {
         const isGiven = lack === "theirs" && message.dry_run !== true;
         const size = isGiven ? key.length + record!.length : 0;
@@ -98,6 +98,7 @@ export class RepairAnswers {
       entries,
       wants: wants.map((key) => keyspace.wireKey(key)),
       epoch: this.#repair.core.epoch,
+      floor: this.#repair.floorOf(keyspace),
       last: isCut ? keyspace.wireKey(last!) : undefined,
     });
   }
@@ -110,11 +111,11 @@ export class RepairAnswers {
     const { round } = message;
     // Versions that were sent to an earlier data directory of this replica are refused. Why: these versions
     // may be older than deletes whose tombstones have already been removed (HAZARD H14).
-    if (message.epoch !== core.epoch && (message.epoch !== undefined || core.promises.kept > 0)) {
+    if (message.epoch !== core.epoch && (message.epoch !== undefined || core.kept.lowest > 0)) {
       return this.refuse(from, round, failures.repairing(core.selfId));
     }
     if (core.queue.isOverloaded) return this.refuse(from, round, failures.diskSlow(core.selfId));
-    this.#repair.store(keyspace, from, message.entries, ({ isWhole, richer, refusedCount, changedCount }) => {
+    this.#repair.store(keyspace, from, message, ({ isWhole, richer, refusedCount, changedCount }) => {
       core.counters.add("anti_entropy_keys_received", changedCount);
       if (!isWhole) return this.refuse(from, round, failures.noRoom(core.selfId, core.queue));
       if (refusedCount > 0) {
@@ -122,7 +123,8 @@ export class RepairAnswers {
       }
       if (richer.length > 0) mark("repairs: answering side sends versions back");
       const { entries, count } = this.#repair.readEntries(keyspace, richer);
-      this.#repair.send(from, { type: "given", round, entries, more: count < richer.length || undefined });
+      const more = count < richer.length || undefined;
+      this.#repair.send(from, { type: "given", round, entries, more, floor: this.#repair.floorOf(keyspace) });
     });
   }
 
@@ -200,10 +202,12 @@ export class RepairAnswers {
     key: ByteString,
     claim: Claim | undefined,
     record: Uint8Array | undefined,
+    theirFloor = 0,
   ): "none" | "theirs" | "ours" {
-    // If this replica lacks the key, and the peer has no version newer than the floor (`Promises.floorOf`),
-    // the key was deleted.
-    const isGone = claim !== undefined && claim.stamp <= this.#repair.core.promises.floorOf(keyspace.name);
+    // If this replica lacks a key whose versions are below its kept floor, the key was deleted, unless the
+    // peer has all those deletes too (`KeptFloors.siftPassed`).
+    const { floor } = this.#repair.core.kept.of(keyspace.name);
+    const isGone = claim !== undefined && claim.stamp <= floor && theirFloor < floor;
     if (record === undefined) return claim === undefined || isGone ? "none" : "ours";
     if (claim === undefined) return "theirs";
     const { high, low } = digestOf(key, record);

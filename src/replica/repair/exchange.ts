@@ -52,6 +52,7 @@ export class RepairCore {
   /** Merkle trees over the cells that this replica shares with a peer, by keyspace and peer. */
   readonly #trees = new Map<Keyspace, Map<ReplicaId, MerkleTree>>();
   #isTooLargeNoted = false;
+  #isLostNoted = false;
 
   constructor(options: {
     readonly core: CollectingCore;
@@ -89,6 +90,11 @@ export class RepairCore {
     return bytes;
   }
 
+  /** The field `floor` of a message with keys that are read in this step. */
+  floorOf(keyspace: Keyspace): number | undefined {
+    return this.core.floors.ownOf(keyspace.name) || undefined;
+  }
+
   /** The local record of a key. */
   read(keyspace: Keyspace, key: ByteString): Uint8Array | undefined {
     return this.core.store.get(keyspace.storeKey(key));
@@ -124,16 +130,17 @@ export class RepairCore {
   store(
     keyspace: Keyspace,
     peer: ReplicaId,
-    entries: readonly Entry[],
+    { entries, floor = 0 }: { readonly entries: readonly Entry[]; readonly floor?: number },
     then: (stored: Stored) => void,
   ): void {
     const limit = recordBytesMax(this.core.config.settings);
     const keys: ByteString[] = [];
     const writes: StoreWrite[] = [];
+    const keptFloor = this.core.kept.of(keyspace.name).floor;
     let refusedCount = 0;
     for (const { key: wireKey, versions: all } of entries) {
       const key = keyspace.parseKey(wireKey);
-      const versions = this.core.promises.siftPassed(keyspace, all);
+      const versions = this.core.kept.siftPassed(keyspace, all, floor);
       if (!key.ok || versions.length === 0) continue;
       for (const { stamp } of versions) this.#clock.observe(stamp);
       const value = encodeRecord(versions);
@@ -141,6 +148,9 @@ export class RepairCore {
         refusedCount++;
         this.#noteTooLarge(peer, wireKey, value.length, limit);
         continue;
+      }
+      if (versions[0]!.stamp <= keptFloor && this.read(keyspace, key.value) === undefined) {
+        this.#noteLost(peer, wireKey);
       }
       keys.push(key.value);
       writes.push({ key: keyspace.storeKey(key.value), value });
@@ -179,6 +189,21 @@ export class RepairCore {
   /** The entry for a key in a message. */
   entryOf(keyspace: Keyspace, key: ByteString, record: Uint8Array): Entry {
     return { key: keyspace.wireKey(key), versions: decodeRecord(record) };
+  }
+
+  /** Logs the first key that is missing here although the floor of this replica has passed its version. */
+  #noteLost(peer: ReplicaId, key: Entry["key"]): void {
+    this.core.counters.add("anti_entropy_restored", 1);
+    if (this.#isLostNoted) return;
+    this.#isLostNoted = true;
+    this.#log.write(
+      "error",
+      "took an old key from a peer: either this disk had lost it, or the peer had lost its delete",
+      {
+        peer,
+        key,
+      },
+    );
   }
 
   #noteTooLarge(peer: ReplicaId, key: Entry["key"], bytes: number, limit: number): void {

@@ -53,7 +53,7 @@ import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import type { FilledMessage } from "../messages/copies.ts";
-import type { Begun } from "../tombstones/promises.ts";
+import type { Begun } from "../feed/kept_floors.ts";
 import { Copied } from "./copied.ts";
 import type { PassEnd } from "./schedule.ts";
 

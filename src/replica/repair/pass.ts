@@ -16,20 +16,18 @@ import { lacksRoom } from "../../protocol/error_codes.ts";
 import { REPAIR_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { firstDot } from "../../versions/record.ts";
-import type { Stamp } from "../../versions/stamp.ts";
 import * as failures from "../core/failures.ts";
 import { digestOf } from "../merkle/leaves.ts";
 import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
 import type {
+  Closing,
   ComparedMessage,
   CompareMessage,
-  Entry,
   GiveMessage,
   GivenMessage,
   ListedMessage,
   ListMessage,
 } from "../messages/copies.ts";
-import type { Agreement } from "../tombstones/proof.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import { bytesOf, type RepairCore } from "./exchange.ts";
 import { comparePlaces, type KeyPage, KeyPages, placeOf } from "./page.ts";
@@ -59,11 +57,6 @@ export interface PassResult {
   readonly beganMs: number;
   /** The reason why the pass ended `failed` or `busy`; otherwise empty. */
   readonly reason: string;
-  /**
-   * The epoch of the peer's data directory, and the smaller of the two replicas' promises (see `Promises`)
-   * when the pass began. Undefined if the peer did not answer or reported no epoch.
-   */
-  readonly agreement: Agreement | undefined;
 }
 
 /** The parameters of a pass. */
@@ -112,10 +105,10 @@ export class RepairPass {
   readonly #repair: RepairCore;
   readonly #keyspaces: Keyspace[];
   readonly #beganMs: number;
-  /** This replica's promise (see `Promises`) when the pass began. */
-  readonly #promise: Stamp;
-  /** The agreement for `PassResult`; undefined until the peer has answered. */
-  #agreement: Agreement | undefined;
+  /** The part of the gaps that this pass can close. */
+  #closing: Closing;
+  /** The epoch of the peer's data directory; undefined until the peer has answered. */
+  #epoch: string | undefined;
   #stage: Stage | undefined;
   #question: Question | undefined;
   /** The id of the current request. */
@@ -141,7 +134,7 @@ export class RepairPass {
     this.peer = options.peer;
     this.#keyspaces = [...options.keyspaces];
     this.#beganMs = this.#nowMs;
-    this.#promise = options.repair.core.collecting.promise;
+    this.#closing = options.repair.core.floors.closing;
   }
 
   /** The progress for `status`. */
@@ -197,13 +190,19 @@ export class RepairPass {
     this.#hasEnded = true;
     this.#question = undefined;
     this.#repair.core.questions.close(this.#round);
+    const { floors } = this.#repair.core;
+    const agreed = end === "agreed" && !isDryRun && isWhole;
+    const closes = agreed && this.#closing.until > 0 && this.#epoch !== undefined &&
+      floors.isCurrent(this.peer, this.#epoch);
+    if (closes) floors.onCompared(this.peer, this.#closing);
     if (end === "agreed" || end === "unmended" || this.#hasSplit) {
       this.#bytes += this.#repair.send(this.peer, {
         type: "passed",
         round: this.#repair.core.nextRound(),
         differing: this.#differing,
-        agreed: end === "agreed" && !isDryRun && isWhole,
+        agreed,
         took_ms: Math.round(this.#nowMs - this.#beganMs),
+        ...(closes && this.#closing),
       });
     }
     this.#options.onEnded({
@@ -214,7 +213,6 @@ export class RepairPass {
       received: this.#received,
       bytes: this.#bytes,
       beganMs: this.#beganMs,
-      agreement: this.#agreement,
     });
   }
 
@@ -224,9 +222,12 @@ export class RepairPass {
    */
   #isSameDirectory(message: ComparedMessage | ListedMessage | GivenMessage): boolean {
     if (message.type === "given" || message.epoch === undefined) return true;
-    const stamp = message.type === "compared" ? message.promise ?? 0 : 0;
-    this.#agreement ??= { epoch: message.epoch, stamp: Math.min(this.#promise, stamp) };
-    return message.epoch === this.#agreement.epoch;
+    if (this.#epoch === undefined) {
+      const theirs = message.type === "compared" ? message.promise ?? 0 : 0;
+      this.#closing = { ...this.#closing, until: Math.min(this.#closing.until, theirs) };
+      this.#epoch = message.epoch;
+    }
+    return message.epoch === this.#epoch;
   }
 
   get #nowMs(): number {
@@ -302,11 +303,13 @@ export class RepairPass {
       after: page.after === undefined ? undefined : keyspace.wireKey(page.after),
       until: page.until === undefined ? undefined : keyspace.wireKey(page.until),
       digests,
+      floor: this.#repair.floorOf(keyspace),
       dry_run: this.#options.isDryRun || undefined,
     });
   }
 
-  #onListed({ entries, wants, last }: ListedMessage): void {
+  #onListed(message: ListedMessage): void {
+    const { entries, wants, last } = message;
     const stage = this.#stage!;
     const { keyspace } = stage;
     stage.page = last === undefined ? undefined : this.#restOf(stage.page!, keyspace, last);
@@ -317,7 +320,7 @@ export class RepairPass {
         if (key.ok) stage.toSend.push(key.value);
       }
     }
-    this.#take(stage, entries);
+    this.#take(stage, message);
   }
 
   /**
@@ -345,14 +348,14 @@ export class RepairPass {
   }
 
   /** Stores versions from the peer, and continues the pass without waiting for the disk. */
-  #take(stage: Stage, entries: readonly Entry[]): void {
+  #take(stage: Stage, message: ListedMessage | GivenMessage): void {
     const { core } = this.#repair;
     this.#storingCount++;
-    this.#options.onMoved(entries.length);
+    this.#options.onMoved(message.entries.length);
     this.#repair.store(
       stage.keyspace,
       this.peer,
-      entries,
+      message,
       ({ isWhole, richer, refusedCount, changedCount }) => {
         this.#storingCount--;
         this.#received += changedCount;
@@ -380,13 +383,13 @@ export class RepairPass {
     this.#options.onMoved(entries.length);
     this.#repair.core.counters.add("anti_entropy_keys_sent", entries.length);
     if (entries.length === 0) return this.#advance();
-    const epoch = this.#agreement?.epoch;
-    this.#ask({ type: "give", round: 0, keyspace: keyspace.name, entries, epoch });
+    const floor = this.#repair.floorOf(keyspace);
+    this.#ask({ type: "give", round: 0, keyspace: keyspace.name, entries, epoch: this.#epoch, floor });
   }
 
-  #onGiven({ entries, more }: GivenMessage): void {
-    if (more === true) this.#isRepaired = false;
-    this.#take(this.#stage!, entries);
+  #onGiven(message: GivenMessage): void {
+    if (message.more === true) this.#isRepaired = false;
+    this.#take(this.#stage!, message);
   }
 
   #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {

@@ -10,12 +10,12 @@ import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import { REPAIR_REQUESTS_MAX } from "../../protocol/limits.ts";
 import type { PeerStatus } from "../../protocol/reply.ts";
-import type { Completeness } from "../sessions/completeness.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
+import type { Positions } from "../feed/positions.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import type { AntiEntropyMessage } from "../messages/copies.ts";
 import { RepairAnswers } from "./answers.ts";
@@ -51,7 +51,7 @@ export class Repairs {
   /** The running pass that this replica has started, either on schedule or for a client. */
   #pass: RepairPass | undefined;
   readonly #filling: Filling;
-  readonly #complete: Pick<Completeness, "ownUntil">;
+  readonly #positions: Pick<Positions, "ownUntil">;
   readonly #onAgreed: (peer: ReplicaId, until: Stamp) => void;
   readonly #isAwaited: (peer: ReplicaId) => boolean;
   /** The unanswered `repair` requests of clients, in processing order. */
@@ -68,7 +68,7 @@ export class Repairs {
     readonly filling: Filling;
     /** Called after the clock has observed the stamps of a peer. */
     readonly onObserved: () => void;
-    readonly complete: Pick<Completeness, "ownUntil">;
+    readonly positions: Pick<Positions, "ownUntil">;
     /**
      * Called when a pass over all compared keyspaces has made the copies of this replica and the peer equal.
      * `until` is the value of `ownUntil` when the pass began.
@@ -77,7 +77,7 @@ export class Repairs {
     /** Whether the hints for a peer are waiting for a pass with that peer. */
     readonly isAwaited: (peer: ReplicaId) => boolean;
   }) {
-    this.#complete = options.complete;
+    this.#positions = options.positions;
     this.#onAgreed = options.onAgreed;
     this.#isAwaited = options.isAwaited;
     this.#filling = options.filling;
@@ -145,6 +145,9 @@ export class Repairs {
     switch (message.type) {
       case "passed":
         this.#schedule.release(from);
+        if (message.view !== undefined) {
+          this.#core.floors.onCompared(from, { view: message.view, until: message.until ?? 0 });
+        }
         return this.#schedule.onPassed(from, {
           differing: message.differing,
           isAgreed: message.agreed,
@@ -274,7 +277,7 @@ export class Repairs {
     // capacity for client requests.
     const isMoving = isFilling && options.keyspaces.some((keyspace) => keyspace.gainsKeys(this.#core.selfId));
     const pace = isMoving ? new HalfPace() : undefined;
-    const until = this.#complete.ownUntil;
+    const until = this.#positions.ownUntil;
     this.#pass = new RepairPass({
       ...options,
       repair: this.#repair,
@@ -309,9 +312,6 @@ export class Repairs {
     if (!isDryRun) this.#filling.onPassEnded(peer, keyspaces, result.end, result.received);
     this.#filling.copied.save();
     if (!isComplete(options)) return;
-    if (result.end === "agreed" && result.agreement !== undefined) {
-      this.#core.collecting.onAgreed(peer, result.agreement);
-    }
     const isUrgent = result.end === "failed" && this.#isFilledBy(peer);
     this.#schedule.onEnded(peer, isUrgent ? { ...result, end: "busy" } : result, this.#nowMs);
   }

@@ -1,18 +1,16 @@
-/**
- * Tombstone collection in one keyspace: lists the pairs of replicas to compare, and removes tombstones.
- * @module
- */
+/** Tombstone collection in one keyspace: the replicas that take part, and the removal itself. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { collectsTombstones } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import type { KeyspaceLeaves } from "../merkle/leaves.ts";
+import type { FloorSpace } from "../feed/floors.ts";
+import type { KeyspaceLeaves, Leaves } from "../merkle/leaves.ts";
 import { encodeCollect } from "./collect_record.ts";
-import type { ComparedSpace } from "./proof.ts";
 
 /** The size above which a batch of removals ends. */
 const BATCH_BYTES_MAX = 16 * 1024;
@@ -21,15 +19,12 @@ const BATCH_BYTES_MAX = 16 * 1024;
 const WRITE_BYTES = 32;
 
 /** The tombstones of one keyspace on one replica. */
-export class CollectedSpace implements ComparedSpace {
+export class CollectedSpace implements FloorSpace {
   readonly keyspace: Keyspace;
-  readonly pairs: ComparedSpace["pairs"];
-  /** Whether this replica stores a part of the keyspace. */
   readonly isHeld: boolean;
   /** The other replicas that store a part of the keyspace. */
   readonly holders: readonly ReplicaId[];
-  /** The greatest stamp up to which all replicas have all writes, as proved since startup. */
-  proven: Stamp = 0;
+  readonly sharers: readonly ReplicaId[];
   /** The number of keys from which tombstones were removed since startup. */
   collectedCount = 0;
   readonly #leaves: KeyspaceLeaves;
@@ -49,9 +44,7 @@ export class CollectedSpace implements ComparedSpace {
     this.#foreignCells = keyspace.foreignCellsOf(selfId);
     this.isHeld = keyspace.isHeldBy(selfId);
     this.holders = members.filter((id) => id !== selfId && keyspace.isHeldBy(id));
-    this.pairs = members.flatMap((a, index) =>
-      members.slice(index + 1).filter((b) => keyspace.isSharedBy(a, b)).map((b) => [a, b] as const)
-    );
+    this.sharers = this.holders.filter((id) => keyspace.isSharedBy(selfId, id));
   }
 
   get name(): string {
@@ -101,6 +94,20 @@ export class CollectedSpace implements ComparedSpace {
       onRemoved(count);
     });
   }
+}
+
+/** The keyspaces that collect tombstones. */
+export function collectedSpacesOf(
+  keyspaces: Iterable<Keyspace>,
+  { config, id: selfId, leaves }: {
+    readonly config: ClusterConfig;
+    readonly id: ReplicaId;
+    readonly leaves: Leaves;
+  },
+): readonly CollectedSpace[] {
+  const members = config.members.map(({ id }) => id);
+  return [...keyspaces].filter((keyspace) => collectsTombstones(keyspace.config))
+    .map((keyspace) => new CollectedSpace({ keyspace, leaves: leaves.of(keyspace.name), members, selfId }));
 }
 
 /** A hash that identifies the members, and each keyspace's placement and anti-entropy setting. */

@@ -13,6 +13,7 @@ import type {
   ListMessage,
 } from "../../replica/messages/copies.ts";
 import { isStamp } from "../../versions/stamp.ts";
+import { isView } from "./collection.ts";
 import { parseEntries } from "./entry.ts";
 import {
   type Fields,
@@ -30,6 +31,8 @@ const HASHES = /^(?:[A-Za-z0-9_-]{11})*$/;
 
 /** Parses an anti-entropy message; undefined if the message is malformed. */
 export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessage | undefined {
+  const { floor } = input;
+  if (!isOptional(floor, isStamp)) return undefined;
   switch (input.type) {
     case "compare":
       return parseCompare(round, input);
@@ -42,26 +45,27 @@ export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessa
       return present({ type: "compared", round, differ, lacking, epoch, promise });
     }
     case "list":
-      return parseList(round, input);
+      return parseList(round, floor, input);
     case "listed":
-      return parseListed(round, input);
+      return parseListed(round, floor, input);
     case "give": {
       const { keyspace, epoch } = input;
       const entries = parseEntries(input.entries, REPAIR_KEYS_MAX);
       if (!isName(keyspace) || entries === undefined) return undefined;
       if (entries.some(({ versions }) => versions.length === 0)) return undefined;
       if (!isOptional(epoch, isEpoch)) return undefined;
-      return present({ type: "give", round, keyspace, entries, epoch });
+      return present({ type: "give", round, keyspace, entries, epoch, floor });
     }
     case "given": {
       const entries = parseEntries(input.entries, REPAIR_KEYS_MAX);
       if (entries === undefined || !isOptional(input.more, isBoolean)) return undefined;
-      return present({ type: "given", round, entries, more: flag(input.more) });
+      return present({ type: "given", round, entries, more: flag(input.more), floor });
     }
     case "passed": {
-      const { differing, agreed, took_ms } = input;
+      const { differing, agreed, took_ms, view, until } = input;
       if (!isCount(differing) || typeof agreed !== "boolean" || !isCount(took_ms)) return undefined;
-      return { type: "passed", round, differing, agreed, took_ms };
+      if (!isOptional(view, isView) || !isOptional(until, isStamp)) return undefined;
+      return present({ type: "passed", round, differing, agreed, took_ms, view, until });
     }
     default:
       return undefined;
@@ -77,7 +81,7 @@ function parseCompare(round: number, input: Fields): CompareMessage | undefined 
   return { type: "compare", round, keyspace, width, parts, ranges, hashes };
 }
 
-function parseList(round: number, input: Fields): ListMessage | undefined {
+function parseList(round: number, floor: number | undefined, input: Fields): ListMessage | undefined {
   const { keyspace, spans, after, until, digests, dry_run } = input;
   if (!isName(keyspace) || !isCountList(spans, 2 * REPAIR_SPANS_MAX) || spans.length % 2 !== 0) {
     return undefined;
@@ -87,16 +91,26 @@ function parseList(round: number, input: Fields): ListMessage | undefined {
   if (!Array.isArray(digests) || digests.length > REPAIR_KEYS_MAX || !digests.every(isDigestEntry)) {
     return undefined;
   }
-  return present({ type: "list", round, keyspace, spans, after, until, digests, dry_run: flag(dry_run) });
+  return present({
+    type: "list",
+    round,
+    keyspace,
+    spans,
+    after,
+    until,
+    digests,
+    dry_run: flag(dry_run),
+    floor,
+  });
 }
 
-function parseListed(round: number, input: Fields): ListedMessage | undefined {
+function parseListed(round: number, floor: number | undefined, input: Fields): ListedMessage | undefined {
   const { wants, last, epoch } = input;
   const entries = parseEntries(input.entries, REPAIR_KEYS_MAX);
   if (entries === undefined || !Array.isArray(wants) || wants.length > REPAIR_KEYS_MAX) return undefined;
   if (!wants.every(isWireKey) || !isOptional(last, isWireKey)) return undefined;
   if (!isOptional(epoch, isEpoch)) return undefined;
-  return present({ type: "listed", round, entries, wants, epoch, last });
+  return present({ type: "listed", round, entries, wants, epoch, last, floor });
 }
 
 function isDigestEntry(value: unknown): value is [WireKey, number, string] {

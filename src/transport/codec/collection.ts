@@ -1,42 +1,39 @@
-/** Parses a member's report on tombstone collection from untrusted JSON. Wire format: only append. @module */
-import type { CollectionAccount } from "../../membership/messages.ts";
+/** Parses a member's report on its floors from untrusted JSON. Wire format: only append. @module */
+import type { FloorReport } from "../../membership/messages.ts";
 import { isStamp } from "../../versions/stamp.ts";
-import { flag, isBoolean, isCount, isEpoch, isFields, isName, isOptional, present } from "./fields.ts";
+import { flag, isBoolean, isFields, isName, isOptional, present } from "./fields.ts";
 
-/** Maximum number of keyspaces or members in one report. No configuration has that many. */
+/** Maximum number of keyspaces in one report. No configuration has that many. */
 const NAMES_MAX = 1024;
 
-const LAYOUT = /^[0-9a-f]{16}$/;
+const VIEW = /^[0-9a-f]{16}$/;
 
 /** Parses a report; undefined if the report is malformed. */
-export function parseCollection(input: unknown): CollectionAccount | undefined {
+export function parseCollection(input: unknown): FloorReport | undefined {
   if (!isFields(input)) return undefined;
-  const { layout, promise, floors, foreign, wants, agreed } = input;
-  if (typeof layout !== "string" || !LAYOUT.test(layout) || !isPromise(promise)) return undefined;
-  if (floors !== undefined && !isRecordOf(floors, isPromise)) return undefined;
+  const { layout, promise, floors, own, doubt, foreign, wants } = input;
+  if (!isView(layout) || !isFloor(promise) || !isOptional(doubt, isFloor)) return undefined;
+  if (!isOptional(floors, isFloors) || !isOptional(own, isFloors)) return undefined;
   if (!isOptional(foreign, isForeign) || !isOptional(wants, isBoolean)) return undefined;
-  if (agreed !== undefined && !isRecordOf(agreed, isAgreement)) return undefined;
-  return present({ layout, promise, floors, foreign, wants: flag(wants), agreed });
+  return present({ layout, promise, floors, own, doubt, foreign, wants: flag(wants) });
 }
 
-/** Whether `value` is a stamp, or 0 for a member that has promised no stamp. */
-function isPromise(value: unknown): value is number {
-  return isCount(value) && (value === 0 || isStamp(value));
+/** Whether `value` identifies a view. */
+export function isView(value: unknown): value is string {
+  return typeof value === "string" && VIEW.test(value);
 }
 
-function isAgreement(value: unknown): value is readonly [string, number] {
-  return Array.isArray(value) && value.length === 2 && isEpoch(value[0]) && isPromise(value[1]);
+/** Whether `value` is a stamp or 0. */
+function isFloor(value: unknown): value is number {
+  return value === 0 || isStamp(value);
 }
 
 function isForeign(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.length <= NAMES_MAX && value.every(isName);
 }
 
-function isRecordOf<T>(
-  value: unknown,
-  isItem: (item: unknown) => item is T,
-): value is Readonly<Record<string, T>> {
+function isFloors(value: unknown): value is Readonly<Record<string, number>> {
   if (!isFields(value)) return false;
   const entries = Object.entries(value);
-  return entries.length <= NAMES_MAX && entries.every(([name, item]) => isName(name) && isItem(item));
+  return entries.length <= NAMES_MAX && entries.every(([name, floor]) => isName(name) && isFloor(floor));
 }

@@ -20,14 +20,24 @@ import type {
 import { isStamp } from "../../versions/stamp.ts";
 import { isOrigin, type Origin } from "../../versions/version.ts";
 import { parseVersions } from "./entry.ts";
-import { type Fields, flag, isCount, isFields, isName, isOptional, isWireKey, present } from "./fields.ts";
+import {
+  type Fields,
+  flag,
+  isCount,
+  isEpoch,
+  isFields,
+  isName,
+  isOptional,
+  isWireKey,
+  present,
+} from "./fields.ts";
 
 /** Encodes a write. */
-export function encodeWrite({ type, round, cause, entries, after }: WriteMessage): string {
+export function encodeWrite({ type, round, cause, entries, after, epoch }: WriteMessage): string {
   const { origin } = entries[0]!.versions[0]!;
   const encoded: unknown[] = [];
   for (let i = 0; i < entries.length; i++) encoded.push(shortForm(entries[i]!, origin));
-  return JSON.stringify({ type, round, cause, origin, after, entries: encoded });
+  return JSON.stringify({ type, round, cause, origin, after, epoch, entries: encoded });
 }
 
 function shortForm({ keyspace, key, versions }: NamedEntry, origin: Origin): readonly unknown[] {
@@ -41,17 +51,19 @@ function shortForm({ keyspace, key, versions }: NamedEntry, origin: Origin): rea
 
 /** Parses a write from untrusted JSON; undefined if the JSON is malformed. */
 export function parseWrite(round: number, input: Fields): WriteMessage | undefined {
-  const { cause, origin, entries, after } = input;
+  const { cause, origin, entries, after, epoch } = input;
   if (cause !== "put" && cause !== "repair" && cause !== "hint") return undefined;
   if (!isOrigin(origin) || !Array.isArray(entries) || !isOptional(after, isCount)) return undefined;
-  if (entries.length === 0 || entries.length > WRITE_ENTRIES_MAX) return undefined;
+  if (entries.length === 0 || entries.length > WRITE_ENTRIES_MAX || !isOptional(epoch, isEpoch)) {
+    return undefined;
+  }
   const parsed: NamedEntry[] = [];
   for (let i = 0; i < entries.length; i++) {
     const entry = parseNamedEntry(entries[i], origin);
     if (entry === undefined) return undefined;
     parsed.push(entry);
   }
-  return present({ type: "write", round, cause, entries: parsed, after });
+  return present({ type: "write", round, cause, entries: parsed, after, epoch });
 }
 
 function parseNamedEntry(input: unknown, origin: Origin): NamedEntry | undefined {

@@ -6,16 +6,16 @@ import { type ByteString, encodeText, utf8ByteString } from "../../../src/base/b
 import { widthOf } from "../../../src/cli/text/table.ts";
 import {
   dataKey,
+  feedLogKey,
   groupKey,
   hintKey,
   KEYS_KEY,
   memberKey,
-  owedKey,
   tombstoneKey,
 } from "../../../src/placement/store_keys.ts";
 import type { StoreWrite } from "../../../src/ports.ts";
-import { encodeHint } from "../../../src/replica/hints/hint_record.ts";
-import { encodeOwed } from "../../../src/replica/hints/owed_record.ts";
+import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
+import { encodeLogged } from "../../../src/replica/feed/log_record.ts";
 import { mergeOf } from "../../../src/replica/merge.ts";
 import { encodeLogRecord } from "../../../src/replica/strong/state/log_record.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
@@ -50,8 +50,8 @@ const FIRST: readonly StoreWrite[] = [
   { key: dataKey("items", key("ä")), value: record("from r1") },
   { key: hintKey("r3", "items", key("ä")), value: encodeHint({ stamp: STAMP, sinceMs: 5 }) },
   {
-    key: owedKey(STAMP),
-    value: encodeOwed({ writes: [{ keyspace: "items", key: key("ä") }], targets: ["r2", "r3"] }),
+    key: feedLogKey(STAMP),
+    value: encodeLogged({ writes: [{ keyspace: "items", key: key("ä") }], targets: ["r2", "r3"] }),
   },
   { key: memberKey("r2"), value: encodeText('["bb"]') },
   {
@@ -74,7 +74,7 @@ const SECOND: readonly StoreWrite[] = [
     key: hintKey("r3", "main", "\x07" as ByteString),
     value: encodeHint({ stamp: STAMP, sinceMs: 5, record: record(undefined) }),
   },
-  { key: owedKey(STAMP), value: new Uint8Array() },
+  { key: feedLogKey(STAMP), value: new Uint8Array() },
 ];
 
 /** Lines without the time, which depends on the time zone. */

@@ -113,6 +113,7 @@ Deno.test("The trace of a put shows refusals, dead replicas and the deadline, wh
     "50 failed [r1] timeout",
     "500 deadline [r4]",
     "500 owed [r2 r3 r4]",
+    "500 hint_kept [r2 r3 r4]",
   ]);
 });
 

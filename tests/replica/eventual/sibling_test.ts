@@ -167,8 +167,7 @@ Deno.test("A write that a slow disk stores after the deadline has an unknown out
   stage.disk.sync();
   assertEquals(shipped(stage), [["late"]]);
   stage.tick(100);
-  assertEquals(stage.disk.keys("h").length, 2, "no replica has acknowledged, so both get hints");
-  assertEquals(stage.disk.keys("o"), []);
+  assertEquals(stage.hints(), [1, 1], "no replica has acknowledged, so both get hints");
 });
 
 Deno.test("H15: a write that the local disk has no room for is refused with a definite failure and not sent", () => {

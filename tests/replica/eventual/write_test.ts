@@ -106,7 +106,7 @@ Deno.test("H15: a refusal before the write is sent is definite, and nothing is s
     stage.takeAll();
     const id = ask();
     assertEquals(stage.takeSent("write"), []);
-    assertEquals(stage.disk.keys("d").concat(stage.disk.keys("o"), stage.disk.keys("h")), []);
+    assertEquals(stage.disk.keys("d").concat(stage.disk.keys("o")), []);
     return stage.outcome(id);
   };
   const whole = ReplicaStage.whole();
@@ -183,7 +183,7 @@ Deno.test("H15: if a peer has no room, the write has an unknown outcome, and the
   stage.deliver("r3", { type: "refused", round, code: "disk_full", message: "the disk of r3 is full" });
   assertEquals(stage.outcome(put), "timeout indefinite acked=r1,r2");
   assertStringIncludes(stage.failure(put).message, "r3 refused: the disk of r3 is full");
-  assertEquals(stage.disk.keys("h").length, 1, "there is a hint for r3");
+  assertEquals(stage.hints(), [0, 1], "there is a hint for r3");
 });
 
 Deno.test("H15: if the coordinator's disk is full after the write was sent, the outcome is unknown", () => {

@@ -1,8 +1,4 @@
-/**
- * Tests of tombstone collection on real replicas: `src/replica/tombstones/collecting.ts`, `promises.ts`
- * (H14).
- * @module
- */
+/** Tests of tombstone collection on real replicas: `src/replica/tombstones/collecting.ts` (H14). @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Message } from "../../../src/replica/core/envelope.ts";
 import { type Stamp, stampOf } from "../../../src/versions/stamp.ts";
@@ -86,7 +82,7 @@ Deno.test("H14: a tombstone that all replicas have is removed from all of them a
   assertEquals(cluster.values(7), ["r1=new", "r2=new", "r3=new"]);
 });
 
-Deno.test("H14: a cluster without tombstones stores no promises", () => {
+Deno.test("H14: a cluster without tombstones stores no floors", () => {
   const cluster = three();
   cluster.stage("r1").put(7, "x", "ALL");
   cluster.tick(3000);
@@ -158,7 +154,7 @@ Deno.test("H14: an old hint does not bring back a deleted value, and is removed 
   assertEquals(cluster.values(7), NONE);
 });
 
-Deno.test("H14: a hint that is too old for its target waits, and is removed once all replicas provably have the write", () => {
+Deno.test("H14: hints are removed once anti-entropy has delivered their writes", () => {
   const cluster = three({ settings: { hints_per_second: 1 } });
   cluster.stage("r1").put(1, "a", "ALL");
   cluster.stage("r1").delete(1, "ALL");
@@ -188,6 +184,10 @@ function readBefore(reader: string): { cluster: StagedCluster; late: Message } {
   const cluster = three({ main: { hinted_handoff: false }, settings: { request_timeout_ms: 100_000 } });
   cluster.isCarried = ({ to, message }) => to !== "r3" || message.type !== "write";
   cluster.stage("r1").put(7, "dead", "TWO");
+  cluster.carry();
+  // Ends the wait for r3.
+  cluster.stage("r1").lose("r3");
+  cluster.stage("r1").linkUp("r3");
   cluster.carry();
   const late: Message[] = [];
   cluster.isCarried = ({ from, message }) => {
@@ -249,7 +249,7 @@ Deno.test("H14: a wiped replica refuses old writes, is filled, and brings back n
   cluster.carry();
   cluster.crash("r3");
   cluster.tick(2000);
-  // Before the first heartbeat it knows no promises.
+  // Before the first heartbeat it knows no floors.
   const bare = new ReplicaStage({ memberCount: 3, id: "r3", epoch: "e9" });
   bare.tick();
   assertEquals(answersTo(bare, writeOf("put", put)), ["refused unavailable"]);
@@ -258,9 +258,8 @@ Deno.test("H14: a wiped replica refuses old writes, is filled, and brings back n
   cluster.tick(5000);
   const r3 = cluster.stage("r3");
   assert(!r3.status().recovering);
-  for (const cause of ["put", "hint", "repair"] as const) {
-    assertEquals(answersTo(r3, writeOf(cause, put)), ["refused clock_skew"]);
-  }
+  const answers = (["put", "hint", "repair"] as const).flatMap((cause) => answersTo(r3, writeOf(cause, put)));
+  assertEquals(answers, ["refused clock_skew", "written", "written"]);
   assertEquals(cluster.values(7), NONE);
   assertEquals(r3.values(8), ["kept"]);
   // And again, with its new directory.
@@ -269,7 +268,7 @@ Deno.test("H14: a wiped replica refuses old writes, is filled, and brings back n
   assertEquals(cluster.values(8), NONE);
 });
 
-Deno.test("H14: a wiped replica still refuses old writes after a restart, because it has adopted a promise", () => {
+Deno.test("H14: a wiped replica still refuses old writes after a restart, because it has adopted the floors", () => {
   const { cluster, put } = forgotten();
   cluster.crash("r3");
   cluster.start("r3", { epoch: "e9" });
@@ -281,7 +280,7 @@ Deno.test("H14: a wiped replica still refuses old writes after a restart, becaus
   assertEquals(answersTo(r3, writeOf("put", put)), ["refused clock_skew"]);
 });
 
-Deno.test("H14: a promise is on disk before it is reported, and is valid after a restart", () => {
+Deno.test("H14: the lowest position is on disk before it is reported, and is valid after a restart", () => {
   const cluster = three();
   putAndDelete(cluster);
   cluster.tick(2000);
@@ -295,7 +294,7 @@ Deno.test("H14: a promise is on disk before it is reported, and is valid after a
   r2.disk.isHeld = true;
   cluster.tick(6000);
   const before = Math.max(...told);
-  assertEquals(new Set(told.filter((promise) => promise > 0)).size, 1, "only promises on disk are reported");
+  assertEquals(new Set(told.filter((promise) => promise > 0)).size, 1, "only positions on disk are reported");
   r2.disk.isHeld = false;
   r2.disk.sync();
   cluster.tick(2000);
@@ -308,7 +307,7 @@ Deno.test("H14: a promise is on disk before it is reported, and is valid after a
   assertEquals(answersTo(r2, writeOf("put", { ...old, stamp: after + 1 }, 79)), ["written"]);
 });
 
-Deno.test("H14: a replica never gives a stamp below its promise, whatever happens to its clock", () => {
+Deno.test("H14: a replica never gives a stamp below its lowest position, whatever happens to its clock", () => {
   const cluster = three();
   putAndDelete(cluster);
   cluster.tick(LONG_MS);
@@ -326,7 +325,7 @@ Deno.test("H14: a replica never gives a stamp below its promise, whatever happen
   assertEquals(cluster.values(9), ["r1=y", "r2=y", "r3=y"]);
 });
 
-Deno.test("H14: promises follow the slowest clock, and its writes are accepted", () => {
+Deno.test("H14: floors follow the slowest clock, and its writes are accepted", () => {
   const cluster = three({ settings: { clock_skew_max_ms: 60_000 } });
   cluster.stage("r3").skewMs = -20_000;
   cluster.tick(1000);
@@ -353,7 +352,7 @@ Deno.test("H14: a write that only its coordinator has holds the floor back until
   assertEquals(cluster.values(7), NONE);
 });
 
-Deno.test("H14: old writes of a coordinator without copies are refused by replicas that have promised", () => {
+Deno.test("H14: a member without copies can write a key whose tombstone was removed", () => {
   const cluster = new StagedCluster({ memberCount: 4, main: { replication: 3, hinted_handoff: true } });
   cluster.stage("r1").put(7, "dead", "ALL");
   cluster.stage("r1").delete(7, "ALL");
@@ -405,7 +404,7 @@ Deno.test("H14: a directory that missed a collection does not count and is not c
   assertEquals(stage.takeSent("compare"), []);
 });
 
-Deno.test("H14: after a collection a replica refuses passes from a directory with a smaller promise", () => {
+Deno.test("H14: after a collection a replica refuses passes from a directory with a lower position", () => {
   const { cluster } = forgotten();
   const r2 = cluster.stage("r2");
   const asks = (): string[] => answersTo(r2, { type: "fill", round: 5, keyspace: "main" });
@@ -459,7 +458,7 @@ Deno.test("H14: if a pass brings old and new versions, only the new ones are sto
   assertEquals([r2.values(7), r2.values(8)], [["fresh"], []]);
 });
 
-Deno.test("H14: a full disk loses no promise, and no tombstone too early", () => {
+Deno.test("H14: a full disk loses no floor, and no tombstone too early", () => {
   const cluster = three();
   putAndDelete(cluster);
   cluster.stage("r2").disk.roomBytes = 0;

@@ -55,7 +55,8 @@ const message: fc.Arbitrary<Message> = fc.oneof(
       floors: fc.dictionary(fc.constantFrom("main", "items"), stamp),
       foreign: fc.array(keyspace, { maxLength: 2 }),
       wants: fc.constant(true as const),
-      agreed: fc.dictionary(fc.constantFrom("r2", "r3"), fc.tuple(epoch, stamp)),
+      own: fc.dictionary(fc.constantFrom("main", "items"), stamp),
+      doubt: stamp,
     }, { requiredKeys: ["layout", "promise"] }),
     lives: fc.nat(3).map((age) => ({ ids: ["r2", "r3"], counts: [age, 1], ages: [0, age] })),
     unreached: fc.array(fc.constantFrom("r2", "r3"), { maxLength: 2 }),
@@ -63,6 +64,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }, { requiredKeys: ["type", "epoch", "known_epochs", "wall_ms", "recovering"] }),
   fc.record({
     type: fc.constant("write" as const),
+    epoch,
     round,
     cause: fc.constantFrom("put" as const, "repair" as const, "hint" as const),
     entries: fc.array(
@@ -145,6 +147,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }, { requiredKeys: ["type", "round", "differ", "lacking"] }),
   fc.record({
     type: fc.constant("list" as const),
+    floor: stamp,
     round,
     keyspace,
     spans: fc.array(fc.nat(), { maxLength: 4 }).filter(({ length }) => length % 2 === 0),
@@ -155,6 +158,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }, { requiredKeys: ["type", "round", "keyspace", "spans", "digests"] }),
   fc.record({
     type: fc.constant("listed" as const),
+    floor: stamp,
     round,
     entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
     wants: fc.array(key, { maxLength: 3 }),
@@ -163,6 +167,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   }, { requiredKeys: ["type", "round", "entries", "wants"] }),
   fc.record({
     type: fc.constant("give" as const),
+    floor: stamp,
     round,
     keyspace,
     entries: fc.array(fc.record({ key, versions: fc.array(version, { minLength: 1, maxLength: 3 }) }), {
@@ -175,6 +180,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     round,
     entries: fc.array(fc.record({ key, versions }), { maxLength: 3 }),
     more: fc.constant(true as const),
+    floor: stamp,
   }, { requiredKeys: ["type", "round", "entries"] }),
   fc.record({
     type: fc.constant("passed" as const),
@@ -182,7 +188,9 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     differing: fc.nat(),
     agreed: fc.boolean(),
     took_ms: fc.nat(),
-  }),
+    view: fc.stringMatching(/^[0-9a-f]{16}$/),
+    until: stamp,
+  }, { requiredKeys: ["type", "round", "differing", "agreed", "took_ms"] }),
 );
 
 Deno.test("Messages are parsed as they were encoded, and share no object with the originals", () => {
@@ -440,47 +448,6 @@ Deno.test("Limits on versions, entries and epochs apply", () => {
     }),
     undefined,
   );
-});
-
-Deno.test("Limits on anti-entropy messages apply, and hashes, spans and digests must be complete", () => {
-  const compare = {
-    type: "compare",
-    round: 1,
-    keyspace: "main",
-    width: 16,
-    parts: 16,
-    ranges: [],
-    hashes: "",
-  };
-  const list = { type: "list", round: 1, keyspace: "main", spans: [], digests: [] };
-  const listed = { type: "listed", round: 1, entries: [], wants: [] };
-  const versions = [{ stamp: 1, origin: "r1.a" }];
-  const digest = [1, 2, "AAAAAAAAAAA"];
-  assert(
-    parseMessage({ ...compare, ranges: Array(256).fill(1), hashes: "A".repeat(11 * 4096) }) !== undefined,
-  );
-  assert(
-    parseMessage({ ...list, spans: Array(1024).fill(1), digests: Array(1024).fill(digest) }) !== undefined,
-  );
-  for (
-    const wrong of [
-      { ...compare, ranges: Array(257).fill(1) },
-      { ...compare, hashes: "A".repeat(11 * 4097) },
-      { ...compare, hashes: "A".repeat(12) },
-      { ...compare, hashes: "AAAAAAAAAA!" },
-      { type: "compared", round: 1, differ: Array(4097).fill(1), lacking: [] },
-      { ...list, spans: [1] },
-      { ...list, spans: Array(1026).fill(1) },
-      { ...list, digests: Array(1025).fill(digest) },
-      { ...list, digests: [[1, 2]] },
-      { ...list, digests: [[1, 2, "AAAAAAAAAA"]] },
-      { ...list, digests: [[1, 0, "AAAAAAAAAAA"]] },
-      { ...list, digests: [[null, 2, "AAAAAAAAAAA"]] },
-      { ...listed, wants: Array(1025).fill(1) },
-      { ...listed, entries: Array(1025).fill({ key: 1, versions }) },
-      { type: "give", round: 1, keyspace: "main", entries: [{ key: 1, versions: [] }] },
-    ]
-  ) assertEquals(parseMessage(wrong), undefined, JSON.stringify(wrong).slice(0, 100));
 });
 
 Deno.test("Messages of unknown types are skipped, and the others of the line are parsed", () => {

@@ -1,6 +1,12 @@
 /** Reads the entries of a stopped replica in the order of their keys. @module */
 import { type ByteString, decodeText } from "../../../base/bytes.ts";
-import { dataRange, groupRange, HINT_RANGE, KEYS_KEY, OWED_RANGE } from "../../../placement/store_keys.ts";
+import {
+  dataRange,
+  FEED_LOG_RANGE,
+  groupRange,
+  HINT_RANGE,
+  KEYS_KEY,
+} from "../../../placement/store_keys.ts";
 import type { KeyRange } from "../../../ports.ts";
 import { mergeOf } from "../../../replica/merge.ts";
 import { CorruptionError } from "../../../storage/corruption.ts";
@@ -66,7 +72,7 @@ export async function* readEntries(
   // from the keys of the keyspace.
   const ranges = keyspace === undefined
     ? [EVERYTHING]
-    : [dataRange(keyspace), HINT_RANGE, OWED_RANGE, groupRange(keyspace, "")];
+    : [dataRange(keyspace), HINT_RANGE, FEED_LOG_RANGE, groupRange(keyspace, "")];
   try {
     for (const range of ranges) {
       yield* viewsOf(new CurrentCursor(store.from(range.begin)), range, { kinds, keyspace, nowMs });

@@ -11,8 +11,8 @@ import {
 } from "../../../placement/store_keys.ts";
 import type { WireKey } from "../../../protocol/request.ts";
 import { versionName } from "../../../protocol/version_name.ts";
-import { decodeHint } from "../../../replica/hints/hint_record.ts";
-import { decodeOwed } from "../../../replica/hints/owed_record.ts";
+import { decodeHint } from "../../../replica/feed/old_hint.ts";
+import { decodeLogged } from "../../../replica/feed/log_record.ts";
 import type { Command } from "../../../replica/messages/command.ts";
 import { decodeLogRecord } from "../../../replica/strong/state/log_record.ts";
 import { DELETED } from "../../../storage/deleted.ts";
@@ -140,7 +140,7 @@ function decodeEntry(storeKey: ByteString, value: Uint8Array, kinds: Kinds, nowM
       return { ...key, fields: { ...key.fields, kept_wall_ms: sinceMs, ...fields }, texts };
     }
     case "owed": {
-      const { writes, targets, record } = decodeOwed(value);
+      const { writes, targets, record } = decodeLogged(value);
       const [first, ...others] = writes.map((write) => ({
         keyspace: write.keyspace,
         key: wireKey(write.key, kinds[write.keyspace]),

@@ -1,7 +1,7 @@
-/** Tests of `src/replica/sessions/spans.ts` (H12). @module */
+/** Tests of `src/replica/feed/spans.ts` (H12). @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
-import { Spans } from "../../../src/replica/sessions/spans.ts";
+import { Spans } from "../../../src/replica/feed/spans.ts";
 
 const ORIGIN = "r1.e1";
 

@@ -1,9 +1,9 @@
 /**
- * Tests of promises on real replicas: `src/replica/tombstones/promises.ts`, `collecting.ts` (H14).
+ * Tests of stored floors and late versions on real replicas: `src/replica/feed/kept_floors.ts` (H14).
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
-import type { CollectionAccount } from "../../../src/membership/messages.ts";
+import type { FloorReport } from "../../../src/membership/messages.ts";
 import type { Message } from "../../../src/replica/core/envelope.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
@@ -26,7 +26,7 @@ function heartbeat(
   from: string,
   { known = ["e1"], collection, recovering = false }: {
     readonly known?: readonly string[];
-    readonly collection?: CollectionAccount;
+    readonly collection?: FloorReport;
     readonly recovering?: boolean;
   },
 ): Message {
@@ -40,7 +40,7 @@ function heartbeat(
   };
 }
 
-function promised(promise: number): CollectionAccount {
+function reportOf(promise: number): FloorReport {
   return { layout: "0123456789abcdef", promise };
 }
 
@@ -53,7 +53,7 @@ function answersTo(stage: ReplicaStage, message: Message): string[] {
 }
 
 /** The last report of a replica. */
-function toldBy(stage: ReplicaStage, to = "r2"): CollectionAccount | undefined {
+function toldBy(stage: ReplicaStage, to = "r2"): FloorReport | undefined {
   stage.takeAll();
   stage.deliver(to, { ...heartbeat(to, {}), type: "heartbeat" } as Message);
   return stage.takeSent("heartbeat_ack")[0]!.message.collection;
@@ -70,46 +70,46 @@ function collected(main: StageOptions["main"] = {}): ReplicaStage {
   return r2;
 }
 
-Deno.test("H14: a new directory accepts no writes until it knows the promises of all others", () => {
+Deno.test("H14: a new directory accepts no writes until it knows the floors of all others", () => {
   const stage = new ReplicaStage({ memberCount: 3 });
   stage.tick();
   stage.linkUp("r2");
   stage.linkUp("r3");
   // r2 does not know this directory yet, so its report may have been for the earlier one.
-  stage.deliver("r2", heartbeat("r2", { known: ["e0"], collection: promised(5) }));
-  stage.deliver("r3", heartbeat("r3", { known: ["e0", "e1"], collection: promised(stampOf(STAGE_WALL_MS)) }));
+  stage.deliver("r2", heartbeat("r2", { known: ["e0"], collection: reportOf(5) }));
+  stage.deliver("r3", heartbeat("r3", { known: ["e0", "e1"], collection: reportOf(stampOf(STAGE_WALL_MS)) }));
   assertEquals(answersTo(stage, writeOf("put")), ["refused unavailable"]);
   const round = stage.put(9, "x", "ONE");
   assertEquals(stage.outcome(round), "unavailable definite", "it does not coordinate either");
-  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: promised(6) }));
+  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: reportOf(6) }));
   assertEquals(
     answersTo(stage, writeOf("put")),
     ["refused clock_skew"],
-    "it adopts the greatest promise",
+    "it adopts the greatest position",
   );
   assert(stage.status().recovering);
 });
 
-Deno.test("H14: a filled directory does not count until it knows all promises", () => {
+Deno.test("H14: a filled directory does not count until it knows all floors", () => {
   const stage = new ReplicaStage({ memberCount: 2 });
   stage.tick();
   stage.linkUp("r2");
-  stage.deliver("r2", heartbeat("r2", { known: ["e0"], collection: promised(5) }));
+  stage.deliver("r2", heartbeat("r2", { known: ["e0"], collection: reportOf(5) }));
   stage.tick();
   const { round } = stage.takeSent("fill")[0]!.message;
   stage.deliver("r2", { type: "filled", round, entries: [], more: false });
   stage.tick(500);
   assert(stage.status().recovering);
-  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: promised(stampOf(STAGE_WALL_MS)) }));
+  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: reportOf(stampOf(STAGE_WALL_MS)) }));
   stage.tick(500);
   assert(!stage.status().recovering);
   assertEquals(answersTo(stage, writeOf("put")), ["refused clock_skew"]);
 });
 
-Deno.test("H14: a coordinator gives stamps above all promises, including its own", () => {
+Deno.test("H14: a coordinator gives stamps above the lowest position of each member, including its own", () => {
   const stage = ReplicaStage.whole({ memberCount: 3 });
   const promise = stampOf(STAGE_WALL_MS + 700);
-  stage.deliver("r2", heartbeat("r2", { collection: promised(promise) }));
+  stage.deliver("r2", heartbeat("r2", { collection: reportOf(promise) }));
   stage.put(9, "x");
   assert(stage.held(9)[0]!.stamp > promise);
   const alone = ReplicaStage.whole({ memberCount: 1, settings: { tombstone_grace_ms: 50 } });
@@ -123,7 +123,7 @@ Deno.test("H14: a coordinator gives stamps above all promises, including its own
   assert(proven_wall_ms! > STAGE_WALL_MS + 500 && wallMsOf(alone.held(9)[0]!.stamp) >= proven_wall_ms!);
 });
 
-Deno.test("H14: no promise is raised while a member is dead or recovering", () => {
+Deno.test("H14: the lowest position does not rise while a member is dead or recovering", () => {
   for (const change of ["away", "recovering"] as const) {
     const cluster = new StagedCluster({ memberCount: 3 });
     cluster.tick(1000);
@@ -140,7 +140,7 @@ Deno.test("H14: no promise is raised while a member is dead or recovering", () =
   }
 });
 
-Deno.test("H14: a promise is older than the slowest clock of all members", () => {
+Deno.test("H14: the lowest position is older than the slowest clock of all members", () => {
   const cluster = new StagedCluster({ memberCount: 3, settings: { clock_skew_max_ms: 100_000 } });
   cluster.stage("r3").skewMs = -40_000;
   cluster.tick(1000);
@@ -149,21 +149,6 @@ Deno.test("H14: a promise is older than the slowest clock of all members", () =>
   const { promise } = toldBy(cluster.stage("r1"))!;
   const behindMs = STAGE_WALL_MS + cluster.stage("r1").nowMs - wallMsOf(promise);
   assert(promise > 0 && behindMs >= 45_000 && behindMs < 48_000, `${behindMs} ms behind`);
-});
-
-Deno.test("H14: hints that are too old for their target are not sent, and cause promises that allow their removal", () => {
-  const stage = ReplicaStage.whole({ memberCount: 3 });
-  stage.lose("r3");
-  stage.put(9, "x");
-  stage.tick(3000);
-  assertEquals(stage.status().peers[1]!.hints, 1);
-  assertEquals(toldBy(stage)!.wants, undefined);
-  stage.meet("r3");
-  stage.deliver("r3", heartbeat("r3", { collection: promised(stampOf(STAGE_WALL_MS + 60_000)) }));
-  stage.takeAll();
-  stage.tick(1500);
-  assertEquals(stage.takeSent("write"), []);
-  assertEquals([stage.status().peers[1]!.hints, toldBy(stage)!.wants], [1, true]);
 });
 
 Deno.test("H14: a missing key below the floor is not requested", () => {
@@ -188,7 +173,7 @@ Deno.test("H14: a floor from an earlier configuration does not refuse keys that 
   const after = new ReplicaStage({ ...options, main: { ...placed, replication: 3 } });
   after.tick();
   assertEquals([answersTo(after, giveTo("e2")), after.values(7)], [["given"], ["old"]]);
-  assertEquals(answersTo(after, writeOf("hint")), ["refused clock_skew"], "the promise is still valid");
+  assertEquals(answersTo(after, writeOf("repair")), ["refused clock_skew"], "only passes bring old versions");
 });
 
 Deno.test("H14: a floor is forgotten with the copies, and does not refuse them when they return", () => {
@@ -215,25 +200,7 @@ Deno.test("H14: collected deletes do not return if anti-entropy is turned off", 
   assertEquals(stage.held(7), []);
 });
 
-Deno.test("H14: several versions in one message are all refused if one of them is accepted only from a pass", () => {
-  const r2 = collected();
-  const { promise, floors } = toldBy(r2, "r1")!;
-  assert(promise - 1 > floors!.main!);
-  const fresh = { stamp: stampOf(STAGE_WALL_MS + r2.nowMs), origin: "r1.e1", value: "new" };
-  const versions = [fresh, { ...OLD, stamp: promise - 1 }];
-  assertEquals(
-    answersTo(r2, {
-      type: "write",
-      round: 5,
-      cause: "put",
-      entries: [{ keyspace: "main", key: 7, versions }],
-    }),
-    ["refused clock_skew"],
-  );
-  assertEquals(r2.held(7), []);
-});
-
-Deno.test("H14: an old directory without a promise record has promised nothing", () => {
+Deno.test("H14: an old directory without stored floors accepts every write", () => {
   const stage = ReplicaStage.whole({ memberCount: 3 });
   stage.disk.entries.delete("cpromise" as never);
   stage.restart();
@@ -241,7 +208,7 @@ Deno.test("H14: an old directory without a promise record has promised nothing",
   assertEquals(answersTo(stage, writeOf("put")), ["written"]);
 });
 
-Deno.test("H14: a late heartbeat does not lower a promise", () => {
+Deno.test("H14: a late heartbeat does not lower the position of a peer", () => {
   const r2 = collected();
   r2.deliver("r1", { ...heartbeat("r1", { known: ["e2"] }) });
   r2.takeAll();
@@ -250,10 +217,14 @@ Deno.test("H14: a late heartbeat does not lower a promise", () => {
   assertEquals(r2.takeAll().map(({ message }) => message.type), ["compared"]);
 });
 
-Deno.test("H14: a pass proves the smaller promise from its start, and nothing if it covers only some keyspaces", () => {
+Deno.test("H14: a pass closes gaps up to the lower position at its start, and nothing if it covers only some keyspaces", () => {
   const cluster = new StagedCluster({ memberCount: 2, others: { items: {} } });
+  cluster.tick(1000);
+  // A restart leaves a gap.
+  cluster.crash("r2");
+  cluster.start("r2");
   cluster.isCarried = ({ message }) => {
-    // The answer of a peer without a promise.
+    // The answer of a peer whose lowest position is 0.
     if (message.type === "compared") delete (message as { promise?: number }).promise;
     return true;
   };
@@ -285,11 +256,11 @@ Deno.test("H14: a pass fails if the peer gets a new directory", () => {
   assert(!passed!.message.agreed);
 });
 
-Deno.test("H14: a pass with a recovering replica proves nothing", () => {
+Deno.test("H14: a pass with a recovering replica closes no gap", () => {
   const stage = new ReplicaStage({ memberCount: 2 });
   stage.tick();
   stage.linkUp("r2");
-  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: promised(stampOf(STAGE_WALL_MS)) }));
+  stage.deliver("r2", heartbeat("r2", { known: ["e0", "e1"], collection: reportOf(stampOf(STAGE_WALL_MS)) }));
   assertEquals(toldBy(stage)!.promise, stampOf(STAGE_WALL_MS));
   const compare = { keyspace: "main", width: 256, parts: 1, ranges: [0], hashes: "AAAAAAAAAAA" };
   stage.deliver("r2", { type: "compare", round: 6, ...compare });
@@ -297,7 +268,7 @@ Deno.test("H14: a pass with a recovering replica proves nothing", () => {
   assertEquals([compared!.message.epoch, compared!.message.promise], ["e1", undefined]);
 });
 
-Deno.test("H14: a pending local copy that has become too old is not stored", () => {
+Deno.test("H14: a local copy that waits for room holds the floors back, and is stored later", () => {
   const cluster = new StagedCluster({ memberCount: 2, main: { read_repair: "off" } });
   const { disk } = cluster.stage("r1");
   cluster.stage("r1").delete(1, "ALL");
@@ -307,7 +278,7 @@ Deno.test("H14: a pending local copy that has become too old is not stored", () 
   cluster.stage("r1").put(7, "x".repeat(500), "ONE");
   cluster.tick(10_000);
   disk.roomBytes = Infinity;
-  // The room is noticed; then the copy finds none again, and a promise, which is smaller, does.
+  // The room is noticed; then the copy finds none again, and smaller writes do.
   for (let count = 0; count < 100 && cluster.stage("r1").status().disk_full; count++) cluster.tick(10);
   disk.isHeld = true;
   cluster.tick(2000);
@@ -316,10 +287,13 @@ Deno.test("H14: a pending local copy that has become too old is not stored", () 
   disk.isHeld = false;
   disk.roomBytes = Infinity;
   cluster.tick(2 * LONG_MS);
-  assertEquals([cluster.values(1), cluster.values(7)], [["r1=", "r2="], ["r1=", "r2="]]);
+  assertEquals([cluster.values(1), cluster.values(7)], [
+    ["r1=", "r2="],
+    ["r1", "r2"].map((id) => `${id}=${"x".repeat(500)}`),
+  ]);
 });
 
-Deno.test("H14: a put that has waited for the disk until it is too old is refused and never happens", () => {
+Deno.test("H14: a put that waits for the disk holds the floors back, and then succeeds", () => {
   const settings = { request_timeout_ms: 20_000, tombstone_grace_ms: 1000, anti_entropy_interval_ms: 500 };
   const cluster = new StagedCluster({ memberCount: 3, settings });
   cluster.tick(1000);
@@ -328,12 +302,14 @@ Deno.test("H14: a put that has waited for the disk until it is too old is refuse
   r1.disk.isHeld = true;
   const puts = [8, 9].map((key) => r1.put(key, "x"));
   cluster.tick(5000);
-  // The promise is on disk before the second put, and passes prove that all replicas are equal up to it.
   r1.disk.sync();
   cluster.tick(3000);
   r1.disk.isHeld = false;
   r1.disk.sync();
   cluster.tick(5000);
-  assertEquals(puts.map((id) => r1.outcome(id)), ["written acked=r1,r2,r3 owed=", "clock_skew definite"]);
-  assertEquals(cluster.values(9), ["r1=", "r2=", "r3="]);
+  assertEquals(puts.map((id) => r1.outcome(id)), [
+    "written acked=r1,r2,r3 owed=",
+    "written acked=r1,r2,r3 owed=",
+  ]);
+  assertEquals(cluster.values(9), ["r1=x", "r2=x", "r3=x"]);
 });

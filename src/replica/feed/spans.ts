@@ -104,8 +104,13 @@ export class Spans {
 
   /** Whether a known span of the origin contains the given span. */
   has(origin: Origin, { after, until }: Span): boolean {
+    return this.reach(origin, after) >= until;
+  }
+
+  /** The end of the span of an origin that contains the stamp `after`; -1 if there is no such span. */
+  reach(origin: Origin, after: Stamp): Stamp {
     const { spans } = this.#known.get(origin) ?? UNKNOWN;
-    return spans.some((span) => span.after <= after && until <= span.until);
+    return spans.find((span) => span.after <= after && after <= span.until)?.until ?? -1;
   }
 
   /** The last known run that began before this stamp; 0 if there is none. */

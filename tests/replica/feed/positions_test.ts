@@ -1,4 +1,4 @@
-/** Tests of the reports in heartbeats: `src/replica/sessions/complete_told.ts` (H12). @module */
+/** Tests of cursors and gaps: `src/replica/feed/positions.ts` (H12). @module */
 import { assert, assertEquals } from "@std/assert";
 import type { Heartbeat } from "../../../src/membership/messages.ts";
 import { encodeSession } from "../../../src/protocol/tokens.ts";
@@ -56,22 +56,47 @@ Deno.test("H12: no stamp above the clock's ceiling on disk is reported, since th
   assert(put(stage, 8, others) > told);
 });
 
-Deno.test("H12: while a hint is pending, the reported stamp stays below its write", () => {
+Deno.test("H12: while a hint is pending, the reported stamp stays below its write, even after a restart", () => {
   const stage = ReplicaStage.whole();
   stage.lose("r4");
-  stage.put(7, "x");
-  const [{ message }] = stage.takeSent("write") as [ReturnType<typeof stage.takeSent<"write">>[0]];
-  const { round, entries } = message;
-  const { versions } = entries[0]!;
-  stage.disk.isHeld = true;
-  for (const peer of ["r2", "r3"]) stage.ack(peer, round);
+  const stamp = put(stage, 7, ["r2", "r3"]);
   stage.meet("r4");
-  assert(toldTo(stage, "r4") < versions[0]!.stamp, "the hint waits for the disk");
-  stage.disk.roomBytes = 0;
+  assert(toldTo(stage, "r4") < stamp);
+  assert(toldTo(stage, "r2") > stamp);
+  stage.restart();
+  stage.tick();
+  for (const peer of others) stage.meet(peer);
+  assert(toldTo(stage, "r4") < stamp);
+});
+
+Deno.test("H12: a frame adds to the spans of its reader only after the sync", () => {
+  const stage = ReplicaStage.whole();
+  const versions = [{ stamp: 5000, origin: "r2.e2", value: "x" }];
+  const session = encodeSession({ stamp: 5000, vector: { "r2.e2": 5000 } });
+  const get = (): string => stage.outcome(stage.request({ op: "get", key: 7, level: "ONE", session }));
+  stage.get(7);
+  stage.disk.isHeld = true;
+  stage.deliver("r2", {
+    type: "write",
+    round: 5,
+    cause: "put",
+    after: 0,
+    entries: [{ keyspace: "main", key: 7, versions }],
+  });
+  assertEquals(get(), "waiting");
   stage.disk.sync();
-  stage.disk.isHeld = false;
-  assert(toldTo(stage, "r4") < versions[0]!.stamp, "the disk refused the hint");
-  assert(toldTo(stage, "r2") > versions[0]!.stamp);
+  assertEquals(get(), "value x answered=r1");
+});
+
+Deno.test("H12: a peer with a new directory has a gap up to the present", () => {
+  const cluster = new StagedCluster({ memberCount: 3 });
+  cluster.stage("r1").put(7, "x", "ALL");
+  cluster.tick(1000);
+  const { stamp } = cluster.stage("r1").held(7)[0]!;
+  cluster.crash("r3");
+  cluster.start("r3", { epoch: "e9" });
+  const { epoch, after } = heartbeatTo(cluster.stage("r1"), "r3").complete!;
+  assertEquals([epoch, after >= stamp], ["e9", true]);
 });
 
 Deno.test("H12: after a hint was dropped because of its age, the report to its target excludes the write", () => {
@@ -84,7 +109,7 @@ Deno.test("H12: after a hint was dropped because of its age, the report to its t
   assertEquals(heartbeatTo(stage, "r2").complete!.after, 0, "r2 has missed nothing");
 });
 
-Deno.test("H12: after the disk has refused a local copy, sessions with this write are not answered from local copies", () => {
+Deno.test("H12: after the disk has refused a local copy, sessions with this write need other copies until it is stored", () => {
   const stage = ReplicaStage.whole();
   put(stage, 7, others);
   const isOwnEnough = (stamp: number): boolean => {
@@ -98,10 +123,10 @@ Deno.test("H12: after the disk has refused a local copy, sessions with this writ
   for (const peer of others) stage.ack(peer, round);
   stage.disk.roomBytes = Infinity;
   assert(!isOwnEnough(stamp));
+  assert(isOwnEnough(stamp - 1_000_000));
   stage.tick(3000);
   assertEquals(stage.values(9), ["lost here"], "stored late");
-  assert(!isOwnEnough(stamp), "other copies may be missing too");
-  assert(isOwnEnough(stamp - 1_000_000));
+  assert(isOwnEnough(stamp));
 });
 
 Deno.test("H12: writes that a peer acknowledged before its first heartbeat may have been lost with an earlier directory", () => {

@@ -1,5 +1,5 @@
 /**
- * Tests of when one copy may answer a read with a session: `src/replica/sessions/completeness.ts` (H12).
+ * Tests of when one copy may answer a read with a session: `src/replica/sessions/coverage.ts` (H12).
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
@@ -106,9 +106,12 @@ Deno.test("H12: after a missed write a replica is not fresh until it has receive
       i === 0 ? alone(cluster, "r3", 7, session) : "value x answered=r3",
     );
   }
-  assertEquals(cluster.stage("r1").disk.keys("h").length, 1);
+  assertEquals(cluster.stage("r1").hints(), [1, 0, 0]);
   cluster.isCarried = (carried) => !isPass(carried);
   cluster.tick(3000);
+  assertEquals(cluster.stage("r1").hints(), [0, 0, 0]);
+  // The next heartbeat reports the position.
+  cluster.tick(1000);
   assertEquals(alone(cluster, "r2", 7, session), "value x answered=r2");
 });
 
@@ -380,7 +383,7 @@ Deno.test("H12: a session does not grow with each restart of its replica", () =>
   assertEquals(lengths.at(-1), lengths.at(6));
 });
 
-Deno.test("H12: a write that its coordinator could never store is not taken for one that all replicas have", () => {
+Deno.test("H12: a write that its coordinator cannot store is not taken for one that all replicas have", () => {
   const cluster = new StagedCluster({ memberCount: 3, main: { read_repair: "off" } });
   const r1 = cluster.stage("r1");
   r1.delete(1, "ALL");
@@ -388,16 +391,6 @@ Deno.test("H12: a write that its coordinator could never store is not taken for 
   cluster.isCarried = ({ to, message: { type } }) => type !== "compare" && (type !== "write" || to === "r2");
   r1.disk.roomBytes = 0;
   r1.put(7, "x".repeat(500), "ONE");
-  cluster.tick(10_000);
-  // The room is noticed; then the copy finds none again, and a promise, which is smaller, does.
-  r1.disk.roomBytes = Infinity;
-  for (let count = 0; count < 100 && r1.status().disk_full; count++) cluster.tick(10);
-  r1.disk.isHeld = true;
-  cluster.tick(2000);
-  r1.disk.roomBytes = 400;
-  r1.disk.sync();
-  r1.disk.isHeld = false;
-  r1.disk.roomBytes = Infinity;
   cluster.tick(10_000);
   assertEquals(["r1", "r2", "r3"].map((id) => cluster.stage(id).values(7).length), [0, 1, 0]);
   const r2 = cluster.stage("r2");

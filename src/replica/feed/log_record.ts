@@ -1,32 +1,29 @@
 /**
- * The stored form of an owed record, which lists writes and the replicas that may lack them. Disk format:
- * only append.
- *
- * The coordinator stores the record together with its own copies (HAZARD H8). The record is removed once all
- * replicas have acknowledged the writes. Otherwise hints replace the record, within the hint limits.
+ * The stored form of a record in the log of a feed (`feed_log.ts`): keys of one frame, and the readers that
+ * may lack them. Disk format: only append.
  *
  * ```
- * owed   JSON [keyspace, key, "target target …", keyspace, key, …] | (u8 10 | record)?
+ * logged   JSON [keyspace, key, "target target …", keyspace, key, …] | (u8 10 | record)?
  * ```
  * The first two fields name one write, and each later pair names another write. The versions (`record`) are
- * present only in owed records from earlier quartet versions, if the coordinator had no copy of the key. Such
- * an owed record names only one write. `record` is not part of the JSON. Why: a byte may take six bytes in
- * JSON, so the largest value would not fit into a log segment.
+ * present only in records from earlier quartet versions, if the coordinator had no copy of the key. Such a
+ * record names only one write. `record` is not part of the JSON. Why: a byte may take six bytes in JSON, so
+ * the largest value would not fit into a log segment.
  * @module
  */
 import { type ByteString, decodeText, encodeShortText } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 
 /** A key that was written. */
-export interface OwedKey {
+export interface LoggedKey {
   readonly keyspace: string;
   readonly key: ByteString;
 }
 
-/** An owed record. */
-export interface Owed {
+/** A record of the log. */
+export interface Logged {
   /** The keys that were written. Invariant: not empty. */
-  readonly writes: readonly OwedKey[];
+  readonly writes: readonly LoggedKey[];
   readonly targets: readonly ReplicaId[];
   /** The versions for the targets, if the coordinator had no copy of the key. */
   readonly record?: Uint8Array;
@@ -35,8 +32,8 @@ export interface Owed {
 /** The byte between the JSON and the versions. The JSON contains no newline. */
 const NEWLINE = 10;
 
-/** Encodes an owed record. */
-export function encodeOwed({ writes, targets, record }: Owed): Uint8Array {
+/** Encodes a record. */
+export function encodeLogged({ writes, targets, record }: Logged): Uint8Array {
   const fields = [writes[0]!.keyspace, writes[0]!.key, targets.join(" ")];
   for (let i = 1; i < writes.length; i++) fields.push(writes[i]!.keyspace, writes[i]!.key);
   const head = encodeShortText(JSON.stringify(fields));
@@ -48,13 +45,13 @@ export function encodeOwed({ writes, targets, record }: Owed): Uint8Array {
   return bytes;
 }
 
-/** Decodes an owed record. Requires: bytes from `encodeOwed`. */
-export function decodeOwed(bytes: Uint8Array): Owed {
+/** Decodes a record. Requires: bytes from `encodeLogged`. */
+export function decodeLogged(bytes: Uint8Array): Logged {
   const newline = bytes.indexOf(NEWLINE);
   const head = newline < 0 ? bytes : bytes.subarray(0, newline);
   const [keyspace, key, targets, ...others] = JSON.parse(decodeText(head)) as string[];
   const fields = [keyspace!, key!, ...others];
-  const writes: OwedKey[] = [];
+  const writes: LoggedKey[] = [];
   for (let i = 0; i < fields.length; i += 2) {
     writes.push({ keyspace: fields[i]!, key: fields[i + 1] as ByteString });
   }

@@ -1,20 +1,16 @@
 /**
- * The stored form of a hint, which records that another replica may have missed a write of a key. Disk
- * format: only append.
+ * The hints that earlier quartet versions stored, one for each key and replica that missed a write. `FeedLog`
+ * reads them as records of its log, and removes them. Disk format: only append.
  *
  * ```
  * hint       u8 3 | f64 wall time of the last update, in ms | f64 stamp | record?
  * delivered  u8 4 | f64 stamp
  * ```
- * Data directories of earlier quartet versions may contain two other forms: `u8 1 | f64 wall time in ms |
+ * Still older data directories may contain two other forms: `u8 1 | f64 wall time in ms |
  * record` is a hint, and `u8 2 | f64 0 | record` acknowledges the versions in the record.
  *
- * When the hint is delivered, the versions are read from the local copy. Only hints for writes of earlier
- * quartet versions contain a record (versions/record.ts), because those versions also coordinated writes of
- * keys without a local copy.
- *
- * There is at most one hint per key and target. A `delivered` record acknowledges the writes up to its stamp.
- * The merge then removes the hint, unless the target has missed a later write.
+ * A hint contains a record (versions/record.ts) if its coordinator had no copy of the key. A `delivered`
+ * record removes a hint up to its stamp. The merge is needed to replay an old write-ahead log.
  * @module
  */
 import { assert } from "../../base/assert.ts";

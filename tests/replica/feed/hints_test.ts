@@ -1,43 +1,13 @@
-/**
- * Tests of owed records and hints on real replicas: `src/replica/hints/hints.ts`,
- * `src/replica/eventual/writes.ts` (H8, H9).
- * @module
- */
+/** Tests of the delivery of hints, on real replicas: `src/replica/feed/catch_up.ts` (H9). @module */
 import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../../src/base/bytes.ts";
 import { hintKey } from "../../../src/placement/store_keys.ts";
-import { encodeHint } from "../../../src/replica/hints/hint_record.ts";
+import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
-
-/** A complete replica whose peer r4 is dead, with a hint for each of these keys. */
-function withHintsForR4(
-  keys: readonly number[],
-  settings: Readonly<Record<string, number>> = {},
-): ReplicaStage {
-  const stage = ReplicaStage.whole({ settings });
-  stage.lose("r4");
-  for (const key of keys) {
-    const put = stage.put(key, `v${key}`);
-    const { round } = stage.takeSent("write")[0]!.message;
-    for (const peer of ["r2", "r3"]) stage.ack(peer, round);
-    assertEquals(stage.outcome(put), "written acked=r1 owed=r2,r3,r4");
-  }
-  stage.tick();
-  return stage;
-}
-
-function hintsSent(stage: ReplicaStage): { key: unknown; round: number }[] {
-  return stage.takeSent("write").filter(({ to, message }) => to === "r4" && message.cause === "hint")
-    .flatMap(({ message: { entries, round } }) => entries.map(({ key }) => ({ key, round })));
-}
-
-function r4Status(stage: ReplicaStage): { hints: number; hint_bytes: number } {
-  const { hints, hint_bytes } = stage.status().peers.find(({ id }) => id === "r4")!;
-  return { hints, hint_bytes };
-}
+import { hintsSent, r4Status, withHintsForR4 } from "./hint_stages.ts";
 
 /** A cluster in which `holder` has 1200 hints for r2, which is down. */
 function withManyHints(holder = "r1"): StagedCluster {
@@ -68,7 +38,7 @@ Deno.test("Anti-entropy brings many missed writes at once, and then their hints 
 });
 
 /**
- * r1 has a hint for r2 with a write that its own disk has not stored yet. The hint is delivered, or compared
+ * r2 has missed a write that the disk of r1 has not stored yet. The write is delivered, or compared
  * if `isCompared`. Returns the length of the value on r2 after r1 has stored the write.
  */
 function deliveredLate({ isCompared }: { readonly isCompared: boolean }): number | undefined {
@@ -84,7 +54,6 @@ function deliveredLate({ isCompared }: { readonly isCompared: boolean }): number
   assertEquals(cluster.stage("r3").held(7)[0]!.value?.length, 2000);
   cluster.crash("r3");
   cluster.tick(6000);
-  assertEquals(r1.status().peers[0]!.hints, 1);
   // The disk has room again, but is slow.
   const late: (() => void)[] = [];
   const apply = r1.disk.apply.bind(r1.disk);
@@ -143,68 +112,6 @@ Deno.test("Many hints are delivered after a while if no comparison succeeds", ()
   assertEquals([r1.status().peers[0]!.hints, r1.counter("hints_delivered")], [0, 1200]);
 });
 
-Deno.test("H8: the owed record lists the other replicas, and is removed when all have acknowledged", () => {
-  const stage = ReplicaStage.whole();
-  stage.put(7, "x");
-  const { round } = stage.takeSent("write")[0]!.message;
-  for (const peer of ["r2", "r3"]) stage.ack(peer, round);
-  stage.tick();
-  assertEquals(stage.disk.keys("o").length, 1, "r4 has not acknowledged");
-  stage.ack("r4", round);
-  stage.tick();
-  assertEquals([stage.disk.keys("o"), stage.disk.keys("h")], [[], []]);
-});
-
-Deno.test("H8: a replica that has not acknowledged by the deadline gets a hint", () => {
-  const stage = ReplicaStage.whole({ settings: { request_timeout_ms: 500 } });
-  stage.put(7, "x");
-  stage.tick(450);
-  assertEquals([stage.disk.keys("o").length, stage.disk.keys("h").length], [1, 0]);
-  stage.tick(50);
-  stage.tick();
-  assertEquals([stage.disk.keys("o").length, stage.disk.keys("h").length], [0, 3]);
-});
-
-Deno.test("H8: a write at ONE reaches all replicas even if its coordinator crashes right after the answer", () => {
-  const cluster = new StagedCluster();
-  const r1 = cluster.stage("r1");
-  cluster.isCarried = ({ message }) => message.type !== "write";
-  const put = r1.put(7, "x", "ONE");
-  assertEquals(r1.outcome(put), "written acked=r1 owed=r2,r3,r4");
-  cluster.crash("r1");
-  cluster.isCarried = () => true;
-  cluster.tick(3000);
-  assertEquals(cluster.values(7), ["r1=x", "r2=", "r3=", "r4="], "no other replica has it");
-  cluster.start("r1");
-  cluster.tick(3000);
-  assertEquals(cluster.values(7), ["r1=x", "r2=x", "r3=x", "r4=x"]);
-  assertEquals([r1.disk.keys("o"), r1.disk.keys("h")], [[], []]);
-});
-
-Deno.test("H8: many owed records are read page by page after a restart", () => {
-  const stage = ReplicaStage.whole({ memberCount: 2, settings: { hint_count_max: 10_000 } });
-  for (let i = 0; i < 1500; i++) stage.put(i % 256, `v${i}`);
-  assertEquals(stage.disk.keys("o").length, 1500);
-  stage.restart();
-  stage.tick();
-  assertEquals(stage.disk.keys("o").length, 0);
-  assertEquals(stage.disk.keys("h").length, 256, "one hint for each key");
-});
-
-Deno.test("H8: hints for a full frame fit into the smallest segments, whatever the number of replicas", () => {
-  const settings = { segment_bytes: 65_536, value_bytes_max: 16_384 };
-  const stage = ReplicaStage.whole({ memberCount: 16, main: { replication: 16 }, settings });
-  stage.disk.isHeld = true;
-  for (let i = 0; i < 400; i++) stage.put(i % 256, "x");
-  stage.disk.isHeld = false;
-  stage.disk.sync();
-  assert(Math.max(...stage.disk.batchSizes) > 100);
-  stage.restart();
-  stage.tick();
-  assertEquals(stage.disk.keys("o").length, 0);
-  assertEquals(stage.disk.keys("h").length, 15 * 256);
-});
-
 Deno.test("Hints are delivered when their target returns, and removed only after its acknowledgement", () => {
   const stage = withHintsForR4([1, 2]);
   assertEquals(r4Status(stage).hints, 2);
@@ -212,9 +119,10 @@ Deno.test("Hints are delivered when their target returns, and removed only after
   stage.tick();
   const sent = hintsSent(stage);
   assertEquals(sent.map(({ key }) => key), [1, 2]);
-  assertEquals(stage.disk.keys("h").length, 2);
+  assertEquals([stage.disk.keys("o").length, r4Status(stage).hints], [2, 2]);
   stage.ack("r4", sent[0]!.round);
-  assertEquals([stage.disk.keys("h"), r4Status(stage)], [[], { hints: 0, hint_bytes: 0 }]);
+  stage.tick();
+  assertEquals([stage.disk.keys("o"), r4Status(stage)], [[], { hints: 0, hint_bytes: 0 }]);
   assertEquals(stage.counter("hints_delivered"), 2);
 });
 
@@ -234,30 +142,7 @@ Deno.test("Hints are delivered in lines that fit, whatever the values are", () =
       delivered.add(key);
     }
   }
-  assertEquals([delivered.size, stage.disk.keys("h").length], [60, 0]);
-});
-
-Deno.test("Concurrent puts of a key with siblings are sent in lines that fit", () => {
-  const stage = ReplicaStage.whole({ settings: { value_bytes_max: 4096 }, main: { siblings: true } });
-  stage.disk.isHeld = true;
-  const puts = Array.from({ length: 20 }, (_, index) => stage.put(7, String.fromCharCode(index).repeat(60)));
-  stage.disk.isHeld = false;
-  stage.disk.sync();
-  const sent = stage.takeSent("write");
-  for (const { to, message } of sent) stage.ack(to, message.round);
-  assertEquals(sent.at(-1)!.message.entries[0]!.versions.length, 20);
-  for (const put of puts) assert(stage.outcome(put).startsWith("written"), stage.outcome(put));
-});
-
-Deno.test("Hints survive a restart of the coordinator", () => {
-  const stage = withHintsForR4([1, 2, 3]);
-  const before = r4Status(stage);
-  stage.restart();
-  stage.tick();
-  assertEquals(r4Status(stage), before);
-  stage.meet("r4");
-  stage.tick();
-  assertEquals(hintsSent(stage).length, 3);
+  assertEquals([delivered.size, r4Status(stage).hints], [60, 0]);
 });
 
 Deno.test("A hint with a later write is not removed by the acknowledgement of the earlier one", () => {
@@ -281,12 +166,6 @@ Deno.test("A hint with a later write is not removed by the acknowledgement of th
   );
 });
 
-Deno.test("Hints never count towards a level", () => {
-  const stage = ReplicaStage.whole();
-  for (const peer of ["r3", "r4"]) stage.lose(peer);
-  assertEquals(stage.outcome(stage.put(7, "x", "THREE")), "unavailable definite");
-});
-
 Deno.test("H9: stamps from peers are accepted however far ahead they are, and so are hints with such stamps", () => {
   const cluster = new StagedCluster();
   const stamp = stampOf(STAGE_WALL_MS + 86_400_000);
@@ -308,15 +187,6 @@ Deno.test("H9: stamps from peers are accepted however far ahead they are, and so
     assertEquals(cluster.values(key), ["r1", "r2", "r3", "r4"].map((id) => `${id}=and later`));
   }
   assertEquals(r1.counter("hints_refused"), 0);
-});
-
-Deno.test("Hints beyond the limits for count and bytes are dropped and counted, and the writes succeed", () => {
-  const byCount = withHintsForR4([1, 2, 3], { hint_count_max: 2 });
-  assertEquals([r4Status(byCount).hints, byCount.counter("hints_dropped")], [2, 1]);
-  const byBytes = withHintsForR4([1, 2, 3], { hint_bytes_max: 1 });
-  assertEquals([r4Status(byBytes).hints, byBytes.counter("hints_dropped")], [1, 2]);
-  const none = withHintsForR4([1], { hint_count_max: 0 });
-  assertEquals([none.disk.keys("h"), none.disk.keys("o"), none.counter("hints_dropped")], [[], [], 1]);
 });
 
 Deno.test("A hint that exceeds its age limit is dropped and counted, not delivered", () => {
@@ -356,33 +226,42 @@ Deno.test("Hints are delivered in order, one batch at a time, and not faster tha
   assertEquals(delivered, delivered.toSorted((a, b) => Number(a) - Number(b)));
 });
 
-Deno.test("A refused hint is set aside and counted, and the others are delivered", () => {
+Deno.test("A hint that its reader can never store is dropped and counted, and the others are delivered", () => {
   const stage = withHintsForR4([1, 2]);
   stage.meet("r4");
   stage.tick();
   const { round } = hintsSent(stage)[0]!;
   const refused = [{ index: 0, code: "malformed_request", message: "no" }] as const;
   stage.deliver("r4", { type: "written", round, refused });
-  assertEquals([stage.counter("hints_refused"), r4Status(stage).hints], [1, 1]);
-  stage.tick(55_000);
-  assertEquals(hintsSent(stage), [], "it is set aside for a minute");
-  stage.tick(6000);
-  assertEquals(hintsSent(stage).map(({ key }) => key), [1], "then it is sent again");
+  const counts = ["refused", "dropped", "delivered"].map((name) => stage.counter(`hints_${name}`));
+  assertEquals([counts, r4Status(stage).hints], [[1, 1, 1], 0]);
 });
 
-Deno.test("A refusal does not delay a later hint for the same key", () => {
+Deno.test("The time for which the writer was down does not count towards the age of a hint", () => {
   const stage = withHintsForR4([1], { hint_age_max_ms: 5000 });
+  stage.restart();
+  stage.nowMs += 6000;
+  stage.tick();
   stage.meet("r4");
   stage.tick();
-  const refused = [{ index: 0, code: "malformed_request", message: "no" }] as const;
-  stage.deliver("r4", { type: "written", round: hintsSent(stage)[0]!.round, refused });
-  stage.tick(6000);
-  assertEquals(r4Status(stage).hints, 0, "the refused hint was dropped because of its age");
-  stage.put(1, "later");
-  const { round } = stage.takeSent("write")[0]!.message;
-  for (const peer of ["r2", "r3"]) stage.ack(peer, round);
-  stage.tick(4000);
   assertEquals(hintsSent(stage).map(({ key }) => key), [1]);
+});
+
+Deno.test("While the writer recovers, a key without a local copy does not delay the other hints", () => {
+  const stage = new ReplicaStage({ main: { keys: "text" } });
+  const stamp = stampOf(STAGE_WALL_MS);
+  for (const key of ["a", "b"]) {
+    stage.disk.plant(
+      hintKey("r4", "main", utf8ByteString(key)),
+      encodeHint({ sinceMs: STAGE_WALL_MS, stamp }),
+    );
+  }
+  stage.plant("b", [{ stamp, origin: "r1.e1", value: "x" }]);
+  stage.restart();
+  stage.tick();
+  for (const peer of stage.peers()) stage.meet(peer, { knownEpochs: ["e0", "e1"] });
+  stage.tick();
+  assertEquals([hintsSent(stage).map(({ key }) => key), r4Status(stage).hints], [["b"], 2]);
 });
 
 Deno.test("A target without room gets all hints after a pause", () => {
@@ -395,44 +274,6 @@ Deno.test("A target without room gets all hints after a pause", () => {
   assertEquals([hintsSent(stage), stage.counter("hints_refused")], [[], 0]);
   stage.tick(200);
   assertEquals(hintsSent(stage).length, 1);
-});
-
-Deno.test("hinted_handoff off: a write succeeds without an owed record and hints", () => {
-  const stage = ReplicaStage.whole({ main: { hinted_handoff: false } });
-  stage.lose("r4");
-  assertEquals(stage.outcome(stage.put(7, "x")), "written acked=r1 owed=r2,r3,r4");
-  stage.tick(5000);
-  assertEquals([stage.disk.keys("o"), stage.disk.keys("h")], [[], []]);
-});
-
-Deno.test("Hints that a full disk refused are stored once there is room; until then the owed record is kept", () => {
-  const stage = ReplicaStage.whole({ settings: { request_timeout_ms: 500 } });
-  stage.put(7, "x".repeat(500));
-  stage.disk.roomBytes = 10;
-  stage.tick(1000);
-  assertEquals([stage.disk.keys("o").length, stage.disk.keys("h").length], [1, 0]);
-  stage.disk.roomBytes = Infinity;
-  stage.tick(1000);
-  assertEquals([stage.disk.keys("o").length, stage.disk.keys("h").length], [0, 3]);
-});
-
-Deno.test("Owed records are removed together with the next put, or with a later one if the disk is full", () => {
-  const stage = ReplicaStage.whole();
-  for (const key of [1, 2, 3]) {
-    stage.put(key, "x");
-    const { round } = stage.takeSent("write")[0]!.message;
-    for (const peer of ["r2", "r3", "r4"]) stage.ack(peer, round);
-    assertEquals(stage.disk.keys("o").length, 1, "those of earlier puts were removed with this one");
-  }
-  stage.disk.roomBytes = 100;
-  const refused = stage.put(4, "x".repeat(500));
-  assert(stage.outcome(refused).startsWith("timeout"));
-  assertEquals(stage.disk.keys("o").length, 1);
-  stage.disk.roomBytes = Infinity;
-  const { round } = stage.takeSent("write")[0]!.message;
-  for (const peer of ["r2", "r3", "r4"]) stage.ack(peer, round);
-  stage.tick(1000);
-  assertEquals([stage.disk.keys("o"), stage.disk.keys("h")], [[], []]);
 });
 
 Deno.test("A new write in a hint is not dropped because of the age of an earlier one", () => {
@@ -479,4 +320,19 @@ Deno.test("A clock that is always behind makes no hint too old", () => {
   cluster.start("r4");
   cluster.tick(5000);
   assertEquals(cluster.values(7), ["r1=x", "r2=x", "r3=x", "r4=x"]);
+});
+
+Deno.test("If an earlier version refuses a hint as too old, the writer starts a pass and removes the hint", () => {
+  const cluster = new StagedCluster({ memberCount: 2, main: { replication: 2 } });
+  const r2 = cluster.stage("r2");
+  cluster.crash("r1");
+  r2.put(7, "x");
+  cluster.isCarried = ({ message }) => {
+    if (message.type !== "write") return true;
+    r2.deliver("r1", { type: "refused", round: message.round, code: "clock_skew", message: "too old" });
+    return false;
+  };
+  cluster.start("r1");
+  cluster.tick(5000);
+  assertEquals([cluster.values(7), r2.hints()], [["r1=x", "r2=x"], [0]]);
 });

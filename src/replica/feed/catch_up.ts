@@ -1,0 +1,270 @@
+/**
+ * Sends each live reader its backlog (`feed_log.ts`), with the versions that the keys have now. This is
+ * hinted handoff (Dynamo, section 4.6).
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { keyOfDataKey, keyspaceOfDataKey } from "../../placement/store_keys.ts";
+import { type ErrorCode, lacksRoom } from "../../protocol/error_codes.ts";
+import { BATCH_BYTES_MAX } from "../../protocol/limits.ts";
+import { decodeRecord } from "../../versions/record.ts";
+import { resolve } from "../../versions/resolve.ts";
+import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
+import type { Core } from "../core/core.ts";
+import { PAGE_SLACK_BYTES } from "../core/pages.ts";
+import type { NoAnswer } from "../core/questions.ts";
+import type { NamedEntry, WrittenMessage } from "../messages/copies.ts";
+import type { FeedLog, LogRecord } from "./feed_log.ts";
+
+/** The maximum number of keys in a batch. Why: a returning replica must not slow down client requests. */
+const BATCH_MAX = 256;
+
+/** The maximum number of keys that are looked up for one batch. */
+const LOOKUPS_MAX = 4 * BATCH_MAX;
+
+/** The pause after a batch fails or is refused for a temporary reason, and when no key can be sent yet. */
+const RETRY_MS = 1000;
+
+/**
+ * A backlog of at least this many keys may wait for an anti-entropy pass with its reader. Why: anti-entropy
+ * sends each key once, even if the key is in the backlogs of several writers.
+ */
+const COMPARED_FIRST = 1000;
+
+/** If no pass makes the copies equal within this time, the backlog is sent anyway. */
+const COMPARISON_MS_MAX = 30_000;
+
+/** An entry of a backlog. */
+type Missed = readonly [name: ByteString, record: LogRecord];
+
+/** The state of the delivery to one reader. */
+interface Delivery {
+  /** The number of keys that may be sent now. */
+  allowance: number;
+  allowanceMs: number;
+  isWaiting: boolean;
+  pauseUntilMs: number;
+  /** The time until which the backlog waits for a pass; undefined until it begins to wait. */
+  comparedByMs: number | undefined;
+  /**
+   * Whether the reader has refused writes as too old. Earlier quartet versions take these only from a pass.
+   */
+  hasOldWrites: boolean;
+}
+
+/** Delivers the backlogs of one replica. */
+export class CatchUp {
+  readonly #core: Core;
+  readonly #log: FeedLog;
+  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
+  readonly #deliveries = new Map<ReplicaId, Delivery>();
+  /** Whether anti-entropy was enabled at startup for every keyspace that uses hinted handoff. */
+  readonly #isCompared: boolean;
+
+  constructor(options: {
+    readonly core: Core;
+    readonly log: FeedLog;
+    readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  }) {
+    this.#core = options.core;
+    this.#log = options.log;
+    this.#keyspaces = options.keyspaces;
+    this.#isCompared = [...options.keyspaces.values()].every(({ config }) =>
+      config.antiEntropy || !config.hintedHandoff
+    );
+  }
+
+  /** Sends the batches that are due. */
+  tick(): void {
+    for (const id of this.#log.readerIds) {
+      if (this.#log.backlogOf(id).size > 0 && this.#core.peers.isAlive(id)) this.#deliver(id);
+    }
+  }
+
+  /** Resets the delivery to a reader that died. */
+  onDied(id: ReplicaId): void {
+    const delivery = this.#deliveryTo(id);
+    delivery.isWaiting = false;
+    delivery.pauseUntilMs = -Infinity;
+    delivery.comparedByMs = undefined;
+  }
+
+  /**
+   * Removes the keys that an anti-entropy pass has made equal on this replica and `id`. When the pass began,
+   * none of this replica's writes up to `until` was still waiting for the local disk.
+   */
+  onCompared(id: ReplicaId, until: Stamp): void {
+    const delivery = this.#deliveryTo(id);
+    delivery.comparedByMs = -Infinity;
+    delivery.hasOldWrites = false;
+    for (const [name, record] of this.#log.backlogOf(id)) {
+      if (record.stamp > until || record.hasVersions) continue;
+      if (this.#keyspaces.get(keyspaceOfDataKey(name))?.isCompared) this.#removeKnown(id, [name, record]);
+    }
+  }
+
+  /** Whether the backlog of a reader is waiting for an anti-entropy pass with that reader. */
+  needsComparison(id: ReplicaId): boolean {
+    if (this.#log.backlogOf(id).size === 0) return false;
+    return this.#deliveries.get(id)?.hasOldWrites === true || this.#awaitsComparison(id);
+  }
+
+  #awaitsComparison(id: ReplicaId): boolean {
+    if (!this.#isCompared || this.#log.backlogOf(id).size < COMPARED_FIRST) return false;
+    if (!this.#core.peers.isAlive(id)) return false;
+    const nowMs = this.#core.queue.now.monotonicMs;
+    return nowMs < (this.#deliveryTo(id).comparedByMs ??= nowMs + COMPARISON_MS_MAX);
+  }
+
+  #deliver(id: ReplicaId): void {
+    if (this.#awaitsComparison(id)) return mark("catch up: backlog waits for anti-entropy");
+    const delivery = this.#deliveryTo(id);
+    const { questions, config, epoch, queue: { now } } = this.#core;
+    if (delivery.isWaiting || now.monotonicMs < delivery.pauseUntilMs || !this.#hasAllowance(delivery)) {
+      return;
+    }
+    const sizeBefore = this.#log.backlogOf(id).size;
+    const { entries, sent } = this.#batchFor(id, delivery);
+    if (entries.length === 0) {
+      if (this.#log.backlogOf(id).size === sizeBefore) this.#pause(delivery);
+      return;
+    }
+    delivery.allowance -= entries.length;
+    delivery.isWaiting = true;
+    questions.ask([id], { type: "write", cause: "hint", entries, epoch }, {
+      deadlineMs: now.monotonicMs + config.settings.requestTimeoutMs,
+      onAnswer: (_from, answer) => this.#onDelivered(id, delivery, sent, answer),
+      onFailure: (_from, why) => this.#onFailure(id, delivery, sent, why),
+    });
+  }
+
+  /** The next batch for a reader. Removes the keys that are too old or need no delivery. */
+  #batchFor(id: ReplicaId, delivery: Delivery): { readonly entries: NamedEntry[]; readonly sent: Missed[] } {
+    const { config: { settings }, peers, queue: { now } } = this.#core;
+    // `valueBytesMax` limits a batch too. Why: the JSON of a batch must fit into one line.
+    const bytesMax = Math.min(BATCH_BYTES_MAX, settings.valueBytesMax + PAGE_SLACK_BYTES);
+    // The age is based on two clocks. Why: the local clock may be wrong now.
+    const wallMs = peers.isTimeConfirmed ? Math.min(now.wallMs, peers.agreedWallMs()) : 0;
+    const entries: NamedEntry[] = [];
+    const sent: Missed[] = [];
+    let bytes = 0;
+    let lookups = 0;
+    for (const missed of this.#log.backlogOf(id)) {
+      const [name, record] = missed;
+      if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
+      // The stamp counts too. Why: the local clock may have been wrong when the write was missed.
+      const isOld = wallMs - Math.max(record.sinceMs, wallMsOf(record.stamp)) > settings.hintAgeMaxMs;
+      if (isOld) mark("catch up: key dropped because of its age");
+      const found = isOld ? "dropped" : this.#lookUp(id, missed);
+      if (found === "later") continue;
+      if (found === "dropped") this.#log.drop(id, name, record);
+      else if (found === "known") this.#removeKnown(id, missed);
+      else if (entries.length > 0 && bytes + found.bytes > bytesMax) break;
+      else {
+        bytes += found.bytes;
+        entries.push(found.entry);
+        sent.push(missed);
+      }
+    }
+    return { entries, sent };
+  }
+
+  /** The versions to send for an entry of a backlog, or the reason why there are none. */
+  #lookUp(
+    id: ReplicaId,
+    [name, record]: Missed,
+  ): { readonly entry: NamedEntry; readonly bytes: number } | "dropped" | "known" | "later" {
+    const { writes: [logged] = [], record: own } = record.hasVersions ? this.#log.read(record) : {};
+    const keyspace = this.#keyspaces.get(logged?.keyspace ?? keyspaceOfDataKey(name));
+    const key = logged?.key ?? keyOfDataKey(name);
+    if (keyspace === undefined) return "dropped";
+    // The key may have moved to other replicas.
+    if (!keyspace.isStoredBy(id, key)) return "known";
+    const copy = this.#core.store.get(keyspace.storeKey(key));
+    // Without a copy, the key was deleted everywhere. But a recovering replica may have lost the copy with a
+    // damaged table, and then fetches it again.
+    if (copy === undefined && own === undefined) return this.#core.isRecovering() ? "later" : "known";
+    const held = copy === undefined ? [] : decodeRecord(copy);
+    const versions = own === undefined ? held : resolve(held, decodeRecord(own), keyspace.config);
+    return {
+      entry: { keyspace: keyspace.name, key: keyspace.wireKey(key), versions },
+      bytes: key.length + (copy?.length ?? 0) + (own?.length ?? 0),
+    };
+  }
+
+  #removeKnown(id: ReplicaId, [name, record]: Missed): void {
+    mark("catch up: key needs no delivery");
+    this.#core.counters.add("hints_known", 1);
+    this.#log.remove(id, name, record);
+  }
+
+  #onDelivered(
+    id: ReplicaId,
+    delivery: Delivery,
+    sent: readonly Missed[],
+    { refused = [] }: WrittenMessage,
+  ): void {
+    delivery.isWaiting = false;
+    for (const { index, code } of refused) this.#onRefused(id, delivery, sent.slice(index, index + 1), code);
+    const delivered = sent.filter((_, index) => !refused.some((entry) => entry.index === index));
+    if (delivered.length > 0) mark("catch up: keys delivered");
+    this.#core.counters.add("hints_delivered", delivered.length);
+    for (const [name, record] of delivered) this.#log.remove(id, name, record);
+  }
+
+  #onFailure(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], why: NoAnswer): void {
+    delivery.isWaiting = false;
+    if (why.kind === "refused") return this.#onRefused(id, delivery, sent, why.code);
+    mark("catch up: batch not answered");
+    this.#pause(delivery);
+  }
+
+  /**
+   * Pauses the delivery if the reason is temporary. Otherwise the refused keys become a gap. Why: one write
+   * must not stop the cursor, and with it the floors of all keyspaces.
+   */
+  #onRefused(id: ReplicaId, delivery: Delivery, sent: readonly Missed[], code: ErrorCode): void {
+    if (code === "clock_skew") delivery.hasOldWrites = true;
+    if (lacksRoom(code) || code === "overloaded" || code === "unavailable" || code === "clock_skew") {
+      mark("catch up: keys refused for a temporary reason");
+      return this.#pause(delivery);
+    }
+    this.#core.counters.add("hints_refused", sent.length);
+    for (const [name, record] of sent) this.#log.drop(id, name, record);
+  }
+
+  #pause(delivery: Delivery): void {
+    delivery.pauseUntilMs = this.#core.queue.now.monotonicMs + RETRY_MS;
+  }
+
+  #hasAllowance(delivery: Delivery): boolean {
+    const { config: { settings }, queue: { now } } = this.#core;
+    const earned = (now.monotonicMs - delivery.allowanceMs) * settings.hintsPerSecond / 1000;
+    delivery.allowance = Math.min(BATCH_MAX, delivery.allowance + earned);
+    delivery.allowanceMs = now.monotonicMs;
+    if (delivery.allowance >= 1) return true;
+    mark("catch up: slowed down by the rate limit");
+    return false;
+  }
+
+  #deliveryTo(id: ReplicaId): Delivery {
+    let delivery = this.#deliveries.get(id);
+    if (delivery === undefined) {
+      const { monotonicMs } = this.#core.queue.now;
+      delivery = {
+        allowance: 0,
+        // The allowance starts one second in the past. Why: the rate limit must not delay the first batch.
+        allowanceMs: monotonicMs - 1000,
+        isWaiting: false,
+        pauseUntilMs: -Infinity,
+        comparedByMs: undefined,
+        hasOldWrites: false,
+      };
+      this.#deliveries.set(id, delivery);
+    }
+    return delivery;
+  }
+}

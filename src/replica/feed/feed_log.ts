@@ -1,0 +1,353 @@
+/**
+ * The log of this replica's feed, and the backlog of each reader: the keys that the reader has missed.
+ *
+ * Each frame is stored together with a record of its keys (`log_record.ts`). The record is removed once no
+ * backlog needs it. A backlog has each key once, and points to the last record that names the key. So the log
+ * grows with the number of missed keys, not with the number of writes. Users see each entry of a backlog as a
+ * *hint*.
+ *
+ * Backlogs are kept only in memory. After a restart, a reader's backlog is rebuilt from the records that
+ * list the reader and lie above its stored cursor (HAZARD H8).
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import { recordBytesMax, type Settings } from "../../config/cluster.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import {
+  dataKey,
+  FEED_LOG_RANGE,
+  feedLogKey,
+  HINT_RANGE,
+  partsOfHintKey,
+  stampOfFeedLogKey,
+} from "../../placement/store_keys.ts";
+import { entriesOf } from "../../placement/store_pages.ts";
+import type { StoreReader, StoreWrite } from "../../ports.ts";
+import { BACKLOG_MEMORY_BYTES } from "../../protocol/limits.ts";
+import type { Stamp } from "../../versions/stamp.ts";
+import type { Counters } from "../core/counters.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import { decodeLogged, encodeLogged, type Logged, type LoggedKey } from "./log_record.ts";
+import { decodeHint, encodeDelivered } from "./old_hint.ts";
+
+/** The maximum number of records that one batch removes. */
+const REMOVALS_MAX = 64;
+
+/** The maximum number of records that one tick shortens or removes. */
+const TIDIED_MAX = 1024;
+
+/** The approximate memory for an entry of a backlog, without its key. */
+const ENTRY_BYTES = 64;
+
+/** The approximate disk space for a record, without its keys. */
+const RECORD_BYTES = 32;
+
+const NOTHING = new Uint8Array(0);
+
+/** A record of the log that a backlog needs or has needed. */
+export interface LogRecord {
+  readonly storeKey: ByteString;
+  /** The first stamp of the frame. */
+  readonly stamp: Stamp;
+  /** The wall time from which the age of the record counts. A restart resets it, except for old hints. */
+  readonly sinceMs: number;
+  /** Whether the record has versions of its own; see `Logged.record`. */
+  readonly hasVersions: boolean;
+  /** The total length of the keys in the stored record. */
+  storedBytes: number;
+  /**
+   * The total length of the backlog entries that point to the record. Invariant: never rises again from 0.
+   */
+  neededBytes: number;
+}
+
+/**
+ * The keys that a reader has missed, by their store keys. A record with versions of its own is listed under
+ * the store key of the record instead. Why: a later record of the same key does not have these versions.
+ */
+export type Backlog = ReadonlyMap<ByteString, LogRecord>;
+
+interface Reader {
+  readonly backlog: Map<ByteString, LogRecord>;
+  /** Invariant: the total length of the store keys in the backlog. */
+  keyBytes: number;
+}
+
+/** The log and the backlogs of one replica. */
+export class FeedLog {
+  readonly #queue: EffectQueue;
+  readonly #store: StoreReader;
+  readonly #settings: Settings;
+  readonly #counters: Counters;
+  readonly #onGap: (id: ReplicaId) => void;
+  readonly #readers: ReadonlyMap<ReplicaId, Reader>;
+  /** Deletions of records that no reader has missed. */
+  readonly #removals: StoreWrite[] = [];
+  /** Records that are no longer needed, or that list many keys or a reader needlessly. */
+  readonly #sparse = new Set<LogRecord>();
+  /** Invariant: the sum of `memoryBytesOf` over all readers. */
+  #memoryBytes = 0;
+  #changeCount = 0;
+
+  constructor(options: {
+    readonly queue: EffectQueue;
+    readonly store: StoreReader;
+    readonly settings: Settings;
+    readonly counters: Counters;
+    readonly peerIds: readonly ReplicaId[];
+    /** Called when the log gives up a key that the reader may lack. */
+    readonly onGap: (id: ReplicaId) => void;
+  }) {
+    this.#queue = options.queue;
+    this.#store = options.store;
+    this.#settings = options.settings;
+    this.#counters = options.counters;
+    this.#onGap = options.onGap;
+    this.#readers = new Map(options.peerIds.map((id) => [id, { backlog: new Map(), keyBytes: 0 }]));
+  }
+
+  /** Rebuilds the backlogs from the log. `cursorOf` returns the stored cursor of a reader. */
+  recover(cursorOf: (id: ReplicaId) => Stamp): void {
+    for (const entry of entriesOf(this.#store, HINT_RANGE)) {
+      this.#restore(entry, decodeHint(entry.value), () => true);
+    }
+    const sinceMs = this.#queue.now.wallMs;
+    for (const entry of entriesOf(this.#store, FEED_LOG_RANGE)) {
+      const stamp = stampOfFeedLogKey(entry.key);
+      this.#restore(entry, { stamp, sinceMs }, (id) => stamp > cursorOf(id));
+    }
+  }
+
+  #restore(
+    entry: StoreWrite,
+    { stamp, sinceMs }: Pick<LogRecord, "stamp" | "sinceMs">,
+    isUnread: (id: ReplicaId) => boolean,
+  ): void {
+    mark("feed log: record found after a restart");
+    const { writes, targets, record: versions } = loggedIn(entry);
+    const hasVersions = versions !== undefined;
+    const names = hasVersions ? [entry.key] : writes.map(nameOf);
+    const storedBytes = lengthOf(names);
+    const record = { storeKey: entry.key, stamp, sinceMs, hasVersions, storedBytes, neededBytes: 0 };
+    for (const id of targets) {
+      if (this.#readers.has(id) && isUnread(id)) { for (const name of names) this.#add(id, name, record); }
+    }
+    this.#noteUse(record);
+  }
+
+  /** The readers of the feed. */
+  get readerIds(): Iterable<ReplicaId> {
+    return this.#readers.keys();
+  }
+
+  /** The keys that a peer has missed. */
+  backlogOf(id: ReplicaId): Backlog {
+    return this.#readers.get(id)!.backlog;
+  }
+
+  /** The number of hints for a replica, and the approximate disk space that they may take. */
+  waiting(id: ReplicaId): { readonly count: number; readonly bytes: number } {
+    const reader = this.#readers.get(id);
+    return { count: reader?.backlog.size ?? 0, bytes: reader === undefined ? 0 : diskBytesOf(reader) };
+  }
+
+  /** Whether any reader has a backlog. */
+  get hasBacklog(): boolean {
+    return this.#memoryBytes > 0;
+  }
+
+  /** A number that changes whenever a backlog changes. */
+  get changeCount(): number {
+    return this.#changeCount;
+  }
+
+  /** Removes the record of a frame that no reader has missed. `stamp` is the first stamp of the frame. */
+  release(stamp: Stamp): void {
+    this.#removals.push({ key: feedLogKey(stamp), value: NOTHING });
+  }
+
+  /**
+   * Adds the keys of a frame to the backlogs of the readers that missed them, as far as the limits allow.
+   * `missed` has all readers of the frame. Returns the keys that did not fit, by reader. Requires: the record
+   * of the frame is on disk.
+   */
+  keep(
+    { stamp, names }: { readonly stamp: Stamp; readonly names: readonly ByteString[] },
+    missed: ReadonlyMap<ReplicaId, readonly ByteString[]>,
+  ): ReadonlyMap<ReplicaId, readonly ByteString[]> {
+    const record = {
+      storeKey: feedLogKey(stamp),
+      stamp,
+      sinceMs: this.#queue.now.wallMs,
+      hasVersions: false,
+      storedBytes: lengthOf(names),
+      neededBytes: 0,
+    };
+    const dropped = new Map<ReplicaId, readonly ByteString[]>();
+    for (const [id, own] of missed) {
+      // The record must not list a reader whose cursor stands still. Why: after a restart, that reader would
+      // get hints for keys that it has.
+      if (own.length === 0 && this.backlogOf(id).size > 0) this.#sparse.add(record);
+      const left = own.filter((name) => !this.#add(id, name, record));
+      if (left.length < own.length) this.#counters.add("hints_kept", own.length - left.length);
+      dropped.set(id, left);
+    }
+    this.#noteUse(record);
+    return dropped;
+  }
+
+  /** Removes a key from a backlog, unless the reader has missed a later write of the key. */
+  remove(id: ReplicaId, name: ByteString, record: LogRecord): void {
+    const reader = this.#readers.get(id)!;
+    if (reader.backlog.get(name) !== record) return mark("feed log: later write of a delivered key is kept");
+    reader.backlog.delete(name);
+    reader.keyBytes -= name.length;
+    this.#memoryBytes -= ENTRY_BYTES + name.length;
+    this.#changeCount++;
+    this.#unneed(record, name);
+  }
+
+  /** Removes a key from a backlog although the reader may lack the write; see `remove`. */
+  drop(id: ReplicaId, name: ByteString, record: LogRecord): void {
+    if (this.backlogOf(id).get(name) !== record) return;
+    this.#noteDropped(id);
+    this.remove(id, name, record);
+  }
+
+  /** The content of a record. Requires: a backlog needs the record. */
+  read({ storeKey }: LogRecord): Logged {
+    return loggedIn({ key: storeKey, value: this.#store.get(storeKey)! });
+  }
+
+  /**
+   * Returns deletions for the caller to store with its own batch. Why: they then need no separate sync.
+   * Requires: the caller passes them to `putBack` if the batch fails.
+   */
+  takeRemovals(): StoreWrite[] {
+    return this.#removals.splice(0, REMOVALS_MAX);
+  }
+
+  /** Takes back deletions that could not be stored. */
+  putBack(removals: readonly StoreWrite[]): void {
+    this.#removals.push(...removals);
+  }
+
+  /** Shortens and removes records. With `isIdle`, no frame will take the deletions soon. */
+  tick({ isIdle }: { readonly isIdle: boolean }): void {
+    if (this.#queue.isDiskFull) return;
+    let count = 0;
+    for (const record of this.#sparse) {
+      if (count++ === TIDIED_MAX) break;
+      this.#sparse.delete(record);
+      this.#shorten(record);
+    }
+    while (this.#removals.length > (isIdle ? 0 : REMOVALS_MAX)) {
+      const removals = this.takeRemovals();
+      this.#queue.apply(removals, ({ kind }) => {
+        if (kind !== "applied") this.putBack(removals);
+      });
+    }
+  }
+
+  /** Adds a key to a backlog. Returns false if the limits leave no room for the key. */
+  #add(id: ReplicaId, name: ByteString, record: LogRecord): boolean {
+    const reader = this.#readers.get(id)!;
+    const before = reader.backlog.get(name);
+    // Frames may finish out of order.
+    if (before !== undefined && before.stamp > record.stamp) return true;
+    if (before === undefined) {
+      if (!this.#hasRoom(reader, record)) {
+        this.#noteDropped(id);
+        return false;
+      }
+      reader.keyBytes += name.length;
+      this.#memoryBytes += ENTRY_BYTES + name.length;
+    }
+    reader.backlog.set(name, record);
+    record.neededBytes += name.length;
+    this.#changeCount++;
+    if (before !== undefined) this.#unneed(before, name);
+    return true;
+  }
+
+  #hasRoom(reader: Reader, { storeKey, hasVersions }: LogRecord): boolean {
+    // These versions may exist nowhere else.
+    if (hasVersions) return true;
+    const { hintCountMax, hintBytesMax } = this.#settings;
+    const memoryMax = Math.max(BACKLOG_MEMORY_BYTES, hintBytesMax / 2);
+    // Each reader gets at least its share. Why: one dead member must not take the hints of all others.
+    if (this.#memoryBytes >= memoryMax && memoryBytesOf(reader) >= memoryMax / this.#readers.size) {
+      return false;
+    }
+    // Old hints were admitted when their size was counted differently.
+    return isOldHint(storeKey) || reader.backlog.size < hintCountMax && diskBytesOf(reader) < hintBytesMax;
+  }
+
+  #unneed(record: LogRecord, name: ByteString): void {
+    record.neededBytes -= name.length;
+    this.#noteUse(record);
+  }
+
+  #noteUse(record: LogRecord): void {
+    if (2 * record.neededBytes <= record.storedBytes) this.#sparse.add(record);
+  }
+
+  #noteDropped(id: ReplicaId): void {
+    mark("feed log: key dropped");
+    this.#counters.add("hints_dropped", 1);
+    this.#onGap(id);
+  }
+
+  /** Replaces a record with the part that the backlogs still need, or removes the record. */
+  #shorten(record: LogRecord): void {
+    const { storeKey, stamp } = record;
+    let value: Uint8Array = isOldHint(storeKey) ? encodeDelivered(stamp) : NOTHING;
+    if (record.neededBytes > 0) {
+      const { writes, targets } = this.read(record);
+      const needs = (id: ReplicaId, write: LoggedKey): boolean =>
+        this.#readers.get(id)?.backlog.get(nameOf(write)) === record;
+      const needed = writes.filter((write) => targets.some((id) => needs(id, write)));
+      const distinct = new Map(needed.map((write) => [nameOf(write), write]));
+      record.storedBytes = lengthOf([...distinct.keys()]);
+      value = encodeLogged({
+        writes: [...distinct.values()],
+        targets: targets.filter((id) => needed.some((write) => needs(id, write))),
+      });
+      // The record may date from a time when the segments were larger.
+      if (value.length > recordBytesMax(this.#settings)) return;
+      mark("feed log: record shortened");
+    }
+    this.#queue.apply([{ key: storeKey, value }], ({ kind }) => {
+      if (kind !== "applied") this.#sparse.add(record);
+    });
+  }
+}
+
+function nameOf({ keyspace, key }: LoggedKey): ByteString {
+  return dataKey(keyspace, key);
+}
+
+function lengthOf(names: readonly ByteString[]): number {
+  return names.reduce((bytes, { length }) => bytes + length, 0);
+}
+
+function memoryBytesOf({ backlog, keyBytes }: Reader): number {
+  return ENTRY_BYTES * backlog.size + keyBytes;
+}
+
+/** The keys count twice. Why: a record is shortened only when half of it is obsolete. */
+function diskBytesOf({ backlog, keyBytes }: Reader): number {
+  return RECORD_BYTES * backlog.size + 2 * keyBytes;
+}
+
+function isOldHint(storeKey: ByteString): boolean {
+  return storeKey < FEED_LOG_RANGE.begin;
+}
+
+/** Decodes a record. A hint from an earlier version of quartet is a record with one key and one reader. */
+function loggedIn({ key: storeKey, value }: StoreWrite): Logged {
+  if (!isOldHint(storeKey)) return decodeLogged(value);
+  const { target, keyspace, key } = partsOfHintKey(storeKey);
+  return { writes: [{ keyspace, key }], targets: [target], record: decodeHint(value).record };
+}

@@ -1,0 +1,289 @@
+/**
+ * Computes floors from the positions in the feeds (`positions.ts`). The *floor* of a replica in a keyspace is
+ * a stamp up to which the replica has every write to its keys, or a newer version. Members report their
+ * floors in heartbeats. The *common floor* is the lowest of them: every replica has a tombstone up to the
+ * common floor, and no older version can still arrive unnoticed. So the tombstone can be removed (HAZARD
+ * H14).
+ *
+ * A floor never exceeds the replica's *lowest position* on disk, and the replica refuses frames up to that
+ * position. Below this limit, the floor rises in two ways:
+ * - **Along the feeds**, up to the first gap in the feed of any replica that shares keys with this one.
+ * - **Over the gaps**, after an anti-entropy pass with each of these replicas. A pass counts up to the lowest
+ *   position that both sides had when it began. Why: a write up to that position is either on one of the two
+ *   disks already, or will never reach them in a frame.
+ *
+ * ```
+ * feed of r1   ────────────────────────────▶ 90
+ * feed of r2   ─────────┤ 40   gap   60 ├──▶ 80      floor of r3: 40, and 80 after passes with r1 and r2
+ * feed of r3   ────────────────────────────▶ 95
+ * ```
+ *
+ * The feed of a lost data directory or a former member has no known end. So floors rise only while all
+ * members have the same *view*: the same members, directories and placement. When its view changes, each
+ * member reports its clock as a *doubt*, which is above every write that the member has received from the
+ * ended feed. Only passes raise a floor over a doubt.
+ *
+ * Floors rise only while a tombstone or a gap waits for them. Why: each step costs a sync, and an idle
+ * cluster needs none.
+ *
+ * **References.** The feeds are the logs of Bayou (Petersen et al., 1997), and the positions are the
+ * server-wide clocks of Gonçalves et al. (2015). Cassandra's `gc_grace_seconds` instead relies on repairs
+ * that finish in time.
+ * @module
+ */
+import { TraceHash } from "../../base/hash.ts";
+import { mark } from "../../base/mark.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { FloorReport, Heartbeat } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { type Stamp, stampOf } from "../../versions/stamp.ts";
+import type { Clock } from "../core/clock.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import type { Closing } from "../messages/copies.ts";
+import type { KeptFloors } from "./kept_floors.ts";
+import type { Positions } from "./positions.ts";
+
+/** The local part of a keyspace that has floors. */
+export interface FloorSpace {
+  readonly keyspace: Keyspace;
+  readonly name: string;
+  /** Whether this replica stores a part of the keyspace. */
+  readonly isHeld: boolean;
+  /** The other replicas that store any of the keys that this replica stores. */
+  readonly sharers: readonly ReplicaId[];
+  readonly tombstoneCount: number;
+  hasTombstone(stamp: Stamp): boolean;
+  hasForeignKeys(): boolean;
+}
+
+/** The last heartbeat of a peer, and the time of its arrival. */
+interface Heard {
+  readonly heartbeat: Heartbeat;
+  readonly heardMs: number;
+}
+
+/** The parts of the replica that `Floors` uses. */
+interface FloorsOptions {
+  readonly queue: EffectQueue;
+  readonly clock: Clock;
+  readonly positions: Positions;
+  readonly kept: KeptFloors;
+  readonly spaces: readonly FloorSpace[];
+  readonly config: ClusterConfig;
+  /** Identifies the members and the placement of keys. */
+  readonly layout: string;
+  readonly selfId: ReplicaId;
+  readonly epoch: string;
+  readonly peerIds: readonly ReplicaId[];
+  readonly isAlive: (peer: ReplicaId) => boolean;
+  readonly isRecovering: () => boolean;
+  /** Called after the clock has observed a stamp that its ceiling should cover. */
+  readonly onObserved: () => void;
+}
+
+/** The floors of one replica. */
+export class Floors {
+  readonly #options: FloorsOptions;
+  readonly #heard = new Map<ReplicaId, Heard>();
+  /** By peer: the stamp up to which passes in the current view have closed the gaps. */
+  readonly #compared = new Map<ReplicaId, Stamp>();
+  #view = "";
+  #doubt: Stamp = 0;
+  /** The keyspaces in which this replica has keys that now belong to other replicas. */
+  #foreign: readonly string[] = [];
+  #raisedMs = -Infinity;
+  /** Whether a floor may have changed since the last tick. */
+  #hasNews = true;
+
+  constructor(options: FloorsOptions) {
+    this.#options = options;
+  }
+
+  /** Begins the first view. Requires: the clock has recovered. */
+  recover(): void {
+    this.#changeView();
+    this.#findForeign();
+  }
+
+  /** Handles the report in a peer's heartbeat. */
+  onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
+    const isNew = this.#heard.get(peer)?.heartbeat.epoch !== heartbeat.epoch;
+    this.#heard.set(peer, { heartbeat, heardMs: this.#options.queue.now.monotonicMs });
+    if (isNew) this.#changeView();
+    this.#hasNews = true;
+  }
+
+  /** The report for heartbeats; undefined if no keyspace collects tombstones, or the directory is too new. */
+  report(): FloorReport | undefined {
+    const { kept, spaces } = this.#options;
+    if (spaces.length === 0 || !kept.isKnown) return undefined;
+    const most = this.#byKeyspace((name) => kept.of(name).most);
+    const own = this.#isWanted() ? this.#byKeyspace((name) => this.ownOf(name)) : undefined;
+    return {
+      layout: this.#view,
+      promise: kept.lowest,
+      ...(most && { floors: most }),
+      ...(own && { own }),
+      ...(this.#doubt === 0 ? {} : { doubt: this.#doubt }),
+      ...(this.#foreign.length === 0 ? {} : { foreign: this.#foreign }),
+      ...(this.#wants() ? { wants: true as const } : {}),
+    };
+  }
+
+  /** The floor of this replica in a keyspace. */
+  ownOf(keyspace: string): Stamp {
+    return this.#options.isRecovering() ? 0 : this.#options.kept.of(keyspace).own;
+  }
+
+  /** The part of the gaps that a pass can close if it begins now, as far as this replica is concerned. */
+  get closing(): Closing {
+    return { view: this.#view, until: this.#options.isRecovering() ? 0 : this.#options.kept.lowest };
+  }
+
+  /** Records a pass, started by either side, that left this replica and a peer with equal copies. */
+  onCompared(peer: ReplicaId, { view, until }: Closing): void {
+    if (view !== this.#view) return mark("floors: pass of another view ignored");
+    this.#compared.set(peer, Math.max(until, this.#compared.get(peer) ?? 0));
+    this.#hasNews = true;
+  }
+
+  /** Whether a peer has this data directory in the current view. */
+  isCurrent(peer: ReplicaId, epoch: string): boolean {
+    return this.#heard.get(peer)?.heartbeat.epoch === epoch;
+  }
+
+  /** The members that stop the floors of a keyspace, even if they are live. */
+  heldBackBy(keyspace: string): readonly ReplicaId[] {
+    const { peerIds, selfId, isRecovering } = this.#options;
+    const isHolding = isRecovering() || this.#foreign.includes(keyspace);
+    return [
+      ...(isHolding ? [selfId] : []),
+      ...peerIds.filter((id) => {
+        const { recovering, collection } = this.#heard.get(id)?.heartbeat ?? {};
+        return recovering || collection === undefined || collection.foreign?.includes(keyspace);
+      }),
+    ];
+  }
+
+  /** Raises the lowest position and the floors, if any member waits for them. */
+  tick(): void {
+    const { queue, config, kept, spaces, peerIds, isAlive, isRecovering } = this.#options;
+    const nowMs = queue.now.monotonicMs;
+    const isDue = nowMs - this.#raisedMs >= config.settings.antiEntropyIntervalMs / 2;
+    if (spaces.length === 0 || !kept.isKnown || !isDue && !this.#hasNews) return;
+    // After a move, keys that now belong to other replicas are deleted (`replica/repair/surplus.ts`).
+    if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
+    this.#hasNews = false;
+    const reports = isRecovering() || !this.#isWanted() ? undefined : this.#reportsInView();
+    if (reports === undefined) return;
+    if (isDue && !queue.isDiskFull && peerIds.every(isAlive)) {
+      this.#raisedMs = nowMs;
+      this.#findForeign();
+      this.#raiseLowest();
+    }
+    for (const space of spaces) {
+      if (this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
+    }
+  }
+
+  /**
+   * The reports of all peers; undefined unless all peers have this replica's view and count towards levels.
+   */
+  #reportsInView(): ReadonlyMap<ReplicaId, FloorReport> | undefined {
+    const reports = new Map<ReplicaId, FloorReport>();
+    for (const id of this.#options.peerIds) {
+      const { collection, recovering } = this.#heard.get(id)?.heartbeat ?? {};
+      if (collection?.layout !== this.#view || recovering) return undefined;
+      reports.set(id, collection);
+    }
+    return reports;
+  }
+
+  /**
+   * Stores the lowest position, but no stamp within the grace period before the time on the slowest clock.
+   */
+  #raiseLowest(): void {
+    const { queue: { now }, config, clock, positions, kept, onObserved } = this.#options;
+    let wallMs = now.wallMs;
+    for (const { heartbeat, heardMs } of this.#heard.values()) {
+      wallMs = Math.min(wallMs, heartbeat.wall_ms + now.monotonicMs - heardMs);
+    }
+    const most = Math.max(0, stampOf(Math.floor(wallMs - config.settings.tombstoneGraceMs)));
+    // The clock advances even without writes. Why: the positions in an idle feed must pass the tombstones
+    // too.
+    clock.observe(most);
+    onObserved();
+    kept.raiseLowest(Math.min(most, positions.lowest), () => this.#hasNews = true);
+  }
+
+  #raiseFloors(space: FloorSpace, reports: ReadonlyMap<ReplicaId, FloorReport>): void {
+    const { kept, positions, selfId } = this.#options;
+    const { name, keyspace, sharers } = space;
+    const limit = Math.min(kept.lowest, positions.lowest);
+    const compared = Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0));
+    let own = Math.max(kept.of(name).own, compared);
+    const doubt = Math.max(this.#doubt, ...Array.from(reports.values(), (report) => report.doubt ?? 0));
+    // While keys move, their new replicas get no frames.
+    if (own >= doubt && keyspace.config.also === undefined) {
+      const reach = Math.min(limit, ...[selfId, ...sharers].map((id) => positions.reach(id, own)));
+      if (reach > own) mark("floors: floor follows the feeds");
+      own = Math.max(own, reach);
+    }
+    // Members without keys of the keyspace have floors too. Why: a move may give them keys, and a replica
+    // whose lowest position is below a common floor is left out (`replica/tombstones/collecting.ts`).
+    const common = Math.min(own, ...Array.from(reports.values(), (report) => floorIn(report.own, name)));
+    kept.raise(keyspace, { own, proven: common, isRemoving: space.isHeld && space.hasTombstone(common) });
+  }
+
+  /** Whether this replica waits for higher floors, to remove tombstones or to close gaps. */
+  #wants(): boolean {
+    const { spaces, kept, positions } = this.#options;
+    return spaces.some(({ name, tombstoneCount, isHeld }) =>
+      (tombstoneCount > 0 || isHeld && kept.of(name).proven < positions.gapsUntil) && !this.#hasForeign(name)
+    );
+  }
+
+  #isWanted(): boolean {
+    if (this.#wants()) return true;
+    for (const { heartbeat } of this.#heard.values()) if (heartbeat.collection?.wants) return true;
+    return false;
+  }
+
+  /**
+   * Whether any member has keys of a keyspace that now belong to other replicas. No pass compares such keys.
+   */
+  #hasForeign(keyspace: string): boolean {
+    for (const { heartbeat } of this.#heard.values()) {
+      if (heartbeat.collection?.foreign?.includes(keyspace)) return true;
+    }
+    return this.#foreign.includes(keyspace);
+  }
+
+  #findForeign(): void {
+    this.#foreign = this.#options.spaces.filter((space) => space.hasForeignKeys()).map(({ name }) => name);
+  }
+
+  #changeView(): void {
+    const { config, layout, selfId, epoch, clock } = this.#options;
+    const hash = new TraceHash();
+    hash.add(layout);
+    for (const { id } of config.members) {
+      hash.add(` ${id === selfId ? epoch : this.#heard.get(id)?.heartbeat.epoch}`);
+    }
+    this.#view = hash.hex();
+    this.#doubt = clock.last;
+    this.#compared.clear();
+  }
+
+  /** The stamps of all keyspaces for which `stampFor` is above 0; undefined if there are none. */
+  #byKeyspace(stampFor: (keyspace: string) => Stamp): Readonly<Record<string, Stamp>> | undefined {
+    const entries = this.#options.spaces.map(({ name }) => [name, stampFor(name)] as const)
+      .filter(([, stamp]) => stamp > 0);
+    return entries.length === 0 ? undefined : Object.fromEntries(entries);
+  }
+}
+
+function floorIn(floors: Readonly<Record<string, Stamp>> | undefined, keyspace: string): Stamp {
+  return floors !== undefined && Object.hasOwn(floors, keyspace) ? floors[keyspace]! : 0;
+}

@@ -1,0 +1,251 @@
+/**
+ * Stores the lowest position and the floors of this replica (`floors.ts`), and decides which
+ * received versions are too old to be stored (HAZARD H14).
+ *
+ * The lowest position is on disk before it is reported, and the kept floor before a tombstone is removed.
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import { collectsTombstones } from "../../config/keyspace.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { FILLED_KEY, FLOORS_KEY } from "../../placement/store_keys.ts";
+import type { StoreReader } from "../../ports.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import { type Stamp, stampOf } from "../../versions/stamp.ts";
+import type { Version } from "../../versions/version.ts";
+import type { Clock } from "../core/clock.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import * as failures from "../core/failures.ts";
+import type { WriteMessage } from "../messages/copies.ts";
+import { decodeFloors, encodeFloors, type KeyspaceFloors, type StoredFloors } from "./floor_record.ts";
+
+/** The decision about received versions: store all or some, acknowledge them as known, or refuse them. */
+export type Sifted =
+  | { readonly kind: "store"; readonly versions: readonly Version[] }
+  | { readonly kind: "known" }
+  | { readonly kind: "refused"; readonly failure: Failure };
+
+/** Whether the floors are on disk (`kept`), or the attempt must be repeated (`open`). */
+export type Begun = "kept" | "open";
+
+type ByKeyspace = ReadonlyMap<string, KeyspaceFloors & StoredFloors>;
+
+const NONE: KeyspaceFloors = { own: 0, proven: 0, floor: 0, most: 0 };
+
+/** The lowest position and the floors of one data directory. */
+export class KeptFloors {
+  readonly #queue: EffectQueue;
+  readonly #stored: StoreReader;
+  readonly #clock: Clock;
+  readonly #selfId: ReplicaId;
+  readonly #layout: string;
+  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
+  /** The lowest position, which may not be on disk yet. Frames up to this stamp are refused. */
+  #lowest: Stamp = 0;
+  /** The lowest position on disk. Invariant: all accepted frames up to this stamp are on disk too. */
+  #keptLowest: Stamp = 0;
+  /** Whether the directory is new and has not adopted the floors of its peers yet. */
+  #isNew = false;
+  #floors: ByKeyspace = new Map();
+  #keptFloors: ByKeyspace = new Map();
+  /** Whether there are floors that no pending or finished write stores. */
+  #isChanged = false;
+
+  constructor(options: {
+    readonly queue: EffectQueue;
+    readonly store: StoreReader;
+    readonly clock: Clock;
+    readonly selfId: ReplicaId;
+    /** Identifies the members and the placement of keys. */
+    readonly layout: string;
+    readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  }) {
+    this.#queue = options.queue;
+    this.#stored = options.store;
+    this.#clock = options.clock;
+    this.#selfId = options.selfId;
+    this.#layout = options.layout;
+    this.#keyspaces = options.keyspaces;
+  }
+
+  /** Reads the floors from disk. In an old directory without stored floors, all floors are 0. */
+  recover(): void {
+    const bytes = this.#stored.get(FLOORS_KEY);
+    this.#isNew = bytes === undefined && this.#stored.get(FILLED_KEY) === undefined;
+    if (bytes === undefined) return;
+    mark("kept floors: found after a restart");
+    const { promise: lowest, keyspaces } = decodeFloors(bytes);
+    this.#lowest = this.#keptLowest = lowest;
+    this.#clock.observe(lowest);
+    const layout = this.#layout;
+    let isMoved = false;
+    this.#floors = this.#keptFloors = new Map(
+      Object.entries(keyspaces).map(([name, kept]) => {
+        const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
+        const isSame = holding === kept.holding;
+        // The floor is reset to 0 if the placement has changed. Why: for keys that are new to this replica,
+        // the old floor would reject versions that only other replicas have.
+        const floor = isSame ? kept.floor : 0;
+        const { proven = 0, own = proven } = layout === kept.layout ? kept : NONE;
+        isMoved ||= !isSame || layout !== kept.layout;
+        return [name, { floor, most: kept.most, holding, proven, own, layout }];
+      }),
+    );
+    // The reset floors are stored at once. Why: keys that this replica no longer holds are deleted. If these
+    // keys return later, the old floor must not apply to them.
+    if (isMoved) this.#store(() => {});
+  }
+
+  /** Whether the floors are known, so that writes can be accepted. */
+  get isKnown(): boolean {
+    return !this.#isNew;
+  }
+
+  /** The lowest position on disk, which may be reported to peers. */
+  get lowest(): Stamp {
+    return this.#keptLowest;
+  }
+
+  /** The floors of a keyspace, which may not be on disk yet. */
+  of(keyspace: string): KeyspaceFloors {
+    return this.#floors.get(keyspace) ?? NONE;
+  }
+
+  /** The kept floor on disk: tombstones up to it may be removed. */
+  removableUntil(keyspace: string): Stamp {
+    return this.#keptFloors.get(keyspace)?.floor ?? 0;
+  }
+
+  /** Raises the lowest position. `onKept` runs when it is on disk, and with it all accepted frames. */
+  raiseLowest(stamp: Stamp, onKept: () => void): void {
+    if (stamp <= this.#lowest && this.#lowest === this.#keptLowest) return;
+    this.#lowest = Math.max(this.#lowest, stamp);
+    this.#store((begun) => {
+      if (begun === "kept") onKept();
+    });
+  }
+
+  /** Raises the floors of a keyspace. With `isRemoving`, the common floor becomes the kept floor. */
+  raise(
+    keyspace: Keyspace,
+    raised: Pick<KeyspaceFloors, "own" | "proven"> & { readonly isRemoving: boolean },
+  ): void {
+    const before = this.of(keyspace.name);
+    const own = Math.max(before.own, raised.own);
+    const proven = Math.max(before.proven, raised.proven);
+    const floor = raised.isRemoving ? proven : before.floor;
+    if (own === before.own && proven === before.proven && floor === before.floor) return;
+    this.#set(keyspace, { own, proven, floor, most: Math.max(floor, before.most) });
+  }
+
+  /**
+   * Adopts the kept floor of a peer as the limit for hints and repairs. Why: this replica may later get keys
+   * whose tombstones only the peer has removed.
+   */
+  hear(keyspace: Keyspace, most: Stamp): void {
+    const floors = this.of(keyspace.name);
+    // A higher floor is from a time when this replica was not a member.
+    if (most > floors.most && most <= this.#lowest) this.#set(keyspace, { ...floors, most });
+  }
+
+  /** Stores the floors that have changed. */
+  tick(): void {
+    if (this.#isChanged && !this.#isNew && !this.#queue.isDiskFull) this.#store(() => {});
+  }
+
+  /** Gives a new data directory the greatest `lowest` position and the greatest kept floors of its peers. */
+  adopt(lowest: Stamp, most: ReadonlyMap<string, Stamp>, done: (begun: Begun) => void): void {
+    if (this.isKnown) return done("kept");
+    this.#lowest = Math.max(this.#lowest, lowest);
+    this.#clock.observe(this.#lowest);
+    for (const [name, stamp] of most) {
+      const keyspace = this.#keyspaces.get(name);
+      if (keyspace !== undefined) this.hear(keyspace, stamp);
+    }
+    this.#store((begun) => {
+      if (begun === "kept") this.#isNew = false;
+      done(begun);
+    });
+  }
+
+  /**
+   * Whether all received versions may be stored. The check is separate from `sift`. Why: the check runs for
+   * every replicated write, and nearly always succeeds.
+   */
+  mayStore(keyspace: Keyspace, versions: readonly Version[], cause: WriteMessage["cause"]): boolean {
+    const limit = this.#limitOf(keyspace, cause);
+    for (let i = 0; i < versions.length; i++) if (versions[i]!.stamp <= limit) return false;
+    return true;
+  }
+
+  /** Decides which received versions may be stored. Requires: no version is from an anti-entropy pass. */
+  sift(keyspace: Keyspace, versions: readonly Version[], cause: WriteMessage["cause"]): Sifted {
+    const limit = this.#limitOf(keyspace, cause);
+    if (limit === Infinity) {
+      mark("kept floors: write refused until the floors of the peers are known");
+      return { kind: "refused", failure: failures.floorsUnknown(this.#selfId) };
+    }
+    const fresh = versions.filter(({ stamp }) => stamp > limit);
+    if (fresh.length > 0) return { kind: "store", versions: fresh };
+    // An acknowledged put or repair counts towards a level, so the version or its successor must be here.
+    // Above its floors, a replica with new keys may still have to fetch them.
+    const { own, floor: kept } = this.of(keyspace.name);
+    const floor = collectsTombstones(keyspace.config) ? Math.max(own, kept) : limit;
+    if (cause === "hint" || cause === "repair" && versions.every(({ stamp }) => stamp <= floor)) {
+      mark("kept floors: late version already known");
+      return { kind: "known" };
+    }
+    // The write is refused instead of getting a new stamp. Why: some replicas may have stored the write with
+    // the old stamp, so the write would be applied twice.
+    mark("kept floors: old write refused");
+    const oldest = Math.min(...versions.map(({ stamp }) => stamp));
+    return { kind: "refused", failure: failures.tooLate(this.#selfId, oldest, limit) };
+  }
+
+  /**
+   * Filters the versions received in an anti-entropy pass. `theirs` is the floor that the sender had when it
+   * read them. A version up to the kept floor was deleted, unless the sender had all those deletes and still
+   * had the value. Then this replica lacks the value, and takes it.
+   */
+  siftPassed(keyspace: Keyspace, versions: readonly Version[], theirs: Stamp): readonly Version[] {
+    const { floor } = this.of(keyspace.name);
+    if (floor === 0 || versions.every(({ stamp }) => stamp > floor)) return versions;
+    mark("kept floors: version from a pass is below the floor");
+    return versions.filter(({ stamp, value, expires }) =>
+      stamp > floor ||
+      theirs >= floor && value !== undefined && (expires === undefined || stampOf(expires) > floor)
+    );
+  }
+
+  /** The stamp up to which `sift` stores no versions. */
+  #limitOf({ name, config }: Keyspace, cause: WriteMessage["cause"]): Stamp {
+    // Even if anti-entropy was turned off, deleted values must not return.
+    if (!collectsTombstones(config)) return this.of(name).most;
+    if (this.#isNew) return Infinity;
+    return cause === "put" ? this.#lowest : this.of(name).most;
+  }
+
+  #set(keyspace: Keyspace, floors: KeyspaceFloors): void {
+    const stored = { ...floors, holding: keyspace.holdingOf(this.#selfId), layout: this.#layout };
+    this.#floors = new Map(this.#floors).set(keyspace.name, stored);
+    this.#isChanged = true;
+  }
+
+  #store(done: (begun: Begun) => void): void {
+    const lowest = this.#lowest;
+    const floors = this.#floors;
+    this.#isChanged = false;
+    const value = encodeFloors({ promise: lowest, keyspaces: Object.fromEntries(floors) });
+    this.#queue.apply([{ key: FLOORS_KEY, value }], ({ kind }) => {
+      if (kind === "applied") {
+        this.#keptLowest = Math.max(this.#keptLowest, lowest);
+        this.#keptFloors = floors;
+        return done("kept");
+      }
+      mark("kept floors: floors could not be stored");
+      this.#isChanged = true;
+      done("open");
+    });
+  }
+}

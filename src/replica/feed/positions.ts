@@ -1,0 +1,284 @@
+/**
+ * The positions in the feeds. A *feed* is the stream of writes that one replica coordinates in eventual
+ * keyspaces, in the order of their stamps. Every member reads every feed, including its own, and gets the
+ * writes to its own keys.
+ *
+ * **As a writer**, a replica has a *cursor* for each reader. The reader has all writes up to the cursor, or
+ * newer versions, except those in a *gap*. The cursor stops before the oldest frame that the reader has not
+ * acknowledged, and stands still while the reader has a backlog (`feed_log.ts`). A gap is a range of stamps
+ * whose writes the writer can no longer send:
+ * - the limits of the log were reached, or the keyspace has no hinted handoff;
+ * - the reader can never store the write;
+ * - the reader has a new data directory;
+ * - the writer restarted. Frames leave before they are synced, so other replicas may have writes that the
+ *   writer has lost.
+ *
+ * **As a reader**, a replica learns from each heartbeat its *position*, which is the writer's cursor, and
+ * the end of the last gap. The reader keeps the spans between the gaps (`spans.ts`). Anti-entropy closes the
+ * gaps (`floors.ts`).
+ *
+ * Invariant: a reported span remains valid, even after either replica restarts, as long as the reader keeps
+ * its data directory.
+ * @module
+ */
+import { decodeText, encodeText } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import type { CompleteFields, Heartbeat } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { CURSORS_KEY, SPANS_KEY } from "../../placement/store_keys.ts";
+import type { StoreReader } from "../../ports.ts";
+import type { PeerStatus } from "../../protocol/reply.ts";
+import type { Stamp } from "../../versions/stamp.ts";
+import { type Origin, originOf } from "../../versions/version.ts";
+import type { Clock } from "../core/clock.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import type { FeedLog } from "./feed_log.ts";
+import { type Span, Spans } from "./spans.ts";
+
+/** The shortest time between two writes of the spans and cursors to disk. */
+const STORE_INTERVAL_MS = 500;
+
+/** After this time without writes, the other replicas have usually reported their last writes. */
+const SETTLE_MS = 1000;
+
+/** A member, as a reader of the local feed and as a writer of its own. */
+interface Member {
+  /** The epoch of the member's data directory; undefined before its first heartbeat. */
+  epoch: string | undefined;
+  /** Whether the member has acknowledged writes of this process, with any data directory. */
+  hasAcked: boolean;
+  /** The member's cursor in the local feed. */
+  cursor: Stamp;
+  /** The last cursor that was reported to the member. */
+  told: Stamp;
+  /** The end of the member's last gap in the local feed. */
+  gapUntil: Stamp;
+  /** The position of this replica in the feed of the member's current data directory. */
+  position: Stamp;
+}
+
+/** The parts of the replica that `Positions` uses. */
+interface PositionsOptions {
+  readonly queue: EffectQueue;
+  readonly store: StoreReader;
+  readonly clock: Clock;
+  readonly log: FeedLog;
+  readonly selfId: ReplicaId;
+  readonly epoch: string;
+  readonly peerIds: readonly ReplicaId[];
+  /** Whether any local key has a copy on another replica. */
+  readonly isShared: boolean;
+  /** The first stamp of the oldest unfinished frame that a replica may lack; `Infinity` if there is none. */
+  readonly oldestMissing: (id: ReplicaId) => Stamp;
+}
+
+/** The cursors and positions of one replica. */
+export class Positions {
+  readonly #options: PositionsOptions;
+  readonly #origin: Origin;
+  readonly #members: ReadonlyMap<ReplicaId, Member>;
+  readonly #spans: Spans;
+  #run: Stamp = 0;
+  #gapsUntil: Stamp = 0;
+  /** The write count at the last tick, and the time at which the count last changed. */
+  #writeCount = 0;
+  #writtenMs = -Infinity;
+  #storedMs = 0;
+  /** The change count of the log when the cursors were last stored. */
+  #storedChangeCount = 0;
+
+  constructor(options: PositionsOptions) {
+    this.#options = options;
+    const { selfId, epoch, peerIds } = options;
+    this.#origin = originOf(selfId, epoch);
+    this.#spans = new Spans({ memberCount: peerIds.length + 1 });
+    this.#members = new Map([selfId, ...peerIds].map((id) => [id, {
+      epoch: id === selfId ? epoch : undefined,
+      hasAcked: false,
+      cursor: 0,
+      told: 0,
+      gapUntil: 0,
+      position: 0,
+    }]));
+  }
+
+  /** Reads the spans, the cursors and the log. Requires: called once, after the clock has recovered. */
+  recover(): void {
+    const { store, clock, log } = this.#options;
+    const spans = store.get(SPANS_KEY);
+    if (spans !== undefined) this.#spans.load(spans);
+    const stored = store.get(CURSORS_KEY);
+    const cursors = new Map<ReplicaId, Stamp>(stored === undefined ? [] : JSON.parse(decodeText(stored)));
+    this.#run = clock.latest(0);
+    if (this.#run > 0) mark("positions: gap after a restart");
+    for (const [id, member] of this.#members) {
+      member.cursor = cursors.get(id) ?? 0;
+      this.#openGap(member);
+    }
+    log.recover((id) => this.#members.get(id)!.cursor);
+    this.#spans.addRun(this.#origin, this.#run);
+    this.#readOwnFeed();
+  }
+
+  /** Periodically stores the spans and cursors while they change. Older ones remain valid. */
+  tick(): void {
+    const { queue, log, isShared } = this.#options;
+    const { now, writeCount, isDiskFull } = queue;
+    if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
+    this.#writeCount = writeCount;
+    if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared || isDiskFull) return;
+    // Without a backlog the log has only unfinished frames, and no cursor is needed to skip the others.
+    const hasMoved = log.hasBacklog && log.changeCount !== this.#storedChangeCount;
+    if (!hasMoved && this.#writtenMs < this.#storedMs - SETTLE_MS) return;
+    this.#storedMs = now.monotonicMs;
+    this.#readOwnFeed();
+    queue.apply([{ key: SPANS_KEY, value: this.#spans.encode() }], () => {});
+    if (log.hasBacklog) {
+      const { changeCount } = log;
+      const cursors = Array.from(log.readerIds, (id) => [id, this.#advance(id).cursor]);
+      queue.apply([{ key: CURSORS_KEY, value: encodeText(JSON.stringify(cursors)) }], ({ kind }) => {
+        if (kind === "applied") this.#storedChangeCount = changeCount;
+      });
+    }
+    this.#writeCount = queue.writeCount;
+  }
+
+  /** The stamp at the start of this process. All writes of the process have greater stamps. */
+  get run(): Stamp {
+    return this.#run;
+  }
+
+  /** The end of the last known gap, in any feed and for any reader. */
+  get gapsUntil(): Stamp {
+    return this.#gapsUntil;
+  }
+
+  /** No write of the local feed up to this stamp is still waiting for the local disk. */
+  get ownUntil(): Stamp {
+    const { clock, oldestMissing, selfId } = this.#options;
+    return Math.min(clock.latest(0), oldestMissing(selfId) - 1);
+  }
+
+  /** The lowest position of this replica in the feeds of all members. */
+  get lowest(): Stamp {
+    this.#readOwnFeed();
+    return Math.min(...Array.from(this.#members.values(), ({ position }) => position));
+  }
+
+  /** Opens a gap for a peer, or for the local disk, that missed a write and will not get it from the log. */
+  onGap(id: ReplicaId): void {
+    mark("positions: gap after a missed write");
+    // Record this replica's own span now. Why: the span is about to end, and no heartbeat reports it.
+    if (id === this.#options.selfId) this.#readOwnFeed();
+    this.#openGap(this.#members.get(id)!);
+  }
+
+  /** Moves a reader's cursor as far as possible before the reader gets a backlog, which stops the cursor. */
+  onMissed(id: ReplicaId): void {
+    this.#advance(id);
+  }
+
+  /** Records that a peer has acknowledged writes of this replica. */
+  onAcked(id: ReplicaId): void {
+    const member = this.#members.get(id);
+    if (member !== undefined) member.hasAcked = true;
+  }
+
+  /** Records that the local disk has all writes of an origin in a span. */
+  onStored(origin: Origin, span: Span): void {
+    this.#spans.add(origin, span);
+  }
+
+  /** The fields of a heartbeat that tell a peer its position. Requires: `recover` has run. */
+  reportFor(id: ReplicaId): CompleteFields {
+    const { epoch } = this.#members.get(id)!;
+    return {
+      ...(epoch === undefined ? {} : { complete: { epoch, ...this.#tell(id) } }),
+      ...(this.#run === 0 ? {} : { run: this.#run }),
+    };
+  }
+
+  /** Whether a peer has been told a position at or above this stamp. */
+  isTold(id: ReplicaId, until: Stamp): boolean {
+    return this.#members.get(id)!.told >= until;
+  }
+
+  /** Handles a heartbeat or a heartbeat acknowledgement. */
+  onHeartbeat(from: ReplicaId, { epoch, complete, run = 0 }: Heartbeat): void {
+    const member = this.#members.get(from);
+    if (member === undefined) return;
+    if (member.epoch !== epoch) {
+      if (member.epoch !== undefined || member.hasAcked) {
+        mark("positions: gap for a new directory");
+        this.#openGap(member);
+      }
+      member.epoch = epoch;
+      member.position = 0;
+    }
+    const origin = originOf(from, epoch);
+    this.#spans.addRun(origin, run);
+    if (complete === undefined) return;
+    if (complete.epoch !== this.#options.epoch) return mark("positions: report for an earlier directory");
+    this.#options.clock.hear(complete.until);
+    this.#gapsUntil = Math.max(this.#gapsUntil, complete.after);
+    member.position = Math.max(member.position, complete.until);
+    this.#spans.add(origin, complete);
+  }
+
+  /** Whether this replica has all writes of an origin in a span. */
+  has(origin: Origin, span: Span): boolean {
+    if (origin === this.#origin) this.#readOwnFeed();
+    return this.#spans.has(origin, span);
+  }
+
+  /** The stamp up to which this replica has all of a member's writes above `after`; at least `after`. */
+  reach(id: ReplicaId, after: Stamp): Stamp {
+    const { epoch } = this.#members.get(id)!;
+    return epoch === undefined ? after : Math.max(after, this.#spans.reach(originOf(id, epoch), after));
+  }
+
+  /** The last known run of an origin that began before this stamp; 0 if there is none. */
+  runOf(origin: Origin, stamp: Stamp): Stamp {
+    return this.#spans.runOf(origin, stamp);
+  }
+
+  /** The fields of a peer in `status`. `origin` is the last known origin of the peer. */
+  status(id: ReplicaId, origin: Origin | undefined): Pick<PeerStatus, "complete_told" | "complete_heard"> {
+    const { told } = this.#members.get(id)!;
+    const heard = origin === undefined ? 0 : this.#spans.endOf(origin);
+    return {
+      ...(told === 0 ? {} : { complete_told: told }),
+      ...(heard === 0 ? {} : { complete_heard: heard }),
+    };
+  }
+
+  #openGap(member: Member): void {
+    member.gapUntil = Math.max(member.gapUntil, this.#options.clock.latest(0));
+    this.#gapsUntil = Math.max(this.#gapsUntil, member.gapUntil);
+  }
+
+  #readOwnFeed(): void {
+    const { selfId } = this.#options;
+    const span = this.#tell(selfId);
+    this.#members.get(selfId)!.position = span.until;
+    this.#spans.add(this.#origin, span);
+  }
+
+  /**
+   * The span from a reader's last gap to its cursor. The span is empty until the cursor has passed the gap.
+   */
+  #tell(id: ReplicaId): Span {
+    const member = this.#advance(id);
+    member.told = member.cursor;
+    return { after: Math.min(member.gapUntil, member.cursor), until: member.cursor };
+  }
+
+  #advance(id: ReplicaId): Member {
+    const { clock, queue, log, oldestMissing } = this.#options;
+    const member = this.#members.get(id)!;
+    const latest = clock.latest(queue.now.wallMs);
+    if (log.waiting(id).count > 0) mark("positions: cursor waits for the backlog");
+    else member.cursor = Math.max(member.cursor, Math.min(latest, oldestMissing(id) - 1));
+    return member;
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Decides whether the local copies have all versions that a session has seen (HAZARD H12). They have the
+ * writes up to this replica's floor (`feed/floors.ts`), and those in the spans between the gaps of each feed
+ * (`feed/positions.ts`). So the decision needs only a lookup.
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { foldOlder, nameOf, partsOf } from "../../versions/dependence.ts";
+import type { Held } from "../../versions/resolve.ts";
+import type { Stamp } from "../../versions/stamp.ts";
+import { joinVectors, type Origin, originOf, type Vector } from "../../versions/version.ts";
+import type { Core } from "../core/core.ts";
+import type { KeptFloors } from "../feed/kept_floors.ts";
+import type { Positions } from "../feed/positions.ts";
+
+/** Compares sessions with the local copies of one replica. */
+export class Coverage {
+  readonly #core: Core;
+  readonly #origin: Origin;
+  readonly #kept: KeptFloors;
+  readonly #positions: Positions;
+  readonly #keyspaces: readonly Keyspace[];
+  readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
+  /** The keyspaces whose local keys have no copies on other replicas. */
+  readonly #unshared: ReadonlySet<Keyspace>;
+
+  constructor({ core, kept, positions, keyspaces, lacksKeysOf }: {
+    readonly core: Core;
+    readonly kept: KeptFloors;
+    readonly positions: Positions;
+    readonly keyspaces: readonly Keyspace[];
+    /** Whether this replica is still fetching lost or newly assigned keys of a keyspace. */
+    readonly lacksKeysOf: (keyspace: Keyspace) => boolean;
+  }) {
+    this.#core = core;
+    this.#origin = originOf(core.selfId, core.epoch);
+    this.#kept = kept;
+    this.#positions = positions;
+    this.#keyspaces = keyspaces;
+    this.#lacksKeysOf = lacksKeysOf;
+    this.#unshared = new Set(
+      keyspaces.filter((keyspace) => !core.peers.ids().some((id) => keyspace.isSharedBy(core.selfId, id))),
+    );
+  }
+
+  /**
+   * The indexes of the entries in a session's vector whose writes are known to be in the local copies of a
+   * keyspace.
+   */
+  coveredOf(vector: Vector, keyspace: Keyspace): readonly number[] {
+    const lacksKeys = this.#lacksKeysOf(keyspace);
+    if (lacksKeys) mark("coverage: only own writes covered while keys are fetched");
+    const floor = this.#unshared.has(keyspace) ? Infinity : this.#kept.of(keyspace.name).own;
+    const covered: number[] = [];
+    let index = 0;
+    for (const name in vector) {
+      // While keys are being fetched, only writes coordinated by this process count as covered. Why: this
+      // replica stores each write that this process coordinates. Other spans are valid only for the keys that
+      // were assigned to this replica when the spans were reported.
+      const isTrue = !lacksKeys || this.#isFromThisRun(name);
+      if (isTrue && this.#covers(name, vector[name]!, floor)) covered.push(index);
+      index++;
+    }
+    return covered;
+  }
+
+  /**
+   * Adds versions that a client has written or read to the vector of its session, and removes entries that
+   * are below the floors of all replicas. Why: the vector is stored with each later write of the session, and
+   * should therefore stay small.
+   */
+  readonly addSeen = (vector: Vector, versions: Held): Vector => {
+    let joined = vector;
+    for (const { origin, stamp, seen = {}, deps = {} } of versions) {
+      const name = nameOf({ origin, after: this.#positions.runOf(origin, stamp) });
+      // `deps` is added too. Why: a client that has seen a write must also see all versions that the writer
+      // had seen.
+      joined = joinVectors(joinVectors(joined, { [name]: stamp }), joinVectors(seen, deps));
+    }
+    const common = Math.min(...this.#keyspaces.map(({ name }) => this.#kept.of(name).proven));
+    joined = foldOlder(joined);
+    if (common === 0) return joined;
+    const isNeeded = ([name, until]: [string, Stamp]): boolean =>
+      until > common || !this.#isCurrent(partsOf(name).origin);
+    return Object.fromEntries(Object.entries(joined).filter(isNeeded));
+  };
+
+  /** Whether this process coordinated the writes that an entry of a session's vector stands for. */
+  #isFromThisRun(name: string): boolean {
+    const { origin, after } = partsOf(name);
+    return origin === this.#origin && after >= this.#positions.run;
+  }
+
+  #covers(name: string, until: Stamp, floor: Stamp): boolean {
+    const { origin, after } = partsOf(name);
+    if (floor === Infinity || this.#positions.has(origin, { after, until })) return true;
+    // The floor applies only to current origins. Why: a write that was lost with its origin's disk may be on
+    // no replica, and the floor does not account for such a write.
+    if (floor <= after || !this.#isCurrent(origin)) return false;
+    return until <= floor || this.#positions.has(origin, { after: floor, until });
+  }
+
+  #isCurrent(origin: Origin): boolean {
+    const id = origin.slice(0, origin.lastIndexOf("."));
+    return origin === this.#origin || origin === this.#core.peers.originOf(id);
+  }
+}
