@@ -64,7 +64,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["blackout", "clock"] },
   },
   forget_hints: {
-    seed: 6,
+    seed: 24,
     changes: [{ file: POSITIONS, find: "cursors.get(id) ?? 0", put: "cursors.has(id) ? this.#run : 0" }],
     draw: { faults: ["partition", "kill"] },
   },

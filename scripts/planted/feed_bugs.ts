@@ -48,7 +48,7 @@ export const FEED_BUGS = {
       find: "clock.observe(lowest);",
       put: "",
     }],
-    ...foundBy("feed/floors", "without a gap"),
+    ...foundBy("feed/floors", "a member that sees no writes"),
   },
   /** A writer reports a position that its next process may give as a stamp. */
   position_above_ceiling: {

@@ -19,7 +19,7 @@ const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 export const MOVE_BUGS = {
   /** The new replicas of a key count towards consistency levels before copying the key. */
   counted_at_once: {
-    seed: 62,
+    seed: 180,
     changes: [{
       file: "placement/layout.ts",
       find: `fetches = "first";\n      needed.add(from);`,
@@ -33,7 +33,7 @@ export const MOVE_BUGS = {
   },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
-    seed: 98,
+    seed: 114,
     changes: [{
       file: "replica/repair/repairs.ts",
       find: "keyspaces: [...keyspacesOf(core.config).values()].filter(({ name }) => moved.includes(name)),",
@@ -47,7 +47,7 @@ export const MOVE_BUGS = {
    * yet.
    */
   former_floor_kept: {
-    seed: 18,
+    seed: 27,
     changes: [{
       file: "replica/feed/kept_floors.ts",
       find: `const floor = isSame ? kept.floor : 0;`,

@@ -151,7 +151,8 @@ Deno.test("H29: a replica refuses a damaged log, or starts with all of its data"
     const r1 = cluster.replica("r1");
     if (stop === "closed") await stopped(cluster, r1);
     else {
-      await cluster.pass(1000);
+      // A replica stores its positions for up to 1.5 s after the last write.
+      await cluster.pass(3000);
       r1.crash("kill");
     }
     const files = new Map(r1.disk.names().map((name) => [name, r1.disk.peek(name)]));

@@ -276,3 +276,11 @@ Deno.test("The hints of an earlier version are delivered and removed, and a cras
   cluster.tick(1000);
   assertEquals([cluster.values("old")[2], r1.disk.keys("h")], ["r3=x", []]);
 });
+
+Deno.test("An idle writer with hints stops writing to its disk", () => {
+  const stage = withHintsForR4([1, 2, 3]);
+  stage.tick(2000);
+  const count = stage.disk.batchSizes.length;
+  stage.tick(20_000);
+  assertEquals(stage.disk.batchSizes.length, count);
+});

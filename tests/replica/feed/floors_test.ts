@@ -49,6 +49,12 @@ Deno.test("H14: without a gap, tombstones are removed without any pass, although
   assertEquals(cluster.values(7), NONE);
 });
 
+Deno.test("H14: the feed of a member that sees no writes advances while a tombstone waits", () => {
+  const cluster = settled({ memberCount: 4, main: { replication: 3 } });
+  remove(cluster, 7);
+  assertEquals(cluster.values(7), [...NONE, "r4="]);
+});
+
 Deno.test("H14: a hint holds the floors back until it is delivered, and needs no pass", () => {
   const cluster = settled();
   cluster.stage("r1").put(7, "old", "ALL");
