@@ -20,6 +20,12 @@ const HEARTBEATS_PER_TIMEOUT = 3;
  */
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
+/** A spare follower gets its entries when it lacks this many, or with its next heartbeat. */
+const SPARE_ENTRIES_MAX = 16;
+
+/** After an overdue or rejected append, no follower is spare for this many election timeouts. */
+const TROUBLE_TIMEOUTS = 4;
+
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
   readonly self: MemberName;
@@ -58,6 +64,9 @@ export class Leadership<C> {
   #transfer: { readonly name: MemberName; readonly untilMs: number; isSent: boolean } | undefined;
   /** The time when the last transfer began. */
   #transferMs = -Infinity;
+  /** The followers that no commit needs at present, and the time when they are chosen again. */
+  #spares: readonly MemberName[] = [];
+  #choiceMs = -Infinity;
 
   constructor(options: LeadershipOptions<C>) {
     const { self, term, log } = options;
@@ -110,6 +119,7 @@ export class Leadership<C> {
    */
   updateMembers(next: number): void {
     const { voters, learners } = this.#log.membership;
+    this.#spares = [];
     this.#areLearnersWaiting = this.#log.membershipIndex > this.#options.commit();
     const others = [...voters, ...learners].filter((name) =>
       name !== this.#options.self &&
@@ -135,11 +145,13 @@ export class Leadership<C> {
       mark("raft: a leadership transfer timed out");
       this.#transfer = undefined;
     }
+    if (nowMs >= this.#choiceMs) this.#chooseSpares();
     const silent: MemberName[] = [];
     for (const [name, progress] of this.#progress) {
       if (progress.isOverdue(nowMs, heartbeatMs)) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
+        this.#onTrouble();
       }
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
@@ -167,6 +179,7 @@ export class Leadership<C> {
     const groups = new Map<number, MemberName[]>();
     for (const [name, progress] of this.#progress) {
       if (progress.next > this.#log.lastIndex || !progress.isReady) continue;
+      if (this.#mayWait(name, progress)) continue;
       if (progress.next <= this.#log.begin.index) {
         progress.needsSnapshot = true;
         this.#options.emit({ kind: "send_snapshot", to: name });
@@ -196,6 +209,8 @@ export class Leadership<C> {
     else {
       mark("raft: the leader goes back to an earlier entry of a follower");
       progress.onRejected(rejected);
+      // A new leader's first append is often rejected, although nothing was lost.
+      if (progress.match > 0) this.#onTrouble();
     }
     this.#confirmReads();
     this.#sendTimeoutNow();
@@ -252,6 +267,32 @@ export class Leadership<C> {
     this.#transferMs = nowMs;
     this.#sendTimeoutNow();
     return true;
+  }
+
+  /**
+   * Chooses the spare followers: the slowest voters of a large group. The others are enough to commit even if
+   * one of them fails.
+   */
+  #chooseSpares(): void {
+    const { voters } = this.#log.membership;
+    const roundTripOf = (name: MemberName): number => this.#progress.get(name)!.roundTripMs;
+    this.#spares = voters.filter((voter) => voter !== this.#options.self)
+      .sort((a, b) => roundTripOf(a) - roundTripOf(b)).slice(majorityOf(voters.length));
+    this.#choiceMs = this.#options.nowMs() + this.#options.timeoutMs;
+  }
+
+  /** Sends all entries at once for a while. Why: if messages are lost, a commit may need any follower. */
+  #onTrouble(): void {
+    this.#spares = [];
+    this.#choiceMs = this.#options.nowMs() + TROUBLE_TIMEOUTS * this.#options.timeoutMs;
+  }
+
+  /** Whether new entries for a follower may wait, so that they share a message with later ones. */
+  #mayWait(name: MemberName, { entriesMs, next }: Progress): boolean {
+    const { timeoutMs, nowMs } = this.#options;
+    return this.#spares.includes(name) && !this.isTransferring &&
+      nowMs() - entriesMs < timeoutMs / HEARTBEATS_PER_TIMEOUT &&
+      this.#log.lastIndex - next + 1 < SPARE_ENTRIES_MAX;
   }
 
   #isMajority(holds: (progress: Progress) => boolean): boolean {

@@ -15,11 +15,12 @@ export class Progress {
   heardMs: number;
   /** The time of the last append to the member. */
   sentMs = -Infinity;
+  /** The time of the last append with entries. */
+  entriesMs = -Infinity;
   /** Whether the member needs entries that the leader's log has dropped, and so gets a snapshot. */
   needsSnapshot = false;
   /** Appends with entries in flight. Invariant: in ascending order. */
   #inFlight: { readonly first: number; readonly last: number; readonly sentMs: number }[] = [];
-  /** The round-trip time, smoothed. */
   #roundTripMs = 0;
   /** Whether only one append at a time is sent, until the member acknowledges further entries. */
   #isProbing = false;
@@ -32,6 +33,11 @@ export class Progress {
   /** Whether entries may be sent to the member now. */
   get isReady(): boolean {
     return !this.needsSnapshot && this.#inFlight.length < (this.#isProbing ? 1 : WINDOW);
+  }
+
+  /** The round-trip time of appends with entries, smoothed. */
+  get roundTripMs(): number {
+    return this.#roundTripMs;
   }
 
   /** The member probably has all entries up to this index, including entries not acknowledged yet. */
@@ -49,6 +55,7 @@ export class Progress {
   onSent(last: number, nowMs: number): void {
     this.sentMs = nowMs;
     if (last < this.next) return;
+    this.entriesMs = nowMs;
     this.#inFlight.push({ first: this.next, last, sentMs: nowMs });
     this.next = last + 1;
   }
