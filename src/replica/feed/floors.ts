@@ -157,13 +157,14 @@ export class Floors {
   heldBackBy(keyspace: string): readonly ReplicaId[] {
     const { peerIds, selfId, isRecovering } = this.#options;
     const isHolding = isRecovering() || this.#foreign.includes(keyspace);
-    return [
-      ...(isHolding ? [selfId] : []),
-      ...peerIds.filter((id) => {
-        const { recovering, collection } = this.#heard.get(id)?.heartbeat ?? {};
-        return recovering || collection === undefined || collection.foreign?.includes(keyspace);
-      }),
-    ];
+    const holding = peerIds.filter((id) => {
+      const { recovering, collection } = this.#heard.get(id)?.heartbeat ?? {};
+      return recovering || collection === undefined || collection.foreign?.includes(keyspace);
+    });
+    if (isHolding) return [selfId, ...holding];
+    // Other views come last. Why: one member that this replica has not heard makes all views differ.
+    if (holding.length > 0) return holding;
+    return peerIds.filter((id) => this.#heard.get(id)!.heartbeat.collection!.layout !== this.#view);
   }
 
   /** Raises the lowest position and the floors, if any member waits for them. */

@@ -300,3 +300,17 @@ Deno.test("H14: a hint that its reader can never store does not stop the floors 
   remove(cluster, 7);
   assertEquals([cluster.values(7), cluster.stage("r1").counter("hints_refused")], [NONE, 1]);
 });
+
+Deno.test("H14: floors wait for a member with another view, and status names it", () => {
+  const cluster = settled();
+  cluster.isCarried = ({ from, message }) => {
+    if (from === "r3" && "collection" in message) {
+      Object.assign(message.collection!, { layout: "0".repeat(16) });
+    }
+    return true;
+  };
+  cluster.tick(1000);
+  remove(cluster, 7);
+  assertEquals(cluster.values(7), DELETED);
+  assertEquals(cluster.stage("r1").status().tombstones![0]!.held_back_by, ["r3"]);
+});
