@@ -20,8 +20,14 @@ const HEARTBEATS_PER_TIMEOUT = 3;
  */
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
-/** A spare follower gets its entries when it lacks this many, or with its next heartbeat. */
+/**
+ * A spare follower gets its entries when it lacks this many, or one heartbeat interval after its last
+ * entries.
+ */
 const SPARE_ENTRIES_MAX = 16;
+
+/** Larger entries do not wait. Why: the log may drop them, and the follower would then need a snapshot. */
+const SPARE_BYTES_MAX = 16 * 1024;
 
 /** After an overdue or rejected append, no follower is spare for this many election timeouts. */
 const TROUBLE_TIMEOUTS = 4;
@@ -153,6 +159,8 @@ export class Leadership<C> {
         progress.resend();
         this.#onTrouble();
       }
+      // A member that needs a snapshot has no appends in flight, so none becomes overdue.
+      if (progress.needsSnapshot) this.#onTrouble();
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
     }
@@ -292,7 +300,17 @@ export class Leadership<C> {
     const { timeoutMs, nowMs } = this.#options;
     return this.#spares.includes(name) && !this.isTransferring &&
       nowMs() - entriesMs < timeoutMs / HEARTBEATS_PER_TIMEOUT &&
-      this.#log.lastIndex - next + 1 < SPARE_ENTRIES_MAX;
+      this.#log.lastIndex - next + 1 < SPARE_ENTRIES_MAX && this.#isSmallFrom(next);
+  }
+
+  /** Whether the log still has the entries from `first` on, and they are small enough to wait. */
+  #isSmallFrom(first: number): boolean {
+    if (first <= this.#log.begin.index) return false;
+    let bytes = 0;
+    for (let index = first; index <= this.#log.lastIndex; index++) {
+      bytes += this.#options.batch.sizeOf(this.#log.entryAt(index));
+    }
+    return bytes < SPARE_BYTES_MAX;
   }
 
   #isMajority(holds: (progress: Progress) => boolean): boolean {

@@ -155,7 +155,8 @@ export class CatchUp {
     for (const missed of this.#log.backlogOf(id)) {
       const [name, record] = missed;
       if (entries.length + 1 > delivery.allowance || ++lookups > LOOKUPS_MAX) break;
-      // The stamp counts too. Why: the local clock may have been wrong when the write was missed.
+      // The age starts no earlier than the stamp. Why: the local clock may have been wrong when the write was
+      // missed.
       const isOld = wallMs - Math.max(record.sinceMs, wallMsOf(record.stamp)) > settings.hintAgeMaxMs;
       if (isOld) mark("catch up: key dropped because of its age");
       const found = isOld ? "dropped" : this.#lookUp(id, missed);

@@ -169,8 +169,8 @@ export class FeedLog {
 
   /**
    * Adds the keys of a frame to the backlogs of the readers that missed them, as far as the limits allow.
-   * `missed` has all readers of the frame. Returns the keys that did not fit, by reader. Requires: the record
-   * of the frame is on disk.
+   * `missed` has a list for each reader of the frame, which may be empty. Returns the keys that did not fit,
+   * by reader. Requires: the record of the frame is on disk.
    */
   keep(
     { stamp, names }: { readonly stamp: Stamp; readonly names: readonly ByteString[] },

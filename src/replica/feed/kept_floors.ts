@@ -145,7 +145,7 @@ export class KeptFloors {
    */
   hear(keyspace: Keyspace, most: Stamp): void {
     const floors = this.of(keyspace.name);
-    // A higher floor is from a time when this replica was not a member.
+    // A floor above the lowest position was reached while this replica was not a member.
     if (most > floors.most && most <= this.#lowest) this.#set(keyspace, { ...floors, most });
   }
 
