@@ -253,7 +253,21 @@ export const FEED_BUGS = {
     ...foundBy("feed/floors", "a session drops a write"),
   },
 
-  // Members and upgrades
+  // Ranges, members and upgrades
+  /** A keyspace takes a peer's floor from a keyspace with other holders. */
+  floor_of_other_keyspace: {
+    changes: [{
+      file: FLOORS,
+      find: "floorIn(report.own, name)",
+      put: "Math.max(0, ...Object.values(report.own ?? {}))",
+    }],
+    ...foundBy("feed/floors", "keyspaces that its writer holds"),
+  },
+  /** A floor follows the writers of only one of the replica's ranges. */
+  floor_of_one_range: {
+    changes: [{ file: FLOORS, find: "[selfId, ...sharers]", put: "[selfId, ...sharers.slice(0, 1)]" }],
+    ...foundBy("feed/floors", "whichever range"),
+  },
   /** The floors rise without a member that is away. */
   absent_member_skipped: {
     changes: [

@@ -83,6 +83,35 @@ Deno.test("H14: a gap stops the floor of its reader, and the tombstones of all r
   }
 });
 
+Deno.test("H14: a gap stops the floors of the keyspaces that its writer holds, and of no other", () => {
+  const others = { wide: { read_repair: "off", hinted_handoff: false } };
+  const cluster = settled({ main: { replication: 2 }, others });
+  const r3 = cluster.stage("r3");
+  r3.request({ op: "put", keyspace: "wide", key: 7, value: "old", level: "ALL" });
+  cluster.carry();
+  cluster.isCarried = (carried) =>
+    !isPass(carried) && !(isBetween("r2", "r3", carried) && carried.message.type === "write");
+  r3.request({ op: "delete", keyspace: "wide", key: 7, level: "ONE" });
+  remove(cluster, 7);
+  assertEquals(cluster.values(7), NONE);
+  assertEquals(cluster.values(7, "wide"), ["r1=deleted", "r2=old", "r3=deleted"]);
+});
+
+Deno.test("H14: on a ring, a gap stops the floor in whichever range of its reader it lies", () => {
+  // r2 shares key 7 with r1, and key 100 with r3.
+  for (const [writer, key] of [["r1", 7], ["r3", 100]] as const) {
+    const main = { partitioner: "byte-ordered", replication: 2, hinted_handoff: false };
+    const cluster = settled({ main });
+    cluster.stage(writer).put(key, "old", "ALL");
+    cluster.carry();
+    cluster.isCarried = (carried) =>
+      !isPass(carried) && !(carried.to === "r2" && carried.message.type === "write");
+    cluster.stage(writer).delete(key, "ONE");
+    cluster.tick(LONG_MS);
+    assertEquals([writer, "r2"].map((id) => cluster.stage(id).values(key)), [["deleted"], ["old"]]);
+  }
+});
+
 Deno.test("H14: the gap of a restart closes only after passes with all other replicas", () => {
   const cluster = settled();
   cluster.isCarried = (carried) => !(isPass(carried) && isBetween("r2", "r3", carried));
