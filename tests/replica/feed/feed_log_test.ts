@@ -1,13 +1,14 @@
 /** Tests of the log of a feed, on real replicas: `src/replica/feed/feed_log.ts` (H8). @module */
 import { assert, assertEquals } from "@std/assert";
 import { type ByteString, utf8ByteString } from "../../../src/base/bytes.ts";
-import { hintKey } from "../../../src/placement/store_keys.ts";
+import { feedLogKey, hintKey } from "../../../src/placement/store_keys.ts";
 import { encodeHint } from "../../../src/replica/feed/old_hint.ts";
-import { decodeLogged } from "../../../src/replica/feed/log_record.ts";
+import { decodeLogged, encodeLogged } from "../../../src/replica/feed/log_record.ts";
+import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
-import { hintsSent, r4Status, withHintsForR4 } from "./hint_stages.ts";
+import { hintsSent, r4Status, refusalOf, withHintsForR4 } from "./hint_stages.ts";
 
 Deno.test("H8: the record of a frame is removed when all have acknowledged", () => {
   const stage = ReplicaStage.whole();
@@ -208,11 +209,35 @@ function putAll(stage: ReplicaStage, keys: readonly string[], missing: string): 
   stage.disk.sync();
   stage.endTurn();
   for (const { to, message } of stage.takeSent("write")) {
-    const refusal = { type: "refused", round: message.round, code: "overloaded", message: "no" } as const;
-    if (to === missing) stage.deliver(to, refusal);
+    if (to === missing) stage.deliver(to, refusalOf(message.round));
     else stage.ack(to, message.round);
   }
 }
+
+Deno.test("H8: if two frames of a key end out of order, the log keeps the record of the later one", () => {
+  const stage = ReplicaStage.whole({ main: { keys: "text" } });
+  stage.put("key", "earlier");
+  const { round } = stage.takeSent("write")[0]!.message;
+  putAll(stage, ["key"], "r4");
+  const [, later] = stage.disk.keys("o");
+  for (const peer of ["r2", "r3"]) stage.ack(peer, round);
+  stage.deliver("r4", refusalOf(round));
+  stage.tick();
+  assertEquals([stage.disk.keys("o"), stage.hints()], [[later], [0, 0, 1]]);
+});
+
+Deno.test("The record of a delivered hint is removed later if the disk is full", () => {
+  const stage = withHintsForR4([1]);
+  stage.meet("r4");
+  stage.tick();
+  stage.ack("r4", hintsSent(stage)[0]!.round);
+  stage.disk.roomBytes = 0;
+  stage.tick();
+  assertEquals(stage.disk.keys("o").length, 1);
+  stage.disk.roomBytes = Infinity;
+  stage.tick(5000);
+  assertEquals(stage.disk.keys("o"), []);
+});
 
 Deno.test("The log takes no more space than status reports, even if only its long keys are obsolete", () => {
   const stage = ReplicaStage.whole({ main: { keys: "text" } });
@@ -253,6 +278,19 @@ Deno.test("An upgrade keeps old hints that the present size of a hint would put 
   stage.restart();
   stage.tick();
   assertEquals(stage.hints(), [0, 0, 100]);
+});
+
+Deno.test("An upgrade keeps owed versions that have no local copy, whatever the limits are", () => {
+  const stage = ReplicaStage.whole({ main: { keys: "text" }, settings: { hint_count_max: 0 } });
+  const stamp = stampOf(STAGE_WALL_MS);
+  const record = encodeRecord([{ stamp, origin: "r1.e1", value: "x" }]);
+  const writes = [{ keyspace: "main", key: utf8ByteString("old") }];
+  stage.disk.plant(feedLogKey(stamp), encodeLogged({ writes, targets: ["r4"], record }));
+  stage.restart();
+  stage.tick();
+  stage.meet("r4");
+  stage.tick();
+  assertEquals(hintsSent(stage).map(({ key }) => key), ["old"]);
 });
 
 Deno.test("The hints of an earlier version are delivered and removed, and a crash loses none", () => {

@@ -1,5 +1,6 @@
 /** Replicas with hints, for the tests of this folder. @module */
 import { assertEquals } from "@std/assert";
+import type { Message } from "../../../src/replica/core/envelope.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 
 /** A complete replica whose peer r4 is dead, with a hint for each of these keys. */
@@ -29,4 +30,9 @@ export function hintsSent(stage: ReplicaStage): { key: unknown; round: number }[
 export function r4Status(stage: ReplicaStage): { hints: number; hint_bytes: number } {
   const { hints, hint_bytes } = stage.status().peers.find(({ id }) => id === "r4")!;
   return { hints, hint_bytes };
+}
+
+/** A temporary refusal of a frame, which makes its keys hints at once. */
+export function refusalOf(round: number): Message {
+  return { type: "refused", round, code: "overloaded", message: "no" };
 }

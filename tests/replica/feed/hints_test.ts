@@ -7,7 +7,7 @@ import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
-import { hintsSent, r4Status, withHintsForR4 } from "./hint_stages.ts";
+import { hintsSent, r4Status, refusalOf, withHintsForR4 } from "./hint_stages.ts";
 
 /** A cluster in which `holder` has 1200 hints for r2, which is down. */
 function withManyHints(holder = "r1"): StagedCluster {
@@ -164,6 +164,38 @@ Deno.test("A hint with a later write is not removed by the acknowledgement of th
       "later",
     ]],
   );
+});
+
+Deno.test("H8: a write that is missed while the hint of its key is under way is delivered too", () => {
+  const stage = withHintsForR4([1]);
+  stage.meet("r4");
+  stage.tick();
+  const [older] = hintsSent(stage);
+  stage.put(1, "later");
+  const { round } = stage.takeSent("write")[0]!.message;
+  for (const peer of ["r2", "r3"]) stage.ack(peer, round);
+  stage.deliver("r4", refusalOf(round));
+  stage.tick();
+  stage.ack("r4", older!.round);
+  stage.tick(50);
+  assertEquals(hintsSent(stage).map(({ key }) => key), [1]);
+});
+
+Deno.test("H8: a pass does not remove the hint of a write that was missed after the pass began", () => {
+  const cluster = new StagedCluster({ memberCount: 2, main: { replication: 2, read_repair: "off" } });
+  const r1 = cluster.stage("r1");
+  let isWritten = false;
+  cluster.isCarried = ({ message }) => {
+    if (message.type === "compare" && !isWritten) {
+      isWritten = true;
+      r1.put(7, "x");
+      r1.deliver("r2", refusalOf(r1.takeSent("write")[0]!.message.round));
+    }
+    return message.type !== "write";
+  };
+  const before = r1.counter("anti_entropy_passes");
+  for (let i = 0; i < 1000 && r1.counter("anti_entropy_passes") === before; i++) cluster.tick(50);
+  assertEquals([isWritten, cluster.values(7), r1.hints()], [true, ["r1=x", "r2="], [1]]);
 });
 
 Deno.test("H9: stamps from peers are accepted however far ahead they are, and so are hints with such stamps", () => {
