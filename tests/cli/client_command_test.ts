@@ -3,23 +3,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
-import {
-  binaryUnderTest,
-  clusterTest,
-  type CommandResult,
-  LocalCluster,
-  runCommand,
-  runQuartet,
-} from "../harness/processes.ts";
-
-/** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */
-function answeredWait(cluster: LocalCluster, ...args: string[]): Promise<CommandResult> {
-  return eventually(async () => {
-    const result = await cluster.client("wait", ...args);
-    return !result.stderr.includes("no answer yet") && result;
-  }, { withinMs: 20_000, what: "wait gets an answer" });
-}
+import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {
   const cases: [string[], string][] = [
@@ -242,7 +226,7 @@ clusterTest(
     assertMatch(inspect.stdout, /^key +r1 +r2\n7 +"new" \d{16} r1 +"new" \d{16} r1\n$/);
     assertEquals(inspect.stderr, "1 key, all equal\n");
 
-    const up = await answeredWait(cluster, "up", "--timeout", "200ms");
+    const up = await cluster.answeredWait("up", "--timeout", "200ms");
     assertEquals(up.code, 6);
     assertMatch(up.stderr, /^timeout: not up after 200 ms: .*r3 is down/);
     assertEquals((await cluster.client("wait", "converged", "--replica", "r1,r2")).code, 0);
@@ -280,7 +264,7 @@ clusterTest(
     assertEquals((await cluster.client("wait", "converged", "--timeout", "20s")).code, 0);
     assertEquals((await cluster.client("wait", "up", "--timeout", "300ms")).code, 6);
     await cluster.stop("r2");
-    const away = await answeredWait(cluster, "converged", "--timeout", "300ms");
+    const away = await cluster.answeredWait("converged", "--timeout", "300ms");
     assertMatch(away.stderr, /^timeout: not converged after 300 ms: r2 is down/);
   },
 );

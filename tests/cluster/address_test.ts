@@ -124,11 +124,7 @@ clusterTest(
     const sides =
       / replication=2" on r1, ".* replication=1" on r2: these replicas reject each other; use the same cluster\.toml on all/;
     assertMatch((await cluster.client("status")).stdout, sides);
-    const reason = await eventually(async () => {
-      const { stderr } = await cluster.client("wait", "up", "--timeout", "300ms");
-      return !stderr.includes("no answer yet") && stderr;
-    }, { withinMs: 20_000, what: "wait gets an answer" });
-    assertMatch(reason, sides);
+    assertMatch((await cluster.answeredWait("up", "--timeout", "300ms")).stderr, sides);
     // With the same file, the replicas connect.
     assertEquals(await cluster.stop("r2"), "ended with exit code 0");
     await cluster.start("r2");

@@ -21,10 +21,7 @@ clusterTest(
     // Without r2, there is no majority that can give r3 a vote.
     await cluster.pause("r2");
     await cluster.start("r3");
-    const early = await eventually(async () => {
-      const result = await cluster.client("wait", "up", "--replica", "r3", "--timeout", "1s");
-      return !result.stderr.includes("no answer yet") && result;
-    }, { withinMs: 20_000, what: "r3 answers before the wait ends" });
+    const early = await cluster.answeredWait("up", "--replica", "r3", "--timeout", "1s");
     assertEquals(early.code, 6);
     assertStringIncludes(early.stderr, "r3 has no vote in ledger yet");
     cluster.resume("r2");

@@ -10,6 +10,7 @@ import { lastLines } from "../../src/cli/local/log_file.ts";
 import { type Launch, ReplicaProcess } from "../../src/cli/local/replica_process.ts";
 import { type ClusterOptions, type Place, writeClusterToml } from "./cluster_toml.ts";
 import { runInProcess } from "./command_line.ts";
+import { eventually } from "./eventually.ts";
 import { HostedReplica, type TestReplica } from "./hosted_replica.ts";
 
 const UP_WITHIN = "20s";
@@ -212,6 +213,14 @@ export class LocalCluster implements AsyncDisposable {
     const named = ids.length === 0 ? [] : ["--replica", ids.join(",")];
     const { code, stderr } = await this.client("wait", "up", "--timeout", UP_WITHIN, ...named);
     if (code !== 0) throw new Error(`the replicas are not up within ${UP_WITHIN}: ${stderr.trim()}`);
+  }
+
+  /** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */
+  answeredWait(...args: string[]): Promise<CommandResult> {
+    return eventually(async () => {
+      const result = await this.client("wait", ...args);
+      return !result.stderr.includes("no answer yet") && result;
+    }, { withinMs: 20_000, what: "wait gets an answer" });
   }
 
   /** The log of a replica. */
