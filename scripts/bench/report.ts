@@ -42,8 +42,11 @@ const TITLES = [
 /** The list of differences omits these fields, which are always shown or usually differ. */
 const SHOWN = ["commit", "rounds", "seconds", "fdatasyncUs", "loadAverage"];
 
-/** The minimum target for quartet's throughput as a multiple of etcd's, by number of clients. */
-const RATE_RATIO_MIN: Readonly<Record<number, number>> = { 1: 1.3, 16: 2, 64: 2.5, 256: 3 };
+/** The minimum target for quartet's throughput as a multiple of etcd's, by operation and number of clients. */
+const RATE_RATIO_MIN: Readonly<Record<string, Readonly<Record<number, number>>>> = {
+  put: { 1: 2, 16: 4, 64: 5, 256: 5 },
+  get: { 1: 4, 16: 8, 64: 10, 256: 12 },
+};
 
 /** The lines before the results: the versions and the machine. */
 export function headerLines(machine: Machine, binary: string): string[] {
@@ -100,7 +103,7 @@ export function resultLines({ rows, load }: Results): string[] {
 export function goalLines(rows: readonly Row[]): string[] {
   const judged = rows.filter(({ run, ratio }) => run.level === undefined && ratio !== undefined);
   const misses = judged.flatMap(({ run, ratio, p99Ratio }) => {
-    const rateMin = RATE_RATIO_MIN[run.clientCount] ?? 0;
+    const rateMin = RATE_RATIO_MIN[run.op]?.[run.clientCount] ?? 0;
     const [rate, p99] = [spreadText(ratio!, 2), spreadText(p99Ratio!, 2)];
     return [
       ...(ratio!.median < rateMin ? [`${rate} times etcd's ops/s, goal: ${rateMin}`] : []),

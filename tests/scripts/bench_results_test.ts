@@ -96,21 +96,21 @@ Deno.test("The table has rows for quartet and the peer, and remarks on errors an
 });
 
 Deno.test("Linearizable operations are compared with the goals, others are not", () => {
-  const rowAt = (clientCount: number, rate: number, p99: number): Row => {
+  const rowAt = (clientCount: number, rate: number, p99: number, op: "put" | "get" = "put"): Row => {
     const spread = (median: number): Spread => ({ median, min: median - 0.5, max: median + 0.5 });
-    const run = { op: "put", level: undefined, clientCount, valueBytes: 128 } as const;
+    const run = { op, level: undefined, clientCount, valueBytes: 128 } as const;
     return { run, ours: measuredAt(1), peer: measuredAt(1), ratio: spread(rate), p99Ratio: spread(p99) };
   };
   assertEquals(goalLines(resultsAt(1, 100).rows), []);
-  assertEquals(goalLines([rowAt(1, 1.3, 1), rowAt(256, 3, 0.5)]), [
+  assertEquals(goalLines([rowAt(1, 2, 1), rowAt(256, 5, 0.5), rowAt(256, 12, 1, "get")]), [
     "quartet meets all goals for the comparison with etcd",
   ]);
-  const short = [rowAt(16, 1.99, 1), rowAt(64, 2.6, 1.25), rowAt(256, 2, 2), rowAt(2, 0.5, 1)];
+  const short = [rowAt(16, 3.99, 1), rowAt(64, 5, 1.25), rowAt(256, 5, 2, "get"), rowAt(2, 0.5, 1)];
   assertEquals(goalLines(short), [
-    "put at 16 clients, 128 bytes: 1.99 (1.49–2.49) times etcd's ops/s, goal: 2",
+    "put at 16 clients, 128 bytes: 3.99 (3.49–4.49) times etcd's ops/s, goal: 4",
     "put at 64 clients, 128 bytes: 1.25 (0.75–1.75) times etcd's p99, goal: at most 1",
-    "put at 256 clients, 128 bytes: 2.00 (1.50–2.50) times etcd's ops/s, goal: 3",
-    "put at 256 clients, 128 bytes: 2.00 (1.50–2.50) times etcd's p99, goal: at most 1",
+    "get at 256 clients, 128 bytes: 5.00 (4.50–5.50) times etcd's ops/s, goal: 12",
+    "get at 256 clients, 128 bytes: 2.00 (1.50–2.50) times etcd's p99, goal: at most 1",
   ]);
   const results = resultsOf(MACHINE, parseBenchOptions(["--peer", "etcd"]), short);
   assertEquals([results.load.connections, results.load.coordinator], ["one per 64 clients", "leader"]);
