@@ -16,23 +16,25 @@ const HELP = `Compiles quartet to one binary, which runs without Deno.
 
   deno task compile                     dist/quartet, for this machine
   deno task compile --output FILE       the same, written to FILE
+  deno task compile --script            the same program as one executable file that needs Deno in PATH
   deno task compile --target linux-arm64
   deno task compile --all               one binary for each of: ${TARGETS.map(targetName).join(", ")}
 
---all and --target write dist/quartet-VERSION-SYSTEM and dist/SHA256SUMS. Deno downloads its runtime for each system once.
-When a download fails, the exit code is 1 and the other binaries are still made. DENORT_BIN is the path of a runtime for
-this machine; it is not used for other systems.`;
+A binary contains Deno's runtime, which Deno downloads once for each system; --script downloads nothing. --all and
+--target write dist/quartet-VERSION-SYSTEM and dist/SHA256SUMS. When a download fails, the exit code is 1 and the other
+binaries are still made. DENORT_BIN is the path of a runtime for this machine; it is not used for other systems.`;
 
 /** The parsed command line: which binaries to compile, or a request for help. */
 export type Order =
   | { readonly kind: "help" }
-  | { readonly kind: "here"; readonly output: string | undefined }
+  | { readonly kind: "here" | "script"; readonly output: string | undefined }
   | { readonly kind: "systems"; readonly targets: readonly Target[] };
 
 /** Parses the command line. Throws `UsageError`. */
 export function parseOrder(args: readonly string[]): Order {
   const { words, flags } = parseArguments(args, {
     output: { value: "FILE", help: "the binary" },
+    script: { help: "a file that needs Deno" },
     target: { value: "SYSTEM", help: "another system" },
     all: { help: "all systems" },
     help: { help: "show this text", short: "h" },
@@ -40,6 +42,9 @@ export function parseOrder(args: readonly string[]): Order {
   if (flags.has("help")) return { kind: "help" };
   if (words.length > 0) {
     throw new UsageError(`deno task compile takes only flags, not "${words[0]}"`);
+  }
+  if (flags.has("script") && !flags.has("all") && !flags.has("target")) {
+    return { kind: "script", output: flags.get("output") };
   }
   if (flags.size > 1) {
     throw new UsageError(`--${[...flags.keys()].join(" and --")} cannot be combined; use only one of them`);
@@ -55,11 +60,11 @@ export function parseOrder(args: readonly string[]): Order {
   return { kind: "systems", targets: [target] };
 }
 
-async function compileHere(binary: string): Promise<number> {
+async function compileHere(kind: "here" | "script", binary: string): Promise<number> {
   await Deno.mkdir(dirname(binary), { recursive: true });
   const begin = performance.now();
   await using bundle = await Bundle.make();
-  await bundle.compile(binary);
+  await (kind === "script" ? bundle.writeScript(binary) : bundle.compile(binary));
   const output = await checkVersion(binary);
   if (output !== undefined) {
     printError(`${binary} --version should print ${deno.version}, but printed:\n${output}`);
@@ -105,7 +110,9 @@ async function compileSystems(targets: readonly Target[]): Promise<number> {
 
 /** Runs the binary. Resolves to undefined if the output has the version in deno.json, else to the output. */
 async function checkVersion(binary: string): Promise<string | undefined> {
-  const { stdout, stderr } = await new Deno.Command(binary, { args: ["--version"] }).output();
+  // A script needs a Deno, and with npx there may be none in PATH.
+  const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH")].join(Deno.build.os === "windows" ? ";" : ":");
+  const { stdout, stderr } = await new Deno.Command(binary, { args: ["--version"], env: { PATH } }).output();
   const decoder = new TextDecoder();
   const output = decoder.decode(stdout) + decoder.decode(stderr);
   return output.includes(deno.version) ? undefined : output;
@@ -128,9 +135,13 @@ async function run(order: Order): Promise<number> {
       return 0;
     case "systems":
       return await compileSystems(order.targets);
-    case "here": {
+    case "here":
+    case "script": {
+      if (order.kind === "script" && Deno.build.os === "windows") {
+        throw new UsageError("--script makes a file that Windows cannot run; use deno install or a binary");
+      }
       const plain = join(ROOT, "dist", Deno.build.os === "windows" ? "quartet.exe" : "quartet");
-      return await compileHere(resolve(order.output ?? plain));
+      return await compileHere(order.kind, resolve(order.output ?? plain));
     }
   }
 }

@@ -6,7 +6,7 @@
 import { basename, dirname, join } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
-import { CompileError, runDeno } from "./compile/binary.ts";
+import { commitLine, CompileError, runDeno } from "./compile/binary.ts";
 import { declarationOf, writeDeclarations } from "./package/declarations.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
@@ -25,7 +25,7 @@ const { ".": CLIENT, "./testing": TESTING } = deno.exports;
 
 /** For each bundle: its path in the package, its entry point, and the text to prepend to its code. */
 const BUNDLES = [
-  { path: "main.js", source: "main.ts", head: "" },
+  { path: "main.js", source: "main.ts", head: commitLine() },
   { path: "bin/quartet.js", source: "scripts/package/command.ts", head: "#!/usr/bin/env node\n" },
   { path: "lib/deno_on_node.js", source: "scripts/package/deno_on_node.ts", head: "" },
   // The bundle imports `Deno`. Why: the code then uses the imported `Deno` instead of the global one, which

@@ -3,16 +3,16 @@ import { join, resolve } from "@std/path";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
 import { print, printError } from "./print.ts";
-import { InterruptedError, runPlanted, runScores, runSoak, runTests } from "./report/children.ts";
+import { runPlanted, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
 import { renderReport } from "./report/page.ts";
 import { problemsOf, type ReportData } from "./report/report_data.ts";
 import { lookAround } from "./report/surroundings.ts";
 import { testKindOf } from "./report/test_kind.ts";
-import { atHome } from "./report/test_results.ts";
 import { ROOT } from "./repository.ts";
-import { testFilesIn } from "./test.ts";
+import { InterruptedError, runTests } from "./test/run.ts";
+import { pickTests, readTestFiles } from "./test/selection.ts";
 
 /** Runs the selected stages of the report, and prints a progress line before each stage. */
 async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Promise<ReportData> {
@@ -21,7 +21,9 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
   const stepCount = isPlanted ? 4 : 3;
   print(`report 1/${stepCount}  tests`);
   const beganMs = performance.now();
-  const tests = await runTests(filter);
+  Deno.env.set("QUARTET_FULL", "1");
+  const texts = readTestFiles();
+  const results = await runTests(pickTests(filter === undefined ? [] : [filter], texts), texts);
   const testSeconds = (performance.now() - beganMs) / 1000;
   print(`report 2/${stepCount}  ${seeds} simulated clusters`);
   const soak = await runSoak(seeds);
@@ -29,27 +31,18 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);
   const planted = isPlanted ? await runPlanted() : undefined;
-  const read = (path: string): Promise<string> => Deno.readTextFile(join(ROOT, path));
-  const paths = (await Array.fromAsync(testFilesIn(join(ROOT, "tests")))).sort();
-  const texts = new Map(
-    await Promise.all(paths.map(async (path): Promise<[string, string]> => [path, await read(path)])),
-  );
-  const results = atHome(tests.value, texts);
   return {
     surroundings,
     filter,
-    tests: {
-      ...tests,
-      value: results.map((result) => ({
-        ...result,
-        kind: testKindOf(result.file, texts.get(result.file) ?? ""),
-      })),
-    },
+    tests: results.map((result) => ({
+      ...result,
+      kind: testKindOf(result.file, texts.get(result.file) ?? ""),
+    })),
     testSeconds,
     soak,
     scores,
     planted,
-    hazards: parseHazards(await read("src/README.md")).map((number) => ({
+    hazards: parseHazards(await Deno.readTextFile(join(ROOT, "src/README.md"))).map((number) => ({
       number,
       guards: guardsOf(number, results),
     })),
@@ -71,7 +64,7 @@ if (import.meta.main) {
     if (problems.length > 0) Deno.exitCode = 1;
   } catch (error) {
     if (error instanceof InterruptedError) {
-      printError(error.message);
+      printError(`${error.message}\nno report was written`);
       Deno.exit(error.exitCode);
     }
     if (!(error instanceof UsageError)) throw error;

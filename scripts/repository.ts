@@ -1,6 +1,7 @@
 /** The path and the commit of the repository, and a function that runs Deno there. @module */
 import { fromFileUrl, relative, resolve } from "@std/path";
 import { attempt } from "../src/cli/local/os_process.ts";
+import { commitOf } from "../src/host/commit.ts";
 
 /** The path of the repository, with a separator at its end. */
 export const ROOT = fromFileUrl(new URL("..", import.meta.url));
@@ -13,16 +14,9 @@ export const PROGRAM = `${ROOT}main.${import.meta.url.endsWith(".js") ? "js" : "
  * changed.
  */
 export function commitName(except: readonly string[] = []): string {
-  const git = (...args: string[]): Deno.CommandOutput | undefined =>
-    attempt(() => new Deno.Command("git", { args, cwd: ROOT, stderr: "null" }).outputSync());
-  const commit = git("rev-parse", "--short", "HEAD");
-  // Without git or a `.git` directory, the commit is unknown.
-  if (!commit?.success) return "unknown";
   // Git refuses paths outside the repository.
-  const excluded = except.filter((path) => !relative(ROOT, resolve(ROOT, path)).startsWith(".."))
-    .map((path) => `:(exclude)${path}`);
-  const comparison = git("diff", "--quiet", "HEAD", "--", ".", ...excluded);
-  return new TextDecoder().decode(commit.stdout).trim() + (comparison?.success ? "" : "+");
+  return commitOf(ROOT, except.filter((path) => !relative(ROOT, resolve(ROOT, path)).startsWith(".."))) ??
+    "unknown";
 }
 
 /**

@@ -84,14 +84,15 @@ async function soak(options: SoakOptions): Promise<number> {
 async function soakPlanted({ from, isJson }: SoakOptions): Promise<number> {
   const say = isJson ? printError : print;
   const starts = PLANTED_STARTS.map((start) => from + start);
-  say(`planted bug               median (from ${starts.join(", ")})   checkers`);
+  say(`planted bug                 seed  median (from ${starts.join(", ")})   checkers`);
   const rows: PlantedRow[] = [];
   for (const bug of FOUND_BUGS) {
     const row = await lookForPlanted(bug, starts);
     rows.push(row);
     const names = row.counts.map((count) => count === null ? `none of ${PLANTED_SEEDS_MAX}` : String(count));
     const shown = `${row.median ?? "none"} (${names.join(", ")})`;
-    say(`${bug.padEnd(26)}${shown.padEnd(28)}${row.judges.join(", ")}`);
+    const seed = row.counts[0] === null ? "" : String(from + row.counts[0]! - 1);
+    say(`${bug.padEnd(26)}${seed.padStart(6)}  ${shown.padEnd(28)}${row.judges.join(", ")}`);
   }
   const escapedCount = rows.filter(hasEscaped).length;
   say(`${rows.length - escapedCount} passed, ${escapedCount} failed`);

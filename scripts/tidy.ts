@@ -6,11 +6,10 @@ import { checkFile, checkTopLevel } from "./tidy/file_rules.ts";
 import { checkImports, type ImportTable, matches } from "./tidy/import_rules.ts";
 import { checkCircles } from "./tidy/circle_rules.ts";
 import { checkMarks } from "./tidy/mark_rules.ts";
-import { checkPhrases } from "./tidy/phrase_rules.ts";
 import { describeProblem, type Problem } from "./tidy/problem.ts";
+import { checkPurity } from "./tidy/purity_rules.ts";
 import { readSources } from "./tidy/source_files.ts";
 import { SourceText } from "./tidy/source_text.ts";
-import { checkNames, checkWordsBelowTheEdge } from "./tidy/word_rules.ts";
 
 /** The allowed imports of each folder of `src/`. Files and subfolders can have additional entries. */
 const IMPORTS: ImportTable = {
@@ -137,12 +136,12 @@ export function checkTree(files: readonly { readonly path: string; readonly text
   problems.push(...checkMarks(product), ...checkCircles(product));
   for (const file of sources) {
     const { path } = file;
-    problems.push(...checkFile(file), ...checkNames(file), ...checkPhrases(file));
+    problems.push(...checkFile(file));
     if (path !== "main.ts" && !path.startsWith("src/")) continue;
     problems.push(...checkImports(file, IMPORTS, EDGES));
     const inside = path.slice("src/".length);
     if (path !== "main.ts" && !EDGES.some((edge) => matches(inside, edge))) {
-      problems.push(...checkWordsBelowTheEdge(file));
+      problems.push(...checkPurity(file));
     }
     const folder = inside.split("/")[0]!;
     if (path !== "main.ts" && inside.includes("/") && !Object.hasOwn(IMPORTS, folder)) {
@@ -182,9 +181,9 @@ async function trackedPaths(root: string): Promise<string[]> {
 
 const HELP = `deno task tidy: checks the structure of the code base
 
-It checks imports between folders, access to the clock, network and other parts of the machine, the length of files,
-names, the files in the root directory, and phrases. For each violation it prints the file, the line, the rule and a way
-to fix it.`;
+It checks imports between folders, circular imports, access to the clock, network and other parts of the machine, the
+names of marks and files, and the files in the root directory. For each violation it prints the file, the line, the rule
+and a way to fix it.`;
 
 if (import.meta.main) {
   const answered = answerWords(Deno.args, HELP);

@@ -6,7 +6,8 @@
 import { join } from "@std/path";
 import { ROOT } from "../repository.ts";
 import { ignoreMissing } from "../../src/cli/local/os_process.ts";
-import { V8_FLAGS } from "../../src/cli/local/program.ts";
+import { SHEBANG, V8_FLAGS } from "../../src/cli/local/program.ts";
+import { commitOf } from "../../src/host/commit.ts";
 import { HEAD_BYTES, systemOf, type Target, targetName } from "./target.ts";
 
 const decoder = new TextDecoder();
@@ -14,6 +15,11 @@ const decoder = new TextDecoder();
 /** Thrown if a binary or the npm package could not be made. The message contains the reason. */
 export class CompileError extends Error {
   override readonly name = "CompileError";
+}
+
+/** The first line of a bundle of `main.ts`, which tells `src/host/commit.ts` the commit. */
+export function commitLine(): string {
+  return `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
 }
 
 /** One bundle, from which any number of binaries can be made. Disposing removes the bundle. */
@@ -29,13 +35,23 @@ export class Bundle implements AsyncDisposable {
     const bundle = new Bundle(await Deno.makeTempDir({ prefix: "quartet-compile-" }));
     const args = ["bundle", "--quiet", "--platform", "deno", "--output", bundle.#path, "main.ts"];
     const problem = await runDeno(args, ROOT, Deno.env.toObject());
-    if (problem === undefined) return bundle;
+    if (problem === undefined) {
+      await Deno.writeTextFile(bundle.#path, commitLine() + await Deno.readTextFile(bundle.#path));
+      return bundle;
+    }
     await bundle[Symbol.asyncDispose]();
     throw new CompileError(`deno bundle failed:\n${problem}`);
   }
 
   get #path(): string {
     return join(this.#directory, "quartet.js");
+  }
+
+  /** Writes the bundle as an executable file that runs on the `deno` in PATH. */
+  async writeScript(output: string): Promise<void> {
+    // The old file may be a binary that is running, which cannot be overwritten.
+    ignoreMissing(() => Deno.removeSync(output));
+    await Deno.writeTextFile(output, `${SHEBANG}\n${await Deno.readTextFile(this.#path)}`, { mode: 0o755 });
   }
 
   /** Builds `output` for this machine, using the runtime in `DENORT_BIN` if set. Throws `CompileError`. */
@@ -52,8 +68,7 @@ export class Bundle implements AsyncDisposable {
     if (!isRuntimeMissing(problem)) throw new CompileError(`deno compile failed:\n${problem}`);
     throw new CompileError(
       `${missingRuntime(problem)}\n` +
-        "Set DENORT_BIN to a denort file, such as the one that .ci/denort prints " +
-        "(DENORT_BIN=$(.ci/denort) deno task compile), or run from source: deno run -A main.ts",
+        "deno task compile --script downloads nothing, and makes one executable file that needs Deno",
     );
   }
 

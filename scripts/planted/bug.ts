@@ -18,7 +18,10 @@ export interface Bug {
   readonly changes: readonly SourceChange[];
   /** The scenario options under which the bug can have an effect. `drawFor` adds defaults. */
   readonly draw?: DrawOptions;
-  /** A seed with which a checker found the bug. Tests begin their search with this seed to save time. */
+  /**
+   * A seed with which a checker finds the bug; `deno task soak --planted` prints one. Required unless the bug is
+   * rare or has a test.
+   */
   readonly seed?: number;
   /** The checker that must detect the bug. Detection by another checker does not count. */
   readonly judge?: JudgeName;

@@ -29,6 +29,7 @@ const ADD_OLDEST: SourceChange = {
 /** The bugs, by name. */
 export const EVENTUAL_BUGS = {
   forget_owed: {
+    seed: 0,
     changes: [{
       file: FEED_LOG,
       find: "entriesOf(this.#store, FEED_LOG_RANGE)",
@@ -37,6 +38,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["kill"] },
   },
   skip_read_repair: {
+    seed: 0,
     changes: [{
       file: READ_REPAIR,
       find: "if (targets.length === 0) return undefined;",
@@ -45,6 +47,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition"] },
   },
   count_hints: {
+    seed: 0,
     changes: [
       { file: WRITES, find: "const live = this.#core.counted(replicas);", put: "const live = replicas;" },
       {
@@ -56,6 +59,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["kill"] },
   },
   clock_without_ceiling: {
+    seed: 1,
     changes: [{
       file: "replica/core/clock.ts",
       find: "this.#last = Math.max(this.#last, this.#ceiling);",
@@ -69,6 +73,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition", "kill"] },
   },
   hint_wrong_replica: {
+    seed: 0,
     changes: [{
       file: FEED_LOG,
       find: "own.filter((name) => !this.#add(id, name, record))",
@@ -78,6 +83,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["kill"] },
   },
   repair_with_older: {
+    seed: 0,
     changes: [ADD_OLDEST, {
       file: READ_REPAIR,
       find: "return { targets, held: round.held() };",
@@ -86,6 +92,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition"] },
   },
   not_found_early: {
+    seed: 0,
     changes: [{
       file: READS,
       find: "this.#answer(pending, verdict.held, verdict.answered);",
@@ -97,6 +104,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition"] },
   },
   resolve_by_wall_clock: {
+    seed: 1,
     changes: [{
       file: "replica/core/clock.ts",
       find: "const stamp = Math.max(this.#last + 1, stampOf(wallMs));",
@@ -105,6 +113,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["clock"] },
   },
   count_recovering: {
+    seed: 1,
     changes: [{
       file: "replica/replica.ts",
       find: "const isRecovering = (): boolean => this.#filling.isRecovering || this.#collecting.isLeftOut;",
@@ -113,6 +122,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["wipe", "partition"], levels: [["ALL"], ["ONE"]] },
   },
   forget_tombstones: {
+    seed: 1,
     changes: [
       {
         file: "sim/world/sim_replica.ts",
@@ -127,12 +137,14 @@ export const EVENTUAL_BUGS = {
         file: "sim/world/sim_replica.ts",
         find: 'import { Replica } from "../../replica/replica.ts";',
         put: `import { Replica } from "../../replica/replica.ts";
-import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
+import { isCollect } from "../../replica/tombstones/collect_record.ts";
+import { decodeRecord } from "../../versions/record.ts";`,
       },
     ],
     draw: { faults: ["kill"] },
   },
   miss_return: {
+    seed: 0,
     changes: [{
       file: "replica/core/peers.ts",
       find: 'this.#detector.onLink(id, { isUp: state === "up" }, nowMs);',
@@ -147,6 +159,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "availability",
   },
   wait_for_all: {
+    seed: 0,
     changes: [{
       file: FRAMES,
       find: 'if (verdict === "done") this.#reply(',
@@ -156,6 +169,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "availability",
   },
   definite_timeout: {
+    seed: 0,
     changes: [{
       file: FRAMES,
       find: "failures.writeTimeout(selfId, outcome)",
@@ -186,6 +200,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"] },
   },
   repair_first_only: {
+    seed: 0,
     changes: [{
       file: READ_REPAIR,
       find: "const targets = round.stale();",
@@ -195,6 +210,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "convergence",
   },
   answer_older: {
+    seed: 0,
     changes: [ADD_OLDEST, {
       file: READS,
       find: 'if (keyspace.config.readRepair !== "blocking" || pending.round.stale().length === 0) {',
@@ -205,6 +221,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "sessions",
   },
   skip_merkle_bucket: {
+    seed: 0,
     changes: [{
       file: "replica/merkle/tree.ts",
       find: "const found = this.#found.sort((a, b) => a.begin - b.begin);",
@@ -213,6 +230,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...COMPARED_ONLY },
   },
   list_only_known: {
+    seed: 1,
     changes: [{
       file: "replica/repair/answers.ts",
       find: 'if (claim === undefined) return "theirs";',
@@ -221,6 +239,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...COMPARED_ONLY },
   },
   wrong_owner: {
+    seed: 0,
     changes: [{
       file: "replica/replica.ts",
       find: "this.#keyspaces = keyspacesOf(config);",
@@ -233,6 +252,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: [], partitioner: "consistent-hash" },
   },
   one_copy_less: {
+    seed: 0,
     changes: [{
       file: WRITES,
       find: "const required = requiredCount(level, keyspace.copies);",
@@ -252,6 +272,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "read_values",
   },
   forward_twice: {
+    seed: 0,
     changes: [{
       file: FORWARDS,
       find: "if (!this.#window.isFirst(from, { life, round })) {",
@@ -261,6 +282,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "read_values",
   },
   session_ignored: {
+    seed: 3,
     changes: [{
       file: READS,
       find: "if (session === undefined || isEmpty(session.vector)) return true;",
@@ -278,6 +300,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...SESSIONS },
   },
   span_over_gap: {
+    seed: 1,
     changes: [{
       file: FRAMES,
       find: "frames[0]!.after = Math.max(this.#closedUntil, this.#positions.run);",
@@ -286,6 +309,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...SESSIONS },
   },
   last_write_is_enough: {
+    seed: 1,
     changes: [{
       file: "replica/sessions/coverage.ts",
       find: "this.#positions.has(origin, { after, until })",
@@ -294,6 +318,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...SESSIONS },
   },
   one_entry_is_enough: {
+    seed: 0,
     changes: [{
       file: READ_ROUND,
       find: "return this.#covered.size === this.#options.entryCount;",
@@ -302,7 +327,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], ...SESSIONS },
   },
   forget_lives: {
-    seed: 62,
+    seed: 66,
     changes: [{
       file: POSITIONS,
       find: "this.#run = clock.latest(0);",
@@ -315,6 +340,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["blackout", "power"], ...SESSIONS },
   },
   tombstone_collected_early: {
+    seed: 1,
     changes: [{
       file: "replica/feed/floors.ts",
       find:
@@ -326,11 +352,13 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     judge: "kept_writes",
   },
   context_ignored: {
+    seed: 0,
     changes: [{ file: NEW_VERSIONS, find: "return seenOf(context, {", put: "return seenOf(undefined, {" }],
     draw: { faults: [], siblings: true, sessions: true },
     judge: "causality",
   },
   seen_and_deps_mixed: {
+    seed: 0,
     changes: [
       { file: NEW_VERSIONS, find: "{ context }: Causal", put: "{ context, session }: Causal" },
       {
@@ -344,6 +372,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     draw: { faults: ["partition"], siblings: true, sessions: true },
   },
   ships_before_store: {
+    seed: 0,
     changes: [{
       file: FRAMES,
       find: "const { siblings: isStoredFirst, hintedHandoff } = keyspace.config;",
@@ -361,6 +390,7 @@ import { isCollect } from "../../replica/tombstones/collect_record.ts";`,
     },
   },
   vectors_cut_in_repair: {
+    seed: 2,
     changes: [{
       file: READ_REPAIR,
       find: "return { targets, held: round.held() };",

@@ -1,12 +1,15 @@
 /** Tests the checkers: plants a bug, and searches for a run in which a checker finds it. @module */
-import type { RunResult } from "../../src/sim/run_judges.ts";
-import { PROVES_NOTHING } from "../../src/sim/run_judges.ts";
+import type { JudgeName } from "../../src/checker/verdict.ts";
+import { type Finding, PROVES_NOTHING, type RunResult } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";
 import { type BugName, bugOf, drawFor } from "./bugs.ts";
 import { PlantedCopy } from "./planted_copy.ts";
 
 /** A checker must find each bug in `FOUND_BUGS` within this number of seeds. */
 export const PLANTED_SEEDS_MAX = 200;
+
+/** The errors of code that is broken. They show no wrong behaviour, so they prove nothing about a test. */
+export const CRASH = /\b(?:Type|Reference|Syntax|Range|Invariant)Error\b.*/;
 
 /** The result of the search for one planted bug. */
 export interface PlantedRow {
@@ -55,11 +58,18 @@ async function firstNoticed(
   const draw = drawFor(bug);
   for (let seed = from; seed < from + PLANTED_SEEDS_MAX; seed++) {
     const result = await simulatePlanted(seed, draw);
-    if (judge !== undefined && !result.findings.some((finding) => finding.judge === judge)) continue;
-    // Skips runs whose only finding is that too few requests succeeded, and runs that also fail without the
-    // bug.
-    if (result.findings.every(({ kind }) => kind === PROVES_NOTHING)) continue;
+    if (!isNoticed(result.findings, judge)) continue;
+    // The run must not fail without the bug.
     if ((await simulate(seed, draw)).findings.length === 0) return result;
   }
   return undefined;
+}
+
+/**
+ * Whether the findings of a run show a bug. After a crash they do not: a replica that keeps crashing fails every
+ * judge. Nor is it enough that too few requests succeeded.
+ */
+export function isNoticed(findings: readonly Finding[], judge: JudgeName | undefined): boolean {
+  if (findings.some(({ sentence }) => CRASH.test(sentence))) return false;
+  return findings.some((each) => judge === undefined ? each.kind !== PROVES_NOTHING : each.judge === judge);
 }

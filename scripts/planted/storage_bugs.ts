@@ -10,6 +10,7 @@ const APPLY = "    await this.#sync();\n    this.#answer(batch, this.#merge(batc
 /** The bugs, by name. */
 export const STORAGE_BUGS = {
   ack_before_sync: {
+    seed: 0,
     changes: [{
       file: ENGINE,
       find: APPLY,
@@ -18,6 +19,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["blackout"] },
   },
   merge_unserialised: {
+    seed: 1,
     changes: [
       {
         file: ENGINE,
@@ -44,6 +46,7 @@ export const STORAGE_BUGS = {
     draw: { faults: [] },
   },
   read_before_sync: {
+    seed: 0,
     changes: [{
       file: ENGINE,
       find: APPLY,
@@ -52,6 +55,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["power", "slow_disk"] },
   },
   reuse_dots: {
+    seed: 2,
     changes: [{
       file: "storage/identity.ts",
       find: "const number = entropy.uint32();",
@@ -60,6 +64,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["wipe"] },
   },
   replay_out_of_order: {
+    seed: 2,
     changes: [
       {
         file: RECOVERY,
@@ -81,6 +86,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["blackout", "power"] },
   },
   cut_too_far: {
+    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "const next = offset + frame.length;",
@@ -89,6 +95,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["power", "blackout"] },
   },
   replay_recycled: {
+    seed: 2,
     changes: [
       {
         file: FRAME,
@@ -114,6 +121,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["blackout", "power"] },
   },
   trust_torn_frames: {
+    seed: 25,
     changes: [
       {
         file: FRAME,
@@ -130,6 +138,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["tear"] },
   },
   refuse_torn_tail: {
+    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "if (this.sequence <= syncedUntil) {",
@@ -143,6 +152,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["rot"] },
   },
   retry_failed_sync: {
+    seed: 1,
     changes: [{
       file: ENGINE,
       find: "await this.#wal.sync();",
@@ -151,6 +161,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["failed_sync", "blackout"] },
   },
   replay_without_leaves: {
+    seed: 0,
     changes: [{
       file: RECOVERY,
       find: "void entries.apply({ key, value });",

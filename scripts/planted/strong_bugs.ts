@@ -28,6 +28,7 @@ export const STRONG_BUGS = {
     isRare: true,
   },
   append_before_stored: {
+    seed: 1,
     changes: [{
       file: RAFT,
       find: "this.#following.answer(this.#saves.index)",
@@ -76,6 +77,7 @@ export const STRONG_BUGS = {
     isRare: true,
   },
   truncate_committed: {
+    seed: 5,
     changes: [
       {
         file: RAFT,
@@ -90,6 +92,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["slow_link", "reset"] },
   },
   keep_conflicting_tail: {
+    seed: 2,
     changes: [{
       file: RAFT,
       find: "if (conflict !== undefined) {",
@@ -98,6 +101,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["partition", "kill"] },
   },
   serve_before_first_commit: {
+    seed: 2,
     changes: [
       {
         file: RAFT,
@@ -114,6 +118,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["kill", "slow_disk"] },
   },
   apply_twice: {
+    seed: 2,
     changes: [{
       file: "replica/strong/state/state_machine.ts",
       find: 'if (known !== "new") {',
@@ -122,6 +127,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["kill", "slow_link"] },
   },
   snapshot_without_clients: {
+    seed: 0,
     changes: [{
       file: "replica/strong/state/state_machine.ts",
       find: "clients: this.#clients.records() };",
@@ -130,7 +136,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["kill", "partition"] },
   },
   snapshot_of_two_moments: {
-    seed: 8,
+    seed: 30,
     changes: [{
       file: "replica/strong/state/values.ts",
       find: "stored: this.#store.snapshot(),",
@@ -148,6 +154,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["wipe", "kill", "partition"] },
   },
   wiped_votes: {
+    seed: 0,
     changes: [{
       file: "replica/strong/options.ts",
       find: "return id === selfId ? originOf(id, epoch) : peers.originOf(id);",

@@ -1,44 +1,12 @@
-/** Runs each stage of a test report in a separate process, and parses the results. @module */
-import { join } from "@std/path";
-import { ROOT, runDeno } from "../repository.ts";
+/** Runs the simulations of a test report, each in a separate process, and parses their results. @module */
 import type { PlantedRow } from "../planted/search.ts";
+import { ROOT } from "../repository.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
+import { InterruptedError } from "../test/run.ts";
 import type { Ended, Scores } from "./report_data.ts";
-import { parseTestResults, type TestResult } from "./test_results.ts";
-
-/** Thrown if the user interrupts a stage of the report. No report is written in that case. */
-export class InterruptedError extends Error {
-  override readonly name = "InterruptedError";
-  readonly exitCode: number;
-
-  constructor(exitCode: number) {
-    super("interrupted: no report was written");
-    this.exitCode = exitCode;
-  }
-}
 
 /** The exit codes after Ctrl-C and SIGTERM. */
 const INTERRUPTED = [130, 143];
-
-/** Runs the tests that match the filter, or all tests without a filter. Prints the progress in short form. */
-export async function runTests(filter: string | undefined): Promise<Ended<TestResult[]>> {
-  const directory = await Deno.makeTempDir({ prefix: "quartet-report-" });
-  try {
-    const path = join(directory, "tests.xml");
-    const filters = filter === undefined ? ["--all"] : [filter];
-    const flags = ["--reporter=dot", `--junit-path=${path}`];
-    const exitCode = await runDeno(["run", "-A", "scripts/test.ts", ...filters, "--", ...flags]);
-    if (INTERRUPTED.includes(exitCode)) throw new InterruptedError(exitCode);
-    const xml = await Deno.readTextFile(path).catch((cause) => {
-      // Deno writes no file if no test could be loaded. The exit code then reports the failure.
-      if (cause instanceof Deno.errors.NotFound) return "";
-      throw cause;
-    });
-    return { value: parseTestResults(xml), exitCode };
-  } finally {
-    await Deno.remove(directory, { recursive: true });
-  }
-}
 
 /** Runs simulated clusters. */
 export function runSoak(seeds: number): Promise<Ended<SoakSummary>> {

@@ -1,5 +1,5 @@
 /** Reads the table of hazards in `src/README.md`, and finds the tests of each hazard. @module */
-import type { TestResult } from "./test_results.ts";
+import type { TestResult } from "../test/results.ts";
 
 /** Extracts the hazard numbers, such as `H7`, from the table in a Markdown page. */
 export function parseHazards(page: string): string[] {

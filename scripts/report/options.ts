@@ -15,8 +15,8 @@ export interface ReportOptions {
 
 const FLAGS: Flags = {
   seeds: { value: "N", help: "simulated runs (default 2000)" },
-  planted: { help: "plant the known bugs (default)" },
-  "no-planted": { help: "skip the planted bugs; the report notes the omission" },
+  planted: { help: "search for the planted bugs from other seeds too (default)" },
+  "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },
   output: { value: "FILE", help: "path of the report (default tests/REPORT.md)" },
   help: { help: "show this text", short: "h" },
@@ -51,7 +51,7 @@ export function reportHelp(): string {
 
 ${flagLines(FLAGS).join("\n")}
 
-Takes a few minutes. The page names the commit, so commit first. Exits with 1 if anything failed; the first lines of the page
+Takes about half an hour on two cores. The page names the commit, so commit first. Exits with 1 if anything failed; the first lines of the page
 name the failures.
 
   deno task report

@@ -5,7 +5,7 @@ import { plainText, table } from "./markdown_table.ts";
 import { grouped, plural } from "./plural.ts";
 import { omissionsOf, problemsOf, type ReportData, type Scores } from "./report_data.ts";
 import { TEST_KINDS } from "./test_kind.ts";
-import { plainName, type TestResult, whyIgnored } from "./test_results.ts";
+import { plainName, type TestResult, whyIgnored } from "../test/results.ts";
 
 /** The maximum number of failed runs that the report lists. */
 const FAILED_SHOWN_MAX = 20;
@@ -45,7 +45,7 @@ export function renderReport(data: ReportData): string {
     "",
     "## Not in this report",
     "",
-    "`deno task fuzz`, `deno task bench`, `deno task browser`, the long runs in [README.md](README.md), and the cluster tests on " +
+    "`deno task fuzz`, `deno task bench`, the long runs in [README.md](README.md), and the cluster tests on " +
     "the compiled binary.",
   ];
   return lines.join("\n") + "\n";
@@ -56,7 +56,7 @@ function verdictLines(data: ReportData): string[] {
   const problems = problemsOf(data);
   const omissions = omissionsOf(data);
   const parts = [
-    plural(data.tests.value.filter(({ outcome }) => outcome === "passed").length, "test"),
+    plural(data.tests.filter(({ outcome }) => outcome === "passed").length, "test"),
     plural(data.soak.value.runCount, "simulated run"),
     plural(data.scores.value.scores.length, "scored scenario"),
     ...(data.planted === undefined ? [] : [plural(data.planted.value.length, "planted bug")]),
@@ -81,7 +81,7 @@ function surroundingLines({ surroundings }: ReportData): string[] {
   ];
 }
 
-function testLines({ tests: { value: results }, testSeconds }: ReportData): string[] {
+function testLines({ tests: results, testSeconds }: ReportData): string[] {
   const row = (kind: string, some: readonly TestResult[]): string[] => {
     const count = (wanted: TestResult["outcome"]): string =>
       grouped(some.filter(({ outcome }) => outcome === wanted).length);

@@ -4,7 +4,7 @@ import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { TestKind } from "./test_kind.ts";
-import type { TestResult } from "./test_results.ts";
+import type { TestResult } from "../test/results.ts";
 
 /** The output of a child process, and its exit code. */
 export interface Ended<T> {
@@ -38,7 +38,7 @@ export interface ReportData {
   readonly surroundings: Surroundings;
   /** Only tests whose path or name contains this text were run. If undefined, all tests were run. */
   readonly filter: string | undefined;
-  readonly tests: Ended<readonly KindResult[]>;
+  readonly tests: readonly KindResult[];
   readonly testSeconds: number;
   readonly soak: Ended<SoakSummary>;
   readonly scores: Ended<Scores>;
@@ -49,15 +49,12 @@ export interface ReportData {
 
 /** One sentence for each kind of failure; empty if everything passed. */
 export function problemsOf({ tests, soak, scores, planted }: ReportData): string[] {
-  const failed = tests.value.filter(({ outcome }) => outcome === "failed").length;
+  const failed = tests.filter(({ outcome }) => outcome === "failed").length;
   const worse = scores.value.scores.filter(({ ok }) => !ok);
   const escaped = planted?.value.filter(hasEscaped) ?? [];
   return [
-    ...(failed > 0 ? [`${failed} of ${tests.value.length} tests failed`] : []),
-    ...(failed === 0 && tests.exitCode !== 0
-      ? [`the tests ended with exit code ${tests.exitCode}, but no test failed`]
-      : []),
-    ...(tests.value.length === 0 ? ["no test ran"] : []),
+    ...(failed > 0 ? [`${failed} of ${tests.length} tests failed`] : []),
+    ...(tests.length === 0 ? ["no test ran"] : []),
     ...(soak.value.failed.length > 0
       ? [`${soak.value.failed.length} of ${soak.value.runCount} simulated runs failed`]
       : []),
@@ -81,6 +78,6 @@ export function omissionsOf({ filter, planted, hazards }: ReportData): string[] 
   return [
     ...(filter === undefined ? [] : [`only tests that match \`${filter}\` ran`]),
     ...(filter === undefined && unguarded.length > 0 ? [`no test of ${unguarded.join(", ")} ran`] : []),
-    ...(planted === undefined ? ["no bugs were planted"] : []),
+    ...(planted === undefined ? ["no search for planted bugs"] : []),
   ];
 }

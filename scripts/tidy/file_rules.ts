@@ -1,8 +1,6 @@
-/** Rules about the name, the first comment, the length and the location of each file. @module */
+/** Rules about the name and the location of each file. @module */
 import type { Problem } from "./problem.ts";
 import type { SourceText } from "./source_text.ts";
-
-const LINES_MAX = 500;
 
 /** Words that say nothing about the content of a file. */
 const EMPTY_NAMES = new Set(["util", "utils", "helper", "helpers", "common", "manager", "managers", "misc"]);
@@ -21,7 +19,7 @@ const TOP_LEVEL = [
   "LICENSE",
 ];
 
-/** Checks the name, the first comment and the length of a file. */
+/** Checks the name of a file. */
 export function checkFile(file: SourceText): Problem[] {
   const problems: Problem[] = [];
   const report = (line: number, rule: string, wayOut: string): void =>
@@ -41,14 +39,6 @@ export function checkFile(file: SourceText): Problem[] {
   }
   if (!/^[a-z0-9_.]+$/.test(name)) {
     report(1, `${name} is not snake_case`, "use only lower case, digits and _");
-  }
-  const isTest = file.path.startsWith("tests/");
-  if (!isTest && !name.endsWith(".d.ts") && !/^\/\*\*(?:[^*]|\*(?!\/))*@module/.test(file.text)) {
-    report(1, "does not open with a /** … @module */ comment", "describe the file in one sentence");
-  }
-  const lineCount = file.lineCount();
-  if (lineCount > LINES_MAX) {
-    report(LINES_MAX + 1, `${lineCount} lines, at most ${LINES_MAX}`, "split the file");
   }
   return problems;
 }

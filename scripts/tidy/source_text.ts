@@ -39,12 +39,6 @@ export class SourceText {
   lineOf(offset: number): number {
     return this.text.slice(0, offset).split("\n").length;
   }
-
-  /** The number of lines, including an incomplete last line. */
-  lineCount(): number {
-    const lines = this.text.split("\n");
-    return lines.at(-1) === "" ? lines.length - 1 : lines.length;
-  }
 }
 
 function scan(text: string): { code: string; strings: Map<number, string> } {

@@ -3,7 +3,8 @@
  * hint.
  * @module
  */
-import { QUARTET_VERSION } from "../base/quartet_version.ts";
+import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
+import { runningCommit } from "../host/commit.ts";
 import { manualPage, manualTopics } from "../manual/manual.ts";
 import { clientPage } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
@@ -31,7 +32,7 @@ ${
       ["quartet client", "open a console, or run the commands on stdin"],
       ["quartet help replica|client", "flags, environment and exit codes"],
       ["quartet help TOPIC", "a page of the manual"],
-      ["quartet --version", "the version"],
+      ["quartet --version", "the version and its commit"],
     ]).join("\n")
   }
 
@@ -54,7 +55,7 @@ export function topCommand(args: readonly string[]): number {
   const [word, about] = args;
   const output = new Output({ isJson: false });
   if (word === "--version" || word === "-V" || word === "version") {
-    writeAll(Deno.stdout, `quartet ${QUARTET_VERSION}\n`);
+    writeAll(Deno.stdout, `quartet ${buildText(QUARTET_VERSION, runningCommit())}\n`);
     return 0;
   }
   if (word === "--help" || word === "-h" || word === "help") return help(about, output);

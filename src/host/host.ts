@@ -23,6 +23,7 @@ import { Replica } from "../replica/replica.ts";
 import { Runner } from "../replica/runner.ts";
 import { digestOf } from "../transport/hello.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
+import { runningCommit } from "./commit.ts";
 import { checkKeys, isFirstDirectory, watchDirectory } from "./data_directory.ts";
 import { DenoClock, DenoEntropy } from "./deno_clock.ts";
 import { DirectoryLostError } from "./deno_disk.ts";
@@ -169,6 +170,7 @@ export class Host {
       if (replica.isReady) recovered.resolve();
     });
     const digest = digestOf(config);
+    const commit = runningCommit();
     const gauge = new MachineGauge(dataDirectory);
     const warnings = new Warnings((name, text) => {
       if (text === undefined) log.write("info", "a warning was cleared", { warning: name });
@@ -197,6 +199,7 @@ export class Host {
         connections_evicted: transport.counters.evicted,
       }),
       hostStatus: () => ({
+        ...(commit !== undefined && { commit }),
         digest,
         machine: { ...gauge.status(performance.now()), ...memory.limits() },
         storage: storageStatus(engine.size, engine.counters),

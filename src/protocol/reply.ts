@@ -295,6 +295,8 @@ export interface Status {
   readonly cluster: string;
   readonly epoch: string;
   readonly version: string;
+  /** The commit of the program, with `+` if its files differed from it. Absent if unknown. */
+  readonly commit?: string;
   readonly ready: boolean;
   /**
    * Whether the replica's data may be incomplete or outdated. If so, its answers do not count towards any

@@ -1,11 +1,8 @@
-/**
- * Tests of the dashboard in a real browser. `deno task browser` runs them, and needs chromium. `CHROMIUM` can
- * contain its path.
- * @module
- */
+/** Tests of the dashboard in a real browser. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { LocalCluster } from "../harness/processes.ts";
+import { browserTest, launch } from "./chromium.ts";
 
 const KEYSPACES = {
   main: { keys: "byte" },
@@ -34,12 +31,7 @@ async function open(
   return page;
 }
 
-function launch(): Promise<Browser> {
-  const executablePath = Deno.env.get("CHROMIUM") ?? "/usr/bin/chromium";
-  return chromium.launch({ executablePath, args: ["--no-sandbox"] });
-}
-
-Deno.test("The dashboard shows cuts, a dead replica and the copies of a key while they change", async () => {
+browserTest("The dashboard shows cuts, a dead replica and the copies of a key while they change", async () => {
   await using cluster = await LocalCluster.start({
     replicas: 3,
     keyspaces: KEYSPACES,
@@ -107,7 +99,7 @@ Deno.test("The dashboard shows cuts, a dead replica and the copies of a key whil
   }
 });
 
-Deno.test("With a secret, the dashboard asks for it, and keeps it only for the session", async () => {
+browserTest("With a secret, the dashboard asks for it, and keeps it only for the session", async () => {
   await using cluster = await LocalCluster.start({
     replicas: 1,
     keyspaces: KEYSPACES,

@@ -1,11 +1,8 @@
-/**
- * Tests of `/docs` in a real browser. `deno task browser` runs them, and needs chromium. `CHROMIUM` can
- * contain its path.
- * @module
- */
+/** Tests of `/docs` in a real browser. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { chromium, type Page } from "playwright-core";
+import type { Page } from "playwright-core";
 import { LocalCluster } from "../harness/processes.ts";
+import { browserTest, launch } from "./chromium.ts";
 
 const KEYSPACES = { main: { keys: "byte" }, items: { keys: "text" } };
 
@@ -18,13 +15,10 @@ async function open(page: Page, method: string, path: string): Promise<ReturnTyp
   return details;
 }
 
-Deno.test("The page of the API shows every operation, can send requests, and loads nothing from other hosts", async () => {
+browserTest("The page of the API shows every operation, can send requests, and loads nothing from other hosts", async () => {
   await using cluster = await LocalCluster.start({ replicas: 1, keyspaces: KEYSPACES, http: true });
   const { host, httpPort } = cluster.places[0]!;
-  const browser = await chromium.launch({
-    executablePath: Deno.env.get("CHROMIUM") ?? "/usr/bin/chromium",
-    args: ["--no-sandbox"],
-  });
+  const browser = await launch();
   try {
     const page = await browser.newPage();
     const asked: string[] = [];
@@ -81,14 +75,11 @@ Deno.test("The page of the API shows every operation, can send requests, and loa
   }
 });
 
-Deno.test("With a secret, the page asks for it, and sends it with each request", async () => {
+browserTest("With a secret, the page asks for it, and sends it with each request", async () => {
   const secret = "9f8e7d6c correct horse battery";
   await using cluster = await LocalCluster.start({ replicas: 1, keyspaces: KEYSPACES, http: true, top: { secret } });
   const { host, httpPort } = cluster.places[0]!;
-  const browser = await chromium.launch({
-    executablePath: Deno.env.get("CHROMIUM") ?? "/usr/bin/chromium",
-    args: ["--no-sandbox"],
-  });
+  const browser = await launch();
   try {
     const page = await browser.newPage();
     await page.goto(`http://${host}:${httpPort}/docs`);

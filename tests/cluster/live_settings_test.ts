@@ -1,6 +1,6 @@
 /**
- * Settings that change while applications use the cluster, on real processes. `QUARTET_SETTING_SECONDS=60`
- * changes a setting each second for a minute.
+ * Settings that change while applications use the cluster, on real processes. `QUARTET_SETTING_CHANGES=500` makes
+ * the long run.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
@@ -11,7 +11,7 @@ import { ClusterClient } from "../harness/cluster_client.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
 import { clusterTest } from "../harness/processes.ts";
 
-const SECONDS = Number(Deno.env.get("QUARTET_SETTING_SECONDS") ?? 17);
+const CHANGES = Number(Deno.env.get("QUARTET_SETTING_CHANGES") ?? 17);
 const CLIENTS = 16;
 /** Two values of each setting that takes effect at once, and of one option of a keyspace. */
 const VALUES: Readonly<Record<string, readonly [number, number] | readonly [string, string]>> = {
@@ -34,7 +34,7 @@ const VALUES: Readonly<Record<string, readonly [number, number] | readonly [stri
   "items.default_level": ["TWO", "QUORUM"],
 };
 
-clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`, {
+clusterTest(`Nothing fails while settings change ${CHANGES} times`, {
   replicas: 3,
   keyspaces: { items: { keys: "text" }, ledger: { keys: "text", mode: "strong" } },
   settings: PATIENT,
@@ -54,14 +54,14 @@ clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`
       await keys.put(`k${client}`, value);
       assertEquals(await keys.get(`k${client}`), value);
       count++;
+      await pause(20);
     }
   };
   // Uses `allSettled`. Why: if one client fails, the test must not end before the others have stopped.
   const applications = Promise.allSettled(Array.from({ length: CLIENTS }, (_, client) => work(client)));
-  const beganMs = performance.now();
   const names = Object.keys(VALUES);
   const current: Record<string, number | string> = {};
-  for (let at = 0; at < SECONDS; at++) {
+  for (let at = 0; at < CHANGES; at++) {
     const name = names[at % names.length]!;
     const value = current[name] = VALUES[name]![Math.floor(at / names.length) % 2]!;
     const before = await countSyncs();
@@ -69,7 +69,6 @@ clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`
     refusals.push(...(code === 0 ? [] : [`${name} ${value}: ${stderr}`]));
     const after = await countSyncs();
     assert(after.every((count, index) => count >= before[index]!), `${name} has restarted a replica`);
-    await pause(Math.max(0, beganMs + 1000 * (at + 1) - performance.now()));
   }
   isOver = true;
   const failures = (await applications).flatMap((each) =>
@@ -82,5 +81,5 @@ clusterTest(`Nothing fails while a setting changes each second for ${SECONDS} s`
     const found = { ...settings, "items.default_level": keyspace.items.default_level };
     assertEquals(Object.fromEntries(Object.keys(current).map((name) => [name, found[name]])), current, id);
   }
-  print(`${count} writes and reads during ${SECONDS} changes`);
+  print(`${count} writes and reads during ${CHANGES} changes`);
 });

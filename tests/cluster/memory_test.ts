@@ -1,18 +1,19 @@
 /** Stores more data in real replicas than fits into their memory. @module */
 import { assert, assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
-import { unless } from "../harness/abilities.ts";
+import { requiredInCi } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../harness/memory_groups.ts";
 import { LocalCluster } from "../harness/processes.ts";
 
 const MIB = 2 ** 20;
 
-/** The amount of data that clients try to store. `QUARTET_STORE_MIB=2048` enables the test. */
-const STORE_MIB = Number(Deno.env.get("QUARTET_STORE_MIB") ?? 0);
+/** The amount of data that clients try to store. `QUARTET_STORE_MIB=2048` makes the long run. */
+const STORE_MIB = Number(Deno.env.get("QUARTET_STORE_MIB") ?? 320);
 
 /** The memory limit of each replica. */
-const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 512);
+const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 256);
 
 /**
  * The sizes of the values in bytes. Each size is used four times as often as the next one. `QUARTET_SIZES=10`
@@ -20,12 +21,10 @@ const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 512);
  */
 const SIZES = (Deno.env.get("QUARTET_SIZES") ?? "10,1000,100000,1000000").split(",").map(Number);
 
-const CLIENTS = 64;
+const CLIENTS = 8;
 
 /** The estimated memory for each key, which counts as stored data. */
 const KEY_BYTES = 1000;
-
-const whyNot = STORE_MIB === 0 ? "a long run: QUARTET_STORE_MIB=2048" : await whyNoMemoryGroup();
 
 /** The value of a key, which depends only on its name, such as `1000-7-12`. */
 function valueOf(key: string): string {
@@ -46,11 +45,16 @@ function peakMib(cluster: LocalCluster, id: string): number {
 }
 
 Deno.test({
-  ...unless(whyNot, "Replicas store more data than fits into their memory, and lose none of it"),
+  ...requiredInCi(
+    await whyNoMemoryGroup(),
+    "Replicas store more data than fits into their memory, and lose none of it",
+  ),
   fn: async () => {
-    await using groups = await MemoryGroups.make(4, LIMIT_MIB * MIB);
+    await using groups = await MemoryGroups.make(2, LIMIT_MIB * MIB);
     await using cluster = await LocalCluster.start({
-      keyspaces: { main: { keys: "text", replication: 4, default_level: "QUORUM" } },
+      replicas: 2,
+      keyspaces: { main: { keys: "text" } },
+      settings: PATIENT,
       launcher: groups.launcher,
     });
     const { ids } = cluster;
@@ -86,6 +90,7 @@ Deno.test({
       await Promise.all(Array.from({ length: CLIENTS }, (_, number) => store(number)));
       const bytes = taken.reduce((sum, key) => sum + valueOf(key).length, 0);
       show(`${taken.length} keys with ${Math.round(bytes / MIB)} MiB were stored;`);
+      assert(bytes > LIMIT_MIB * MIB, "the values fit into memory");
       assert(
         taken.length > 0 && (counts["put"] ?? 0) > 10 * (counts["put: memory_full"] ?? 0),
         "most puts were refused",

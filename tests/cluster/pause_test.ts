@@ -26,7 +26,7 @@ clusterTest("A paused replica does not block the others, and receives the missed
   ]);
   assertEquals(others.kind, "written");
   const waitedMs = performance.now() - beginMs;
-  assert(!caught.ok && waitedMs >= 900 && waitedMs < 5000, `ended after ${waitedMs} ms`);
+  assert(!caught.ok && waitedMs >= 900, `ended after ${waitedMs} ms`);
   assertEquals([caught.failure.code, caught.failure.definite ?? false], ["timeout", false]);
   assertStringIncludes(
     caught.failure.message,

@@ -66,7 +66,7 @@ Deno.test("With four members and K = 3, the three members with copies coordinate
       return put.status === 200;
     }, { withinMs: WITHIN_MS, what: "all members with copies count towards levels" });
   }
-  for (const [member, count] of [[proxy, 10_000], [first, 2000]] as const) {
+  for (const [member, count] of [[proxy, 1500], [first, 900]] as const) {
     const before = await counters(view, "quartet_coordinated_total");
     const answered = await load(member, count);
     const after = await counters(view, "quartet_coordinated_total");

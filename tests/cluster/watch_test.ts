@@ -1,6 +1,5 @@
 /** Watches real replicas while clients write, and replicas are killed and cut off. @module */
 import { assert, assertEquals } from "@std/assert";
-import { print } from "../../scripts/print.ts";
 import { Random } from "../../src/base/random.ts";
 import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
 import { pause } from "../../src/cli/local/os_process.ts";
@@ -8,12 +7,10 @@ import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
 import { type WatchBatch, watchKeys, type WatchOptions } from "../../src/client/watch.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
+import { runFaults, SEED } from "../harness/fault_run.ts";
 import { RealCluster } from "../harness/real_cluster.ts";
 import { Watcher } from "../harness/watcher.ts";
 
-/** `QUARTET_WATCH_SECONDS=600` makes the long run. */
-const SECONDS = Number(Deno.env.get("QUARTET_WATCH_SECONDS") ?? 12);
-const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);
 const KEYSPACES = {
   ledger: { keys: "text", mode: "strong", replication: 3 },
   items: { keys: "text", partitioner: "consistent-hash", replication: 3 },
@@ -68,7 +65,7 @@ async function write(
     );
     if (!result.ok) caller.turnAway();
     else if (result.value.kind === "written" && !isDelete) stamps.push(result.value.receipt.version!.stamp);
-    await pause(5);
+    await pause(20);
   }
   caller.close();
   return stamps;
@@ -90,7 +87,7 @@ async function storedIn(cluster: RealCluster, keyspace: string): Promise<Map<str
   return stored;
 }
 
-Deno.test(`Watches miss nothing for ${SECONDS} s of kills and partitions (seed ${SEED})`, async () => {
+Deno.test("Watches miss nothing under kills and partitions", async () => {
   await using cluster = await RealCluster.start({ keyspace: KEYSPACES });
   const config = await readConfigFile(cluster.config);
   assert(config.ok);
@@ -113,19 +110,13 @@ Deno.test(`Watches miss nothing for ${SECONDS} s of kills and partitions (seed $
       keyspace: index % 2 === 0 ? "ledger" : "items",
       isOver: () => isOver,
     }));
-  const endMs = cluster.nowMs + 1000 * SECONDS;
-  let faultCount = 0;
-  while (cluster.nowMs < endMs) {
-    const statuses = await Promise.all(cluster.ids.map((id) => cluster.status(id)));
-    const leader = statuses.flatMap((status) => status?.groups ?? []).find(({ role }) => role === "leader");
-    const victim = random.below(2) === 0 ? leader?.leader ?? "r1" : random.pick(cluster.ids);
-    if (random.below(3) === 0) await cluster.partition([victim]);
-    else await cluster.kill(victim);
-    faultCount++;
-    await pause(500 + random.below(1500));
-    await cluster.heal();
-    await pause(500 + random.below(1500));
-  }
+  await runFaults(cluster, {
+    loops: [["kill", "isolate", "kill"]],
+    served: () => {
+      const goal = ledger[0]!.changes.length + 60;
+      return cluster.until(() => ledger[0]!.changes.length >= goal, { what: "a watcher sees more changes" });
+    },
+  });
   isOver = true;
   const stamps = await Promise.all(writers);
 
@@ -136,9 +127,6 @@ Deno.test(`Watches miss nothing for ${SECONDS} s of kills and partitions (seed $
   });
   const changes = ledger[0]!.changes.slice(0, endOf(ledger[0]!));
   const logged = changes.map(({ version }) => version!.stamp);
-  print(
-    `${faultCount} faults, ${logged.length} changes, ${items.map(({ resetCount }) => resetCount)} resets`,
-  );
   assertEquals(logged.toSorted((a, b) => a - b), logged, "the changes are in order");
   assertEquals(new Set(logged).size, logged.length, "no change comes twice");
   for (const watcher of ledger) {

@@ -13,6 +13,13 @@ export function unless(
   return { name: why === undefined ? name : `${name} (ignored: ${why})`, ignore: why !== undefined };
 }
 
+/** Like `unless`, but in CI the test must run: there it is not ignored, and fails for what is missing. */
+export function requiredInCi(why: string | undefined, name: string): ReturnType<typeof unless> {
+  return Deno.env.get("CI") && why !== undefined
+    ? unless(undefined, `${name} (CI requires it, but ${why})`)
+    : unless(why, name);
+}
+
 /** The reason why a test that needs Linux cannot run here; undefined if it can. */
 export const WHY_NOT_LINUX: string | undefined = Deno.build.os === "linux" ? undefined : "it needs Linux";
 

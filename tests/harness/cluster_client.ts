@@ -13,8 +13,8 @@ const TIMEOUT_MS = 3000;
 export class ClusterClient implements Disposable {
   readonly #caller: Caller;
 
-  constructor({ places }: { readonly places: readonly Place[] }, timeoutMs = TIMEOUT_MS) {
-    const link = new TcpLink({ cluster: "test" });
+  constructor({ places }: { readonly places: readonly Place[] }, timeoutMs = TIMEOUT_MS, cluster = "test") {
+    const link = new TcpLink({ cluster });
     this.#caller = new Caller({ link, replicas: places, areAllMembers: true, timeoutMs });
   }
 

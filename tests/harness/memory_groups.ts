@@ -5,6 +5,7 @@
  */
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { attempt } from "../../src/cli/local/os_process.ts";
 import { binaryUnderTest } from "./processes.ts";
 
 /**
@@ -12,7 +13,7 @@ import { binaryUnderTest } from "./processes.ts";
  * memory limit.
  */
 const TREES = [
-  ["/sys/fs/cgroup/memory", "memory.limit_in_bytes"],
+  [`/sys/fs/cgroup/memory${ownGroup()}`, "memory.limit_in_bytes"],
   ["/sys/fs/cgroup", "memory.max"],
 ] as const;
 
@@ -72,6 +73,12 @@ export async function whyNoMemoryGroup(): Promise<string | undefined> {
   } catch {
     return "memory cannot be limited here";
   }
+}
+
+/** The path of this process's cgroup of version 1. Groups below it also keep the limits of this process. */
+function ownGroup(): string {
+  return /^\d+:memory:(.*)$/m.exec(attempt(() => Deno.readTextFileSync("/proc/self/cgroup")) ?? "")?.[1] ??
+    "";
 }
 
 function hasLimits(tree: string, file: string): boolean {

@@ -253,9 +253,21 @@ export class LocalCluster implements AsyncDisposable {
   }
 }
 
-/**
- * Defines a test with a cluster. If the test fails, its error contains the logs, and the directory is kept.
- */
+/** Runs `body`. If it fails, keeps the directory of the cluster, and adds the logs to the error. */
+export async function withLogs(
+  cluster: Pick<LocalCluster, "directory" | "keepDirectory" | "logs">,
+  body: () => Promise<void>,
+): Promise<void> {
+  try {
+    await body();
+  } catch (cause) {
+    cluster.keepDirectory();
+    // The test runner also prints the cause.
+    throw new Error(`failed with these logs\n${cluster.logs()}\nkept: ${cluster.directory}`, { cause });
+  }
+}
+
+/** Defines a test with a cluster; see `withLogs`. */
 export function clusterTest(
   name: string,
   options: ClusterOptions,
@@ -263,13 +275,6 @@ export function clusterTest(
 ): void {
   Deno.test(name, async () => {
     await using cluster = await LocalCluster.start(options);
-    try {
-      await body(cluster);
-    } catch (error) {
-      cluster.keepDirectory();
-      const shown = `${cluster.logs()}\nkept: ${cluster.directory}`;
-      // The test runner also prints the cause.
-      throw new Error(`failed with these logs\n${shown}`, { cause: error });
-    }
+    await withLogs(cluster, () => body(cluster));
   });
 }

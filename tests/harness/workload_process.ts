@@ -1,13 +1,15 @@
 /** Runs `quartet client workload` as a child process until a test stops it. @module */
+import { assertEquals } from "@std/assert";
+import { print } from "../../scripts/print.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
 import { eventually } from "./eventually.ts";
-import { binaryUnderTest, type CommandResult } from "./processes.ts";
+import { binaryUnderTest, type CommandResult, runQuartet } from "./processes.ts";
 
 /** Longer than any test takes. */
 const SECONDS = 3600;
 
-const WRITTEN_WITHIN_MS = 20_000;
+const WRITTEN_WITHIN_MS = 60_000;
 
 /** Starts the workload on the cluster of this `cluster.toml`, with additional flags. */
 export function spawnWorkload(config: string, history: string, ...flags: string[]): Deno.ChildProcess {
@@ -25,11 +27,13 @@ export function spawnWorkload(config: string, history: string, ...flags: string[
  * A workload that runs until it receives Ctrl-C. A short time limit could end it too early on a slow machine.
  */
 export class WorkloadProcess implements AsyncDisposable {
+  readonly #history: string;
   readonly #child: Deno.ChildProcess;
   readonly #ended: Promise<Deno.CommandOutput>;
   #isEnded = false;
 
   constructor(config: string, history: string, ...flags: string[]) {
+    this.#history = history;
     this.#child = spawnWorkload(config, history, "--json", ...flags);
     this.#ended = this.#child.output().finally(() => this.#isEnded = true);
   }
@@ -42,6 +46,16 @@ export class WorkloadProcess implements AsyncDisposable {
     return { code, stdout: decoder.decode(stdout), stderr: decoder.decode(stderr) };
   }
 
+  /** Ends the workload. All copies must become equal, and `check` must accept the history. */
+  async assertJudged(model: string): Promise<void> {
+    const { code, stdout, stderr } = await this.interrupt();
+    assertEquals(code, 0, stdout + stderr);
+    assertEquals(JSON.parse(stdout).final, "equal", stdout + stderr);
+    const judged = await runQuartet(["client", "check", this.#history, "--model", model]);
+    assertEquals(judged.code, 0, judged.stdout + judged.stderr);
+    print(judged.stdout.trim());
+  }
+
   /** Kills the workload if it still runs at the end of the test. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (!this.#isEnded) this.#child.kill("SIGKILL");
@@ -51,10 +65,19 @@ export class WorkloadProcess implements AsyncDisposable {
 
 /** Waits until the history contains at least `count` successful operations. */
 export async function untilWritten(path: string, count: number): Promise<void> {
-  await eventually(async () => {
-    const text = await Deno.readTextFile(path).catch(() => "");
-    return text.split('"type":"ok"').length > count;
-  }, { withinMs: WRITTEN_WITHIN_MS, what: `the history has ${count} successful operations` });
+  await eventually(async () => await okCountIn(path) >= count, {
+    withinMs: WRITTEN_WITHIN_MS,
+    what: `the history has ${count} successful operations`,
+  });
+}
+
+/** Waits until the history contains `count` more successful operations than now. */
+export async function untilMoreWritten(path: string, count: number): Promise<void> {
+  await untilWritten(path, await okCountIn(path) + count);
+}
+
+async function okCountIn(path: string): Promise<number> {
+  return (await Deno.readTextFile(path).catch(() => "")).split('"type":"ok"').length - 1;
 }
 
 /** The parsed lines of a history file. */

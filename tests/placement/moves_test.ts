@@ -168,6 +168,8 @@ for (const partitioner of ["all", "consistent-hash"]) {
       const statuses = new Map([...handingOver.stages].map(([id, stage]) => [id, stage.status()]));
       return stepProblem({ content: {}, step: "hand over" }, config, statuses) === undefined;
     };
+    handingOver.tick(3000);
+    assert(!isOver(), "r4 is away");
     // At first r4 sends no keys.
     const brought = ["filled", "given", "compared", "listed"];
     handingOver.isCarried = ({ from, message }) => from !== "r4" || !brought.includes(message.type);

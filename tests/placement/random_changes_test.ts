@@ -3,6 +3,7 @@ import { assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { ClusterTable } from "../../src/config/agreed.ts";
 import { ChangingCluster } from "../harness/changing_cluster.ts";
+import { sized } from "../harness/sized.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, index) => `key ${index}`);
 const MEMBERS = ["r1", "r2", "r3", "r4", "r5", "r6"];
@@ -39,7 +40,7 @@ function tableOf({ members, keyspaces }: Plan): ClusterTable {
   return { cluster: "stage", default_keyspace: "main", replica, keyspace: keyspaces, settings: {} };
 }
 
-for (const seed of [1, 3, 5, 18]) {
+for (const seed of sized([3, 18], [1, 3, 5, 18])) {
   Deno.test(`H26, H28: no acknowledged write is lost by random changes: seed ${seed}`, () => {
     const random = new Random(seed);
     let plan: Plan = {

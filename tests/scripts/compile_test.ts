@@ -16,6 +16,8 @@ import { UsageError } from "../../src/cli/text/arguments.ts";
 Deno.test("compile makes one binary, one for another system, or one for each", () => {
   assertEquals(parseOrder([]), { kind: "here", output: undefined });
   assertEquals(parseOrder(["--output", "q"]), { kind: "here", output: "q" });
+  assertEquals(parseOrder(["--script", "--output", "q"]), { kind: "script", output: "q" });
+  assertThrows(() => parseOrder(["--script", "--all"]), UsageError, "cannot be combined");
   assertEquals(parseOrder(["--all"]), { kind: "systems", targets: TARGETS });
   const arm = targetOf("linux-arm64")!;
   assertEquals(parseOrder(["--target", "linux-arm64"]), { kind: "systems", targets: [arm] });

@@ -1,9 +1,11 @@
 /** Makes the npm package, installs it in an empty folder, and uses it on Node and on Deno. @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { makePackage } from "../../scripts/package.ts";
 import { ROOT } from "../../scripts/repository.ts";
+import { buildText } from "../../src/base/quartet_version.ts";
+import { commitOf } from "../../src/host/commit.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { RealCluster } from "../harness/real_cluster.ts";
 
@@ -66,7 +68,10 @@ Deno.test(
     await makePackage(join(folder, "made"));
     // Omits the optional package. Why: that package is Deno itself, which takes 100 MB.
     await run(folder, "npm", "install", "--omit=optional", "--no-audit", "--no-fund", "./made.tgz");
-    assertEquals(await run(folder, "npx", "quartet", "--version"), `quartet ${deno.version}\n`);
+    assertEquals(
+      await run(folder, "npx", "quartet", "--version"),
+      `quartet ${buildText(deno.version, commitOf(ROOT))}\n`,
+    );
     assertStringIncludes(await run(folder, "npx", "quartet", "replica", "--help"), "USAGE");
     await Deno.writeTextFile(join(folder, "application.mjs"), APPLICATION);
     await Deno.writeTextFile(join(folder, "tests.ts"), TESTS);
@@ -94,7 +99,11 @@ Deno.test(
       `deno install --root ${folder}/own`,
     );
     await run(folder, "sh", "-c", command);
-    assertEquals(await run(folder, `${folder}/own/bin/quartet`, "--version"), `quartet ${deno.version}\n`);
+    const commit = commitOf(ROOT)!.replace("+", "");
+    assertMatch(
+      await run(folder, `${folder}/own/bin/quartet`, "--version"),
+      new RegExp(`^quartet [\\d.]+ \\(${commit}\\)\n$`),
+    );
     await Deno.remove(folder, { recursive: true });
   },
 );

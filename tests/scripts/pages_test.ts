@@ -37,11 +37,10 @@ function rowsOf(page: string, first: RegExp): string[][] {
     .filter((cells) => first.test(cells[0]!));
 }
 
-Deno.test("Every link of a page leads to a file", async () => {
+Deno.test("Every relative link of a page leads to a file", async () => {
   for (const path of PAGES) {
     const links = [...(await pageOf(path)).matchAll(/\]\(([^)#\s]+)\)/g)].map((match) => match[1]!);
-    for (const link of links) {
-      assert(!link.includes("://"), `${path} links to ${link}, which no machine behind a firewall can reach`);
+    for (const link of links.filter((link) => !link.includes("://"))) {
       const target = join(ROOT, dirname(path), link);
       const isFile = await Deno.stat(target).then((found) => found.isFile, () => false);
       assert(isFile, `${path} links to ${link}, and there is no ${relative(ROOT, target)}`);

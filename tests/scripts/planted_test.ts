@@ -1,7 +1,9 @@
 /** Tests of `scripts/planted/`: the changes of every planted bug match the code. @module */
-import { assert, assertThrows } from "@std/assert";
-import { BUG_NAMES, bugOf } from "../../scripts/planted/bugs.ts";
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { BUG_NAMES, bugOf, FOUND_BUGS } from "../../scripts/planted/bugs.ts";
 import { changed } from "../../scripts/planted/planted_copy.ts";
+import { isNoticed } from "../../scripts/planted/search.ts";
+import { type Finding, PROVES_NOTHING } from "../../src/sim/run_judges.ts";
 
 const SOURCES = new URL("../../src/", import.meta.url);
 
@@ -21,4 +23,24 @@ Deno.test("Each change of each planted bug matches the source exactly once", asy
     Error,
     "contains this text 2 times",
   );
+});
+
+Deno.test("Each planted bug that random runs find has a seed", () => {
+  assertEquals(FOUND_BUGS.filter((name) => bugOf(name).seed === undefined), []);
+});
+
+Deno.test("A planted bug that crashes its copy, or only fails requests, is not caught", () => {
+  const finding = (judge: string, kind: string, sentence: string): Finding => ({
+    judge,
+    kind,
+    sentence,
+    operations: [],
+  });
+  const lost = finding("kept_writes", "but in the end", "client 1 put v3, but in the end r1 holds nothing");
+  assert(isNoticed([lost], undefined) && isNoticed([lost], "kept_writes"));
+  assert(!isNoticed([lost], "availability"));
+  assert(
+    !isNoticed([finding("simulator", "halt", "r1 halts: TypeError: x is not a function"), lost], undefined),
+  );
+  assert(!isNoticed([finding("simulator", PROVES_NOTHING, "too few requests succeeded")], undefined));
 });

@@ -15,23 +15,22 @@ export const WELL: ReportData = {
     cpu: "Some CPU",
   },
   filter: undefined,
-  tests: {
-    value: [
-      {
-        file: "tests/base/hash_test.ts",
-        name: "Equal bytes have equal hashes",
-        outcome: "passed",
-        kind: "unit",
-      },
-      {
-        file: "tests/cluster/disk_full_test.ts",
-        name: "H5: a full disk is reported (ignored: only root may mount)",
-        outcome: "ignored",
-        kind: "cluster",
-      },
-    ],
-    exitCode: 0,
-  },
+  tests: [
+    {
+      file: "tests/base/hash_test.ts",
+      name: "Equal bytes have equal hashes",
+      outcome: "passed",
+      seconds: 1,
+      kind: "unit",
+    },
+    {
+      file: "tests/cluster/disk_full_test.ts",
+      name: "H5: a full disk is reported (ignored: only root may mount)",
+      outcome: "ignored",
+      seconds: 1,
+      kind: "cluster",
+    },
+  ],
   testSeconds: 12.4,
   soak: {
     value: {
@@ -86,8 +85,18 @@ export const WELL: ReportData = {
   hazards: [{
     number: "H5",
     guards: [
-      { file: "tests/base/hash_test.ts", name: "Equal bytes have equal hashes", outcome: "passed" },
-      { file: "tests/cluster/disk_full_test.ts", name: "H5: a full disk is reported", outcome: "ignored" },
+      {
+        file: "tests/base/hash_test.ts",
+        name: "Equal bytes have equal hashes",
+        outcome: "passed",
+        seconds: 1,
+      },
+      {
+        file: "tests/cluster/disk_full_test.ts",
+        name: "H5: a full disk is reported",
+        outcome: "ignored",
+        seconds: 1,
+      },
     ],
   }],
 };
@@ -97,19 +106,23 @@ export const RED: ReportData = {
   ...WELL,
   surroundings: { ...WELL.surroundings, commit: "0123abc+" },
   filter: "storage",
-  tests: {
-    value: [
-      ...WELL.tests.value,
-      { file: "tests/storage/wal_test.ts", name: "H3: `a|b` <is> *cut*", outcome: "failed", kind: "unit" },
-      {
-        file: "tests/storage/wal_test.ts",
-        name: "a test without a reason",
-        outcome: "ignored",
-        kind: "unit",
-      },
-    ],
-    exitCode: 1,
-  },
+  tests: [
+    ...WELL.tests,
+    {
+      file: "tests/storage/wal_test.ts",
+      name: "H3: `a|b` <is> *cut*",
+      outcome: "failed",
+      seconds: 1,
+      kind: "unit",
+    },
+    {
+      file: "tests/storage/wal_test.ts",
+      name: "a test without a reason",
+      outcome: "ignored",
+      seconds: 1,
+      kind: "unit",
+    },
+  ],
   soak: {
     value: {
       ...WELL.soak.value,
@@ -145,7 +158,12 @@ export const RED: ReportData = {
   hazards: [
     {
       number: "H3",
-      guards: [{ file: "tests/storage/wal_test.ts", name: "H3: `a|b` <is> *cut*", outcome: "failed" }],
+      guards: [{
+        file: "tests/storage/wal_test.ts",
+        name: "H3: `a|b` <is> *cut*",
+        outcome: "failed",
+        seconds: 1,
+      }],
     },
     {
       number: "H9",

@@ -28,7 +28,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
     );
     assertMatch(
       page,
-      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran; no bugs were planted\.$/m,
+      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran; no search for planted bugs\.$/m,
     );
   } finally {
     await Deno.remove(directory, { recursive: true });
@@ -51,15 +51,15 @@ Deno.test("A report that is interrupted ends with its first part, and leaves no 
     let isKilled = false;
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
       shown += text;
-      // Each dot is a completed test, and many more tests follow.
-      if (!isKilled && /^\.+$/m.test(shown)) {
+      // The first files have ended, and more follow.
+      if (!isKilled && / of \d+ files/.test(shown)) {
         isKilled = true;
         child.kill("SIGTERM");
       }
     }
     assertMatch(shown, /^report 1\/3 {2}tests/);
     assertEquals((await child.status).code, 143);
-    assert(!shown.includes("report 2/2"), shown);
+    assert(!shown.includes("report 2/3"), shown);
     assertEquals([...Deno.readDirSync(directory)], []);
   } finally {
     await Deno.remove(directory, { recursive: true });

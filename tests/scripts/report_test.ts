@@ -9,15 +9,9 @@ import { parseReportOptions } from "../../scripts/report/options.ts";
 import { renderReport } from "../../scripts/report/page.ts";
 import { omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
 import { TEST_KINDS, testKindOf } from "../../scripts/report/test_kind.ts";
-import {
-  atHome,
-  parseTestResults,
-  plainName,
-  type TestResult,
-  whyIgnored,
-} from "../../scripts/report/test_results.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { testFilesIn } from "../../scripts/test.ts";
+import { plainName, type TestResult, whyIgnored } from "../../scripts/test/results.ts";
+import { readTestFiles } from "../../scripts/test/selection.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import { unless } from "../harness/abilities.ts";
 import { RED, shapeOf, WELL } from "./report_sample.ts";
@@ -54,20 +48,20 @@ Deno.test("A report names failed tests, runs, scores and planted bugs, and parts
     "1 of 1 scored scenarios failed",
     "planted bugs were missed: ack_before_sync, forget_owed",
   ]);
-  const broken = (part: "tests" | "soak" | "scores" | "planted"): string[] =>
+  const broken = (part: "soak" | "scores" | "planted"): string[] =>
     problemsOf({ ...WELL, [part]: { ...WELL[part]!, exitCode: 3 } });
-  for (const part of ["tests", "soak", "scores", "planted"] as const) {
+  for (const part of ["soak", "scores", "planted"] as const) {
     assertEquals(broken(part).length, 1, part);
     assertMatch(broken(part)[0]!, /exit code 3/);
   }
-  assertEquals(problemsOf({ ...WELL, tests: { value: [], exitCode: 0 } }), ["no test ran"]);
+  assertEquals(problemsOf({ ...WELL, tests: [] }), ["no test ran"]);
 });
 
 Deno.test("A report lists the parts that it leaves out", () => {
   assertEquals(omissionsOf(WELL), []);
   assertEquals(omissionsOf({ ...WELL, filter: "storage", planted: undefined }), [
     "only tests that match `storage` ran",
-    "no bugs were planted",
+    "no search for planted bugs",
   ]);
   const [hazard] = WELL.hazards;
   const guards = hazard!.guards.slice(1);
@@ -76,79 +70,15 @@ Deno.test("A report lists the parts that it leaves out", () => {
   assert(renderReport({ ...WELL, planted: undefined }).includes("## Planted bugs\n\nNot run."));
 });
 
-const JUNIT = `<?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="deno test" tests="5" failures="1" errors="0" time="0.117">
-    <testsuite name="./tests/b_test.ts" tests="4" disabled="2" errors="0" failures="1">
-        <testcase name="ign &lt;a&gt; &amp; &quot;b&quot; (ignored: no (real) nc)" classname="./tests/b_test.ts" time="0.000" line="1" col="6">
-            <skipped/>
-        </testcase>
-        <testcase name="a &gt; b" classname="./tests/b_test.ts" time="0.000" line="2" col="6">
-            <failure message="Uncaught Error: boom">Error: boom &lt;skipped</failure>
-        </testcase>
-        <testcase name="steps" classname="./tests/b_test.ts" time="0.028" line="3" col="6">
-        </testcase>
-        <testcase name="steps &gt; two &gt; three" classname="./tests/b_test.ts" time="0.000" line="3" col="65">
-            <skipped/>
-        </testcase>
-    </testsuite>
-    <testsuite name="./tests/a_test.ts" tests="1" disabled="0" errors="0" failures="0">
-        <testcase name="it&apos;s &#38; well" classname="./tests/a_test.ts" time="0.000" line="1" col="6"/>
-    </testsuite>
-</testsuites>`;
-
-Deno.test("Results of tests are read with their names, by file, and steps belong to their test", () => {
-  const results = parseTestResults(JUNIT);
-  assertEquals(results, [
-    { file: "tests/a_test.ts", name: "it's & well", outcome: "passed" },
-    { file: "tests/b_test.ts", name: 'ign <a> & "b" (ignored: no (real) nc)', outcome: "ignored" },
-    { file: "tests/b_test.ts", name: "a > b", outcome: "failed" },
-    { file: "tests/b_test.ts", name: "steps", outcome: "passed" },
-  ]);
-  assertEquals(whyIgnored(results[1]!), "no (real) nc");
-  assertEquals(plainName(results[1]!), 'ign <a> & "b"');
-  assertEquals(whyIgnored(results[0]!), undefined);
-});
-
-Deno.test("A test that a harness defines belongs to the file that contains its name, even if the name is computed", () => {
-  const result = (file: string, name: string): TestResult => ({ file, name, outcome: "passed" });
-  const results = [
-    result("tests/a_test.ts", "SIGTERM ends it"),
-    result("tests/harness/processes.ts", "SIGTERM ends a busy replica"),
-    result("tests/harness/processes.ts", "H7: it is filled"),
-    result("tests/harness/processes.ts", "nobody says so"),
-  ];
-  const texts = new Map([
-    ["tests/a_test.ts", 'Deno.test("SIGTERM ends it"'],
-    ["tests/b_test.ts", 'clusterTest("H7: it is filled"'],
-    ["tests/c_test.ts", "clusterTest(`${signal} ends a busy replica`"],
-  ]);
-  assertEquals(atHome(results, texts).map(({ file, name }) => [file, name]), [
-    ["tests/a_test.ts", "SIGTERM ends it"],
-    ["tests/b_test.ts", "H7: it is filled"],
-    ["tests/c_test.ts", "SIGTERM ends a busy replica"],
-    ["tests/harness/processes.ts", "nobody says so"],
-  ]);
-});
-
 Deno.test("The tests of a hazard are those with its number in their names", () => {
   assertEquals(parseHazards("| hazard | what |\n| --- | --- |\n| H6 | two values |\n"), ["H6"]);
   const results = ["H6: a stamp is new", "H60 is another", "A round tells its story"]
-    .map((name): TestResult => ({ file: "tests/r/clock_test.ts", name, outcome: "passed" }));
+    .map((name): TestResult => ({ file: "tests/r/clock_test.ts", name, outcome: "passed", seconds: 1 }));
   assertEquals(guardsOf("H6", results), [results[0]!]);
 });
 
-/** The text of each test file, by its path in the repository. */
-async function readTestFiles(): Promise<Map<string, string>> {
-  const paths = await Array.fromAsync(testFilesIn(join(ROOT, "tests")));
-  return new Map(
-    await Promise.all(
-      paths.map(async (path): Promise<[string, string]> => [path, await Deno.readTextFile(join(ROOT, path))]),
-    ),
-  );
-}
-
 Deno.test("Every hazard of src/README.md has tests in this repository", async () => {
-  const texts = await readTestFiles();
+  const texts = readTestFiles();
   const hazards = parseHazards(await Deno.readTextFile(join(ROOT, "src/README.md")));
   assert(hazards.length > 10);
   const lines = [...texts.values()].join("\n").split("\n");
@@ -158,8 +88,8 @@ Deno.test("Every hazard of src/README.md has tests in this repository", async ()
   }
 });
 
-Deno.test("The name of an ignored test contains the reason, and the report finds it there", async () => {
-  for (const [path, text] of await readTestFiles()) {
+Deno.test("The name of an ignored test contains the reason, and the report finds it there", () => {
+  for (const [path, text] of readTestFiles()) {
     assertEquals(
       /^ *ignore: .*|Deno\.test\.ignore.*/m.exec(text)?.[0],
       undefined,
@@ -169,12 +99,12 @@ Deno.test("The name of an ignored test contains the reason, and the report finds
   assertEquals(unless(undefined, "a test"), { name: "a test", ignore: false });
   const { name, ignore } = unless("there is no nc here", "a test");
   assert(ignore);
-  const result = { file: "", name, outcome: "ignored" } as const;
+  const result = { file: "", name, outcome: "ignored", seconds: 0 } as const;
   assertEquals([plainName(result), whyIgnored(result)], ["a test", "there is no nc here"]);
 });
 
 Deno.test("Test files have the kinds that tests/README.md describes", async () => {
-  assertEquals(testKindOf("tests/cluster/kills_test.ts", ""), "cluster");
+  assertEquals(testKindOf("tests/cluster/upgrade_test.ts", ""), "cluster");
   assertEquals(testKindOf("tests/storage/engine_property_test.ts", ""), "property");
   assertEquals(
     testKindOf("tests/replica/eventual/rounds_test.ts", 'from "../harness/transcript.ts"'),

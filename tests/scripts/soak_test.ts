@@ -25,10 +25,10 @@ Deno.test("A soak without a failure prints its summary and exits with 0", async 
 });
 
 Deno.test("A soak with a failure prints the command that runs it again, and exits with 1", async () => {
-  const { code, stdout } = await soak("--seeds", "6", "--bug", "skip_read_repair", "--keep", "0");
+  const { code, stdout } = await soak("--seeds", "2", "--bug", "skip_read_repair", "--keep", "0");
   assertEquals(code, 1, stdout);
   assertMatch(stdout, /^seed \d: .*\. Rerun: deno task sim \d --planted skip_read_repair$/m);
-  assertMatch(stdout.trimEnd().split("\n").at(-1)!, /^\d passed, [1-6] failed$/);
+  assertMatch(stdout.trimEnd().split("\n").at(-1)!, /^\d passed, [12] failed$/);
 });
 
 Deno.test("Ctrl-C ends a soak with the summary so far", async () => {

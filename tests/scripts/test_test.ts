@@ -1,30 +1,29 @@
-/** Tests of `deno task test`: its filters, and the list of slow tests. @module */
-import { assert, assertEquals, assertThrows } from "@std/assert";
-import { join } from "@std/path";
-import { ROOT } from "../../scripts/repository.ts";
-import { hasMatch, pickTests, slowTestFiles, testFilesIn } from "../../scripts/test.ts";
+/** Tests of `deno task test`: its filters, its lists, and what it prints. @module */
+import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
+import { runBatch } from "../../scripts/test/batch.ts";
+import { describeFailures, summaryLines, timeLines } from "../../scripts/test/output.ts";
+import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "../../scripts/test/selection.ts";
+import { UsageError } from "../../src/cli/text/arguments.ts";
 
 const FILES = ["tests/base/bytes_test.ts", "tests/storage/engine_test.ts", "tests/storage/memtable_test.ts"];
+const TEXTS = new Map(FILES.map((path, index) => [path, index === 1 ? "it keeps acknowledged writes" : ""]));
 
-Deno.test("Without a filter the test task runs all files", () => {
-  assertEquals(pickTests([], FILES), { paths: FILES });
+Deno.test("Each file in the lists of slow and of shipped tests exists, and is listed once", () => {
+  const all = readTestFiles();
+  for (const paths of [SLOW_LIST, SHIPPED_LIST].map(readList)) {
+    assertEquals(paths.filter((path) => !all.has(path)), []);
+    assertEquals(paths, [...new Set(paths)]);
+  }
 });
 
-Deno.test("Each file in the list of slow tests exists, and is listed once", async () => {
-  const [slow, all] = [await slowTestFiles(), await Array.fromAsync(testFilesIn(join(ROOT, "tests")))];
-  assertEquals(slow.filter((path) => !all.includes(path)), []);
-  assertEquals(slow, [...new Set(slow)]);
-});
+/** This test also runs by default, to notice a replica that does not start, answer or survive a kill. */
+const ESSENTIAL = ["tests/cluster/real_cluster_example_test.ts"];
 
-/** These tests also run by default, to notice a replica that does not start, answer or survive a kill. */
-const ESSENTIAL = ["tests/cluster/local_cluster_test.ts", "tests/cluster/real_cluster_example_test.ts"];
-
-Deno.test("Tests that start clusters of processes are slow tests, except the essential ones", async () => {
-  const slow = await slowTestFiles();
+Deno.test("Tests that start clusters of processes are slow tests, except the essential ones", () => {
+  const slow = readList(SLOW_LIST);
   const missing: string[] = [];
-  for await (const path of testFilesIn(join(ROOT, "tests"))) {
-    if (slow.includes(path) || ESSENTIAL.includes(path) || path.startsWith("tests/browser/")) continue;
-    const text = await Deno.readTextFile(join(ROOT, path));
+  for (const [path, text] of readTestFiles()) {
+    if (slow.includes(path) || ESSENTIAL.includes(path)) continue;
     const isStarting =
       /^ *(await using \w+ = )?(await )?(clusterTest|LocalCluster\.start|RealCluster\.start|new Members)\(/m
         .test(text);
@@ -34,25 +33,58 @@ Deno.test("Tests that start clusters of processes are slow tests, except the ess
 });
 
 Deno.test("The test task takes folders and parts of file names as filters", () => {
-  assertEquals(pickTests(["storage", "./tests/base/bytes_test.ts"], FILES).paths, [
+  assertEquals(pickTests([], TEXTS), { paths: FILES });
+  assertEquals(pickTests(["storage", "./tests/base/bytes_test.ts"], TEXTS).paths, [
     FILES[1]!,
     FILES[2]!,
     FILES[0]!,
   ]);
-  assertEquals(pickTests(["engine", "storage"], FILES).paths, [FILES[1]!, FILES[2]!]);
+  assertEquals(pickTests(["engine", "storage"], TEXTS).paths, [FILES[1]!, FILES[2]!]);
 });
 
-Deno.test("A filter that matches no file is a part of a test's name", () => {
-  assertEquals(pickTests(["storage", "keeps acknowledged writes"], FILES), {
-    paths: [FILES[1]!, FILES[2]!],
-    name: "keeps acknowledged writes",
-  });
-  assertThrows(() => pickTests(["keeps", "acknowledged"], FILES), TypeError, "quote it");
+Deno.test("A filter that matches no path is a part of a test's name, and is refused if no file has it", () => {
+  const name = "keeps acknowledged writes";
+  assertEquals(pickTests(["storage", name], TEXTS), { paths: [FILES[1]!, FILES[2]!], name });
+  assertEquals(pickTests([name], TEXTS), { paths: [FILES[1]!], name });
+  assertThrows(() => pickTests(["keeps", "acknowledged"], TEXTS), UsageError, "quote it");
+  assertThrows(() => pickTests(["keeps nothing"], TEXTS), UsageError, 'no test file has "keeps nothing"');
 });
 
-Deno.test("A filter that matches no test is noticed, and one that matches an ignored test is valid", () => {
-  const ignored = { file: FILES[0]!, name: "needs chromium", outcome: "ignored" } as const;
-  assert(!hasMatch([ignored], "chromuim"));
-  assert(hasMatch([ignored], "chromium"));
-  assert(hasMatch([ignored, { ...ignored, outcome: "passed" }], "/regular|expression/"));
+const SAMPLES = "tests/scripts/testdata/samples";
+
+function runSamples(names: readonly string[], name?: string): ReturnType<typeof runBatch> {
+  const paths = names.map((each) => `${SAMPLES}/${each}.js`);
+  const batch = { paths, name, flags: [], env: { QUARTET_SEED: "7" }, isVerbose: false };
+  return runBatch(batch, new AbortController().signal);
+}
+
+Deno.test("A failure names its file and test, and has its output and the command that repeats it", async () => {
+  const ended = await runSamples(["unloadable", "mixed"]);
+  const [unloadable, wrong, step, leak, ...others] = describeFailures(ended);
+  assertMatch(
+    unloadable!,
+    /^FAILED \S+unloadable.js: cannot be loaded\nError: at the top\n[^]* test \S+unloadable.js$/,
+  );
+  assertMatch(
+    wrong!,
+    /^FAILED \S+mixed.js: it's <wrong> & a > b\nkept: here\nError: outer\n[^]*Caused by: Error: inner/,
+  );
+  assertMatch(wrong!, /\nrepeat: QUARTET_SEED=7 .* task test \S+mixed.js 'it'\\''s <wrong> & a > b'$/);
+  assertStringIncludes(step!, "> second\nError: in a step");
+  assertStringIncludes(leak!, "Leaks detected");
+  assertEquals(others, []);
+  const summary = summaryLines(ended.results, 1);
+  assertEquals(summary[0], `ignored 1 in ${SAMPLES}/mixed.js: there is no nc here`);
+  assertEquals(summary.at(-1), "1 passed, 4 failed, 1 ignored in 1 s");
+  assertEquals(timeLines(ended.results).length, 2);
+});
+
+Deno.test("An uncaught error or a crash fails the run, and names the test that was running", async () => {
+  for (const [name, shown] of [["rejects", "Error: nobody waits"], ["crashes", ""]] as const) {
+    const ended = await runSamples(["mixed", "ending"], name);
+    assert(ended.results.some(({ outcome }) => outcome === "failed"));
+    const [text, ...others] = describeFailures(ended);
+    assertMatch(text!, new RegExp(`^FAILED \\S+ending.js: ${name}\nThe process ended early[^]*${shown}`));
+    assertEquals(others, []);
+  }
 });

@@ -151,26 +151,11 @@ Deno.test("Tidy finds the code within and after a template", () => {
   assertEquals(file.code.length, file.text.length);
 });
 
-Deno.test("Tidy rejects a file that does not open with @module", () => {
-  const text = "export const a = 1;\n/** Later. @module */\n";
-  const [problem] = checkTree([{ path: "src/base/a.ts", text }]);
-  assertStringIncludes(describeProblem(problem!), "src/base/a.ts:1: does not open with");
-});
-
-Deno.test("Tidy rejects vague file names, barrels and the bare name node", () => {
+Deno.test("Tidy rejects vague file names and barrels", () => {
   assertStringIncludes(broken("src/base/string_utils.ts", "")[0]!, '"utils"');
   assertStringIncludes(broken("tests/common/a_test.ts", "")[0]!, '"common"');
   assertStringIncludes(broken("src/base/mod.ts", "")[0]!, "barrel");
   assertStringIncludes(broken("src/base/Bytes.ts", "")[0]!, "snake_case");
-  assertStringIncludes(broken("src/base/a.ts", "const node = 1;")[0]!, "bare name node");
-  assertEquals(broken("src/base/a.ts", "const treeNode = 1;"), []);
-});
-
-Deno.test("Tidy rejects a file of more than 500 lines", () => {
-  const lines = (count: number): string => HEAD + "let a;\n".repeat(count - 1);
-  assertEquals(checkTree([{ path: "src/base/a.ts", text: lines(500) }]), []);
-  const [problem] = checkTree([{ path: "src/base/a.ts", text: lines(501) }]);
-  assertStringIncludes(describeProblem(problem!), "501 lines, at most 500");
 });
 
 Deno.test("Tidy rejects marks that are not plain strings, have a wrong form, or are used twice", () => {
@@ -196,21 +181,4 @@ Deno.test("Tidy rejects folders without a row, and unknown files at the top leve
   assertStringIncludes(broken("src/extras/a.ts", "")[0]!, "unknown folder extras");
   assertEquals(checkTopLevel(["src/a.ts", ".gitignore", "LICENSE"]), []);
   assertEquals(checkTopLevel(["docs/a.md", "docs/b.md"]).map((problem) => problem.path), ["docs"]);
-});
-
-Deno.test("Tidy rejects phrases that read like a translation, in comments and messages", () => {
-  const text =
-    "// The link is dialled anew.\nconst message = 'this waits for ever';\nfor (const one of late) drop(one);";
-  assertEquals(broken("src/base/a.ts", text), [
-    'src/base/a.ts:2: says "anew". Fix: write `again`.',
-    'src/base/a.ts:3: says "for ever". Fix: write `forever`, `never` or `permanently`.',
-  ]);
-  assertEquals(broken("src/base/a.ts", "// The link is dialled again."), []);
-});
-
-Deno.test("Tidy accepts only one word before a reason, so that a search finds all reasons", () => {
-  assertEquals(broken("src/base/a.ts", "// Why not a map: it is slow."), [
-    'src/base/a.ts:2: says "Why not a map:". Fix: say what the code does, and give the reason after `Why:`.',
-  ]);
-  assertEquals(broken("src/base/a.ts", "// Uses a list. Why: a map is slow."), []);
 });

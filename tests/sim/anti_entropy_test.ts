@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { drawFor } from "../../scripts/planted/bugs.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { simulate } from "../../src/sim/simulation.ts";
+import { sized } from "../harness/sized.ts";
 
 /** Copies are repaired only by anti-entropy. */
 const ALONE = { read_repair: "off", hinted_handoff: false };
@@ -10,7 +11,7 @@ const ALONE = { read_repair: "off", hinted_handoff: false };
 for (const network of [{}, { loss_per_mille: 20, near_ms: 40, far_ms: 120, straggler_per_mille: 20 }]) {
   const quality = Object.keys(network).length === 0 ? "good" : "bad";
   Deno.test(`On a ${quality} network copies are equal within 10 s of a heal, with anti-entropy alone`, async () => {
-    for (let seed = 0; seed < 4; seed++) {
+    for (let seed = 0; seed < sized(1, 4); seed++) {
       await using cluster = await SimCluster.start({
         seed,
         keyspace: { main: { ...ALONE, keys: "text" } },
@@ -33,7 +34,7 @@ for (const network of [{}, { loss_per_mille: 20, near_ms: 40, far_ms: 120, strag
 }
 
 Deno.test("Copies are equal before the last reads, with anti-entropy alone", async () => {
-  for (let seed = 0; seed < 6; seed++) {
+  for (let seed = 0; seed < sized(2, 6); seed++) {
     const { findings } = await simulate(seed, drawFor("skip_merkle_bucket"));
     assertEquals(findings, [], `seed ${seed}`);
   }

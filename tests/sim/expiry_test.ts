@@ -6,6 +6,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { sized } from "../harness/sized.ts";
 
 const IDS = ["r1", "r2", "r3"];
 const KEY_COUNT = 40;
@@ -130,9 +131,11 @@ class Play {
   }
 }
 
+const SEEDS = sized(2, 6);
+
 Deno.test("Under faults no expired value is seen again, and all of them disappear from all disks", async () => {
   let goneCount = 0;
-  for (let seed = 1; seed <= 6; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     await using cluster = await SimCluster.start({
       seed,
       replicas: 3,
@@ -162,5 +165,5 @@ Deno.test("Under faults no expired value is seen again, and all of them disappea
     }
     goneCount += play.goneCount;
   }
-  assert(goneCount > 300, `only ${goneCount} gets found expired keys`);
+  assert(goneCount > 50 * SEEDS, `only ${goneCount} gets found expired keys`);
 });

@@ -3,8 +3,9 @@ import { assert, assertEquals } from "@std/assert";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";
 import { simulate } from "../../src/sim/simulation.ts";
+import { sized } from "../harness/sized.ts";
 
-for (const seed of [1, 2, 3, 4, 5, 6, 5314, 1003490]) {
+for (const seed of [1, 5314, 1003490, ...sized([], [2, 3, 4, 5, 6])]) {
   Deno.test(`H26: keys move under faults without a violation, seed ${seed}`, async () => {
     const { findings } = await simulate(seed, { moves: true });
     assertEquals(findings.map(({ sentence }) => sentence), []);

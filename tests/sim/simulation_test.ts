@@ -1,6 +1,7 @@
 /** Tests of whole simulated runs: equal seeds give equal runs, and correct code passes. @module */
 import { assert, assertEquals } from "@std/assert";
 import { simulate } from "../../src/sim/simulation.ts";
+import { sized } from "../harness/sized.ts";
 
 Deno.test("Equal seeds give equal traces and operations", async () => {
   const traces = new Set<string>();
@@ -16,8 +17,8 @@ Deno.test("Equal seeds give equal traces and operations", async () => {
   assertEquals(traces.size, 2, "another seed gives another run");
 });
 
-Deno.test("Twenty clusters under faults have no violation, and most of their requests succeed (H24)", async () => {
-  for (let seed = 1000; seed < 1020; seed++) {
+Deno.test("Clusters under faults have no violation, and most of their requests succeed (H24)", async () => {
+  for (let seed = 1000; seed < sized(1002, 1020); seed++) {
     const { findings, operationCount, okCount, simulatedMs } = await simulate(seed);
     assertEquals(findings, [], `Rerun: deno task sim ${seed}`);
     assert(

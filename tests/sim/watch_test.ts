@@ -5,6 +5,7 @@ import type { WatchOptions } from "../../src/client/watch.ts";
 import type { Command } from "../../src/replica/messages/command.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { Watcher } from "../harness/watcher.ts";
+import { sized } from "../harness/sized.ts";
 
 const STRONG = { keyspace: { main: { mode: "strong", keys: "text", replication: 3 } } };
 const RING = { keyspace: { main: { keys: "text", partitioner: "consistent-hash", replication: 3 } } };
@@ -187,7 +188,7 @@ async function disturb(
   await cluster.advance(5000);
 }
 
-for (const seed of [1, 2]) {
+for (const seed of sized([1], [1, 2])) {
   Deno.test(`Under faults, watches of a strong keyspace have no gap and no repetition (seed ${seed})`, async () => {
     const random = new Random(seed);
     const committed: Command[] = [];
@@ -209,7 +210,7 @@ for (const seed of [1, 2]) {
   });
 }
 
-for (const seed of [1, 2]) {
+for (const seed of sized([1], [1, 2])) {
   Deno.test(`Under faults, watches of a ring end with the stored values (seed ${seed})`, async () => {
     const random = new Random(seed);
     await using cluster = await SimCluster.start({ seed, replicas: 4, ...RING });

@@ -2,7 +2,7 @@
 import { Caller, type CallerOptions } from "../../client/caller.ts";
 import { type ReplicaAddress, TcpLink } from "../../client/tcp_link.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
-import { typedProgram } from "../local/program.ts";
+import { runningExecutable, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import { readConfigFile } from "./config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
@@ -157,7 +157,7 @@ async function startAdvice(members: ClusterConfig["members"], path: string): Pro
   if (remoteMember(members) !== undefined) return undefined;
   const config = path === DEFAULT_FILE || path === LOCAL_FILE ? "" : ` --config ${path}`;
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
-  const hasTasks = !Deno.build.standalone && await exists("scripts/cluster.ts");
+  const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
   if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${config} starts it`;
   return `${typedProgram()} replica --local ${members.length}${config} starts it`;
 }

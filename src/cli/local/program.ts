@@ -15,14 +15,18 @@ import { attempt } from "./os_process.ts";
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8,--heap-growing-percent=150,--expose-gc";
 
+const BUNDLE_FLAGS = ["--no-config", "--no-lock", "--ext=js"];
+
+/** The first line of a bundle that can be run as a command. */
+export const SHEBANG = `#!/usr/bin/env -S deno run -A ${BUNDLE_FLAGS.join(" ")} ${V8_FLAGS}`;
+
 /** A program and its first arguments, to which the arguments of `quartet` are added. */
 export type Program = readonly [command: string, ...args: string[]];
 
 /** The arguments with which Deno runs a main module, such as `main.ts`. */
 export function runArguments(mainModule: string): string[] {
-  // Why: the npm package's `main.js` bundle needs no Deno configuration, and must ignore the configuration of
-  // the user's project.
-  const alone = mainModule.endsWith(".js") ? ["--no-config", "--no-lock"] : [];
+  // A bundle needs no Deno configuration, and must ignore that of the user's project. It may have any name.
+  const alone = mainModule.endsWith(".ts") ? [] : BUNDLE_FLAGS;
   return ["run", "-A", ...alone, V8_FLAGS, mainModule];
 }
 
@@ -41,6 +45,14 @@ function mainModule(): string {
   return Deno.mainModule.startsWith("file:") ? fromFileUrl(Deno.mainModule) : Deno.mainModule;
 }
 
+/** The binary or the script of `deno task compile` that is running; undefined if it is neither. */
+export function runningExecutable(): string | undefined {
+  if (Deno.build.standalone) return Deno.execPath();
+  const main = mainModule();
+  const isScript = !main.endsWith(".ts") && ((attempt(() => Deno.statSync(main).mode) ?? 0) & 0o111) !== 0;
+  return isScript ? main : undefined;
+}
+
 /** The command that users type to run `deno`. */
 export function typedDeno(): string {
   // Why: a user who started this program with npx may have no `deno` in PATH.
@@ -52,13 +64,13 @@ export function typedProgram(): string {
   // The `quartet` command of the npm package sets this variable to the command that users type.
   const named = Deno.env.get("QUARTET_COMMAND");
   if (named !== undefined) return named;
-  if (!Deno.build.standalone) {
+  const path = runningExecutable();
+  if (path === undefined) {
     const installed = fileInPath("quartet");
     if (installed !== undefined && isScriptOfInstall(installed)) return "quartet";
     const main = mainModule();
     return `${typedDeno()} run -A ${isAbsolute(main) ? typedPath(main) : main}`;
   }
-  const path = Deno.execPath();
   // Prefer the bare name to the path. Why: a user may have a link to the binary in PATH.
   for (const name of new Set(["quartet", basename(path)])) {
     const found = fileInPath(name);

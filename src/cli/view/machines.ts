@@ -1,5 +1,6 @@
 /** Formats a table of each replica's version, clock, memory, data size and free disk space. @module */
 import { counted } from "../../base/counted.ts";
+import { buildText } from "../../base/quartet_version.ts";
 import { spanText } from "../../base/span_text.ts";
 import type { Status } from "../../protocol/reply.ts";
 import { referenceClockMs } from "../../replica/core/clock_watch.ts";
@@ -18,7 +19,7 @@ export function machineRows(statuses: readonly Status[]): string[][] {
     ["on", "version", "clock", "memory", "data", "disk free"],
     ...statuses.map((status) => [
       status.id,
-      printable(status.version),
+      printable(buildText(status.version, status.commit)),
       clockText(clockLeadMs(status)),
       bytesText(status.machine?.memory_bytes),
       dataText(status),

@@ -142,6 +142,7 @@ export const STATUS: SchemasOf<Status> = {
   cluster: text,
   epoch: { ...text, description: "identifies the data directory" },
   version: { ...text, description: "the version of the program" },
+  "commit?": { ...text, description: "the commit of the program, with + if its files differed from it" },
   ready: { ...boolean, description: "whether the replica has read its data directory and serves requests" },
   recovering: {
     ...boolean,

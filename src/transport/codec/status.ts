@@ -35,7 +35,8 @@ export function isConfigStatus(value: unknown): value is ConfigStatus {
 /** Whether `value` is the answer to `status`. */
 export function isStatus(value: unknown): value is Status {
   return isFields(value) && isPlain(value.id) && isName(value.cluster) && isPlain(value.epoch) &&
-    typeof value.version === "string" && typeof value.ready === "boolean" &&
+    typeof value.version === "string" && isOptional(value.commit, isString) &&
+    typeof value.ready === "boolean" &&
     typeof value.recovering === "boolean" && typeof value.disk_full === "boolean" &&
     typeof value.uptime_ms === "number" && isOptional(value.wall_ms, isNumber) &&
     isOptional(value.digest, isDigest) &&

@@ -245,7 +245,7 @@ Deno.test("on such addresses faults = true needs a secret, even with --insecure"
 
 Deno.test("quartet prints its version and its help, and suggests the right command after a wrong one", async () => {
   const version = await runQuartet(["--version"]);
-  assertMatch(version.stdout, /^quartet \d+\.\d+\.\d+\n$/);
+  assertMatch(version.stdout, /^quartet \d+\.\d+\.\d+( \([0-9a-f]{8,}\+?\))?\n$/);
   for (const args of [["--help"], ["replica", "--help"], ["client", "--help"], ["client", "put", "-h"]]) {
     const help = await runQuartet(args);
     assertEquals([help.code, help.stderr], [0, ""]);

@@ -1,16 +1,12 @@
-/**
- * The client library while replicas are killed and restarted. `QUARTET_LIBRARY_SECONDS=600` runs it for ten
- * minutes.
- * @module
- */
+/** The client library while replicas are killed and restarted. @module */
 import { assert, assertEquals } from "@std/assert";
 import { print } from "../../../scripts/print.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { runFaults } from "../../harness/fault_run.ts";
 import { RealCluster } from "../../harness/real_cluster.ts";
 
-const SECONDS = Number(Deno.env.get("QUARTET_LIBRARY_SECONDS") ?? 8);
 const CLIENTS = 16;
 const STRONG = { keys: "text", mode: "strong", replication: 3 } as const;
 const EVENTUAL = { keys: "text", replication: 3, default_level: "QUORUM" } as const;
@@ -22,10 +18,10 @@ interface Tally {
   readonly refused: Set<string>;
 }
 
-/** Appends one name after the other to a list, each with a compare-and-set, until the time is over. */
-async function append(kv: KvClient, key: string, endMs: number): Promise<Tally> {
+/** Appends one name after the other to a list, each with a compare-and-set, until `isOver`. */
+async function append(kv: KvClient, key: string, isOver: () => boolean): Promise<Tally> {
   const tally: Tally = { written: new Set(), unknown: new Set(), refused: new Set() };
-  for (let count = 0; performance.now() < endMs; count++) {
+  for (let count = 0; !isOver(); count++) {
     const name = `${count}`;
     try {
       const list = await kv.get(key);
@@ -40,10 +36,10 @@ async function append(kv: KvClient, key: string, endMs: number): Promise<Tally> 
   return tally;
 }
 
-/** Increments a counter until the time is over. */
-async function count(kv: KvClient, endMs: number): Promise<Tally> {
+/** Increments a counter until `isOver`. */
+async function count(kv: KvClient, isOver: () => boolean): Promise<Tally> {
   const tally: Tally = { written: new Set(), unknown: new Set(), refused: new Set() };
-  for (let count = 0; performance.now() < endMs; count++) {
+  for (let count = 0; !isOver(); count++) {
     try {
       await kv.increment("counter");
       tally.written.add(`${count}`);
@@ -55,10 +51,10 @@ async function count(kv: KvClient, endMs: number): Promise<Tally> {
   return tally;
 }
 
-/** Writes new keys until the time is over. */
-async function fill(kv: KvClient, prefix: string, endMs: number): Promise<Tally> {
+/** Writes new keys until `isOver`. */
+async function fill(kv: KvClient, prefix: string, isOver: () => boolean): Promise<Tally> {
   const tally: Tally = { written: new Set(), unknown: new Set(), refused: new Set() };
-  for (let count = 0; performance.now() < endMs; count++) {
+  for (let count = 0; !isOver(); count++) {
     const key = `${prefix}${count}`;
     try {
       await kv.put(key, key);
@@ -82,18 +78,22 @@ Deno.test("H19 while replicas are killed, no write happens twice, and only unkno
   });
   await using kv = await connect({ config: cluster.config, keyspace: "ledger" });
   const items = kv.keyspace("items");
-  const endMs = performance.now() + 1000 * SECONDS;
-  const lists = Array.from({ length: CLIENTS }, (_, client) => append(kv, `list${client}`, endMs));
-  const counts = Array.from({ length: CLIENTS }, () => count(kv, endMs));
-  const fills = Array.from({ length: CLIENTS }, (_, client) => fill(items, `${client}/`, endMs));
-  while (performance.now() < endMs) {
-    // Kills the leader. Why: its log has writes that are committed after its death, and their answers are
-    // lost.
-    const status = await cluster.status("r1");
-    const leader = status?.groups?.[0]?.leader ?? "r1";
-    await cluster.kill(leader);
-    await cluster.restart(leader);
-  }
+  let hasEnded = false;
+  const isOver = (): boolean => hasEnded;
+  const lists = Array.from({ length: CLIENTS }, (_, client) => append(kv, `list${client}`, isOver));
+  const counts = Array.from({ length: CLIENTS }, () => count(kv, isOver));
+  const fills = Array.from({ length: CLIENTS }, (_, client) => fill(items, `${client}/`, isOver));
+  const counter = async (): Promise<number> => Number(await kv.get("counter").catch(() => NaN) ?? 0);
+  // The log of a killed leader has writes that are committed after its death, and their answers are lost.
+  await runFaults(cluster, {
+    loops: [["kill", "kill", "kill"]],
+    served: async () => {
+      let goal = NaN;
+      await cluster.until(async () => await counter() >= (goal ||= await counter() + 200), {
+        what: "the counter grows",
+      });
+    },
+  }).finally(() => hasEnded = true);
   const appended = await Promise.all(lists);
   const counted = await Promise.all(counts);
   const filled = await Promise.all(fills);

@@ -8,6 +8,7 @@ import { Random } from "../../../src/base/random.ts";
 import type { Message } from "../../../src/replica/core/envelope.ts";
 import { compareVersions, type Version } from "../../../src/versions/version.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
+import { sized } from "../../harness/sized.ts";
 
 const IDS = ["r1", "r2", "r3"];
 const KEYS = 6;
@@ -203,14 +204,16 @@ class Ordeal {
   }
 }
 
+const SEEDS = sized(10, 30);
+
 Deno.test("H14: with repeated messages and crashes no acknowledged write is lost and no deleted value returns", () => {
   let collectedCount = 0;
-  for (let seed = 0; seed < 30; seed++) {
+  for (let seed = 0; seed < SEEDS; seed++) {
     const ordeal = new Ordeal(seed);
     ordeal.run();
     const problem = ordeal.problem();
     assert(problem === undefined, `seed ${seed}: ${problem}`);
     collectedCount += ordeal.collectedCount;
   }
-  assert(collectedCount > 200, `only ${collectedCount} tombstones were collected`);
+  assert(collectedCount > 7 * SEEDS, `only ${collectedCount} tombstones were collected`);
 });

@@ -1,7 +1,4 @@
-/**
- * Finds identifiers named just `node`, and uses of globals (such as clocks) that only some folders may use.
- * @module
- */
+/** Finds uses of globals, such as clocks, that only the edges may use. @module */
 import type { Problem } from "./problem.ts";
 import type { SourceText } from "./source_text.ts";
 
@@ -47,11 +44,8 @@ const BELOW_THE_EDGE: readonly WordRule[] = [
   },
 ];
 
-/** The bare name `node`, which could mean a replica, a member, a peer or a tree node. */
-const BARE_NAME = /(?<![\w$-])(?:node|nodes|Node)(?![\w$-])/g;
-
 /** Finds forbidden globals in a file. Applies to files that `EDGES` in `scripts/tidy.ts` does not list. */
-export function checkWordsBelowTheEdge(file: SourceText): Problem[] {
+export function checkPurity(file: SourceText): Problem[] {
   return BELOW_THE_EDGE.flatMap(({ pattern, wayOut }) =>
     [...file.code.matchAll(pattern)].map((match) => ({
       path: file.path,
@@ -60,16 +54,6 @@ export function checkWordsBelowTheEdge(file: SourceText): Problem[] {
       wayOut,
     }))
   );
-}
-
-/** Finds the uses of the bare name `node`. */
-export function checkNames(file: SourceText): Problem[] {
-  return [...file.code.matchAll(BARE_NAME)].map((match) => ({
-    path: file.path,
-    line: file.lineOf(match.index),
-    rule: `the bare name ${match[0]}`,
-    wayOut: "use replica, member, peer or treeNode",
-  }));
 }
 
 function word(source: string): RegExp {

@@ -1,0 +1,74 @@
+/** Runs some test files in one `deno test` process. @module */
+import { join, toFileUrl } from "@std/path";
+import { attempt } from "../../src/cli/local/os_process.ts";
+import { ROOT } from "../repository.ts";
+import { parseTestResults, type TestResult } from "./results.ts";
+
+/** The files of one process, and how to run them. */
+export interface Batch {
+  readonly paths: readonly string[];
+  /** Only tests whose names contain this text run. */
+  readonly name: string | undefined;
+  /** More flags for `deno test`. */
+  readonly flags: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  /** Whether the process writes to the terminal. Otherwise its output is collected. */
+  readonly isVerbose: boolean;
+}
+
+export interface BatchResult {
+  readonly batch: Batch;
+  /** Contains a failed test if the process failed in any way. */
+  readonly results: readonly TestResult[];
+  readonly output: string;
+}
+
+/** These tests have packages of their own, which nobody else should have to download. */
+const BROWSER_TESTS = "tests/browser/";
+
+/**
+ * Tests are over before V8's last compiler pays off, and no core is free for its threads. Processes that tests
+ * start keep their own flags.
+ */
+const V8_FLAGS = "--v8-flags=--no-turbofan,--single-threaded-gc";
+
+/** Resolves when the process has ended. `signal` ends it early. */
+export async function runBatch(batch: Batch, signal: AbortSignal): Promise<BatchResult> {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-tests-" });
+  try {
+    const [module, junit] = [join(directory, "batch.js"), join(directory, "results.xml")];
+    await Deno.writeTextFile(module, moduleOf(batch));
+    const config = batch.paths[0]!.startsWith(BROWSER_TESTS) ? `${BROWSER_TESTS}deno.json` : "deno.json";
+    const stream = batch.isVerbose ? "inherit" : "piped";
+    const ended = await new Deno.Command(Deno.execPath(), {
+      args: [
+        ...["test", "-A", "--no-check", "--sanitize-ops", "--sanitize-resources", V8_FLAGS],
+        ...["--config", config, "--junit-path", junit, ...batch.flags, module],
+      ],
+      cwd: ROOT,
+      env: { NO_COLOR: "1", RUST_BACKTRACE: "0", ...batch.env },
+      stdin: "null",
+      stdout: stream,
+      stderr: stream,
+      signal,
+    }).output();
+    const decoder = new TextDecoder();
+    const output = batch.isVerbose ? "" : decoder.decode(ended.stdout) + decoder.decode(ended.stderr);
+    const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "");
+    if (!ended.success && results.every(({ outcome }) => outcome !== "failed")) {
+      results.push({ file: batch.paths[0]!, name: "", outcome: "failed", seconds: 0 });
+    }
+    return { batch, results, output };
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+}
+
+function moduleOf({ paths, name }: Batch): string {
+  const url = (path: string): string => JSON.stringify(toFileUrl(join(ROOT, path)).href);
+  return `import { register } from ${url("scripts/test/registration.ts")};
+await register({
+${paths.map((path) => `  ${JSON.stringify(path)}: () => import(${url(path)}),`).join("\n")}
+}, ${JSON.stringify(name ?? "")});
+`;
+}

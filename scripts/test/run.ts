@@ -1,0 +1,135 @@
+/** Divides test files among processes, runs them, and prints progress and failures. @module */
+import { print } from "../print.ts";
+import { type Batch, runBatch } from "./batch.ts";
+import { describeFailures } from "./output.ts";
+import { runPool } from "./pool.ts";
+import type { TestResult } from "./results.ts";
+import { readList, type Selection, SHIPPED_LIST, SLOW_LIST } from "./selection.ts";
+
+export interface RunOptions {
+  /** The program that the files in `SHIPPED_LIST` test instead of the sources. */
+  readonly shipped?: string | undefined;
+  /** More flags for `deno test`. */
+  readonly flags?: readonly string[];
+  readonly isVerbose?: boolean;
+}
+
+/** Thrown after Ctrl-C or SIGTERM. */
+export class InterruptedError extends Error {
+  override readonly name = "InterruptedError";
+  readonly exitCode: number;
+
+  constructor(exitCode: number, message = "interrupted") {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+/**
+ * Loading the sources and warming them up takes longer than most test files do, so files share a process. With fewer
+ * processes, more cores would be idle at the end.
+ */
+const SHARED_PER_CORE = 4;
+
+/** A file with this text lets its tests end with timers or requests pending, which would fail later tests. */
+const LEAVES_WORK = "sanitizeOps: false";
+
+/** A slow file that imports these mostly waits for processes, which other files can do meanwhile. */
+const WAITS = /harness\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
+
+const PROGRESS_LINES = 10;
+
+/** Runs the selected tests. `texts` has the text of each file. Throws `InterruptedError`. */
+export async function runTests(
+  selection: Selection,
+  texts: ReadonlyMap<string, string>,
+  options: RunOptions = {},
+): Promise<TestResult[]> {
+  const results: TestResult[] = [];
+  const running = new Set<Batch>();
+  const progress = new Progress(selection.paths.length);
+  using interrupt = new Interrupt(() => [...running].flatMap(({ paths }) => paths.length === 1 ? paths : []));
+  await runPool(
+    batchesOf(selection, texts, options).map((batch) => async () => {
+      if (interrupt.signal.aborted) return;
+      running.add(batch);
+      const ended = await runBatch(batch, interrupt.signal);
+      running.delete(batch);
+      if (interrupt.signal.aborted) return;
+      results.push(...ended.results);
+      for (const text of describeFailures(ended)) print(`\n${text}\n`);
+      progress.onFiles(batch.paths.length, results);
+    }),
+  );
+  interrupt.signal.throwIfAborted();
+  return results.sort((a, b) => a.file < b.file ? -1 : a.file > b.file ? 1 : 0);
+}
+
+/** The files that wait come first, in the order of their list. */
+function batchesOf(
+  { paths, name }: Selection,
+  texts: ReadonlyMap<string, string>,
+  { shipped, flags = [], isVerbose = false }: RunOptions,
+): Batch[] {
+  const shippedPaths = shipped === undefined ? [] : readList(SHIPPED_LIST);
+  const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
+  const waiting = readList(SLOW_LIST).filter((path) => WAITS.test(texts.get(path) ?? ""));
+  const alone = new Set(
+    [...waiting, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
+  );
+  const count = SHARED_PER_CORE * navigator.hardwareConcurrency;
+  // Neighbours test the same code.
+  const others = paths.filter((path) => !alone.has(path));
+  const shared = Map.groupBy(others, (_, index) => Math.floor(index * count / others.length));
+  const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
+  return [...[...alone].map((path) => [path]), ...shared.values()].map((own) => {
+    const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
+    const env = { QUARTET_SEED: seed, ...(binary && { QUARTET_BINARY: binary }) };
+    return { paths: own, name, flags, env, isVerbose };
+  });
+}
+
+/** Prints a line whenever another tenth of the files has ended. */
+class Progress {
+  readonly #beganMs = performance.now();
+  readonly #total: number;
+  #count = 0;
+
+  constructor(total: number) {
+    this.#total = total;
+  }
+
+  onFiles(count: number, results: readonly TestResult[]): void {
+    const tenth = (): number => Math.floor(PROGRESS_LINES * this.#count / this.#total);
+    const before = tenth();
+    this.#count += count;
+    if (tenth() === before || this.#count === this.#total) return;
+    const seconds = String(Math.round((performance.now() - this.#beganMs) / 1000));
+    const failed = results.filter(({ outcome }) => outcome === "failed").length;
+    const state = `${this.#count} of ${this.#total} files, ${results.length} tests`;
+    print(`${seconds.padStart(6)} s  ${state}${failed > 0 ? `, ${failed} failed` : ""}`);
+  }
+}
+
+/** Turns Ctrl-C and SIGTERM into an `InterruptedError` that names the running files: one of them may hang. */
+class Interrupt implements Disposable {
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
+  readonly #listeners = new Map<Deno.Signal, () => void>();
+
+  constructor(running: () => readonly string[]) {
+    const codes = { SIGINT: 130, ...(Deno.build.os !== "windows" && { SIGTERM: 143 }) };
+    for (const [name, code] of Object.entries(codes) as [Deno.Signal, number][]) {
+      const listener = (): void => {
+        const message = ["interrupted", ...running().map((path) => `  ${path} was still running`)].join("\n");
+        this.#controller.abort(new InterruptedError(code, message));
+      };
+      this.#listeners.set(name, listener);
+      Deno.addSignalListener(name, listener);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    for (const [name, listener] of this.#listeners) Deno.removeSignalListener(name, listener);
+  }
+}

@@ -1,0 +1,54 @@
+/** Builds the last release from the history, for clusters in which it runs beside the present code. @module */
+import { assertEquals } from "@std/assert";
+import { join } from "@std/path";
+import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { type Program, programOf } from "../../src/cli/local/program.ts";
+import { binaryUnderTest, runCommand } from "./processes.ts";
+
+/** A cluster of this release can be upgraded to the present code, one replica at a time. */
+export const LAST_RELEASE = { commit: "f54faa71", version: "0.1.0" };
+
+/** The reason why the last release cannot be built here; undefined if it can. */
+export async function whyNoLastRelease(): Promise<string | undefined> {
+  const { code } = await runCommand("sh", ["-c", `git cat-file -e ${LAST_RELEASE.commit}^{tree}`]);
+  return code === 0
+    ? undefined
+    : `commit ${LAST_RELEASE.commit} is not in the history here; git fetch --unshallow gets it`;
+}
+
+/** A program that is either the last release or the present code. It begins as the last release. */
+export class Installation implements AsyncDisposable {
+  /** The path of the program, for `ClusterOptions`. */
+  readonly launcher: string;
+  readonly last: Program;
+  readonly #directory: string;
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+    this.launcher = join(directory, "quartet");
+    this.last = programOf(join(directory, "main.js"));
+  }
+
+  static async make(): Promise<Installation> {
+    const made = new Installation(await Deno.makeTempDir({ prefix: "quartet-release-" }));
+    const build = `git archive "$1" deno.json deno.lock main.ts src | tar -x -C "$2" && cd "$2" &&
+      "$3" bundle --quiet --platform deno --output main.js main.ts`;
+    const args = ["-c", build, "sh", LAST_RELEASE.commit, made.#directory, Deno.execPath()];
+    const { code, stderr } = await runCommand("sh", args);
+    assertEquals(code, 0, stderr);
+    await made.install("last");
+    return made;
+  }
+
+  /** Replicas that start from now on run this code. */
+  async install(code: "last" | "present"): Promise<void> {
+    const words = (code === "last" ? this.last : quartetProgram(binaryUnderTest())).map((word) =>
+      `'${word}'`
+    );
+    await Deno.writeTextFile(this.launcher, `#!/bin/sh\nexec ${words.join(" ")} "$@"\n`, { mode: 0o755 });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Deno.remove(this.#directory, { recursive: true });
+  }
+}
