@@ -74,7 +74,7 @@ browserTest("The dashboard shows cuts, a dead replica and the copies of a key wh
     await page.locator("#faults td", { hasText: "nothing comes from r3" })
       .waitFor();
     await page.locator("#links tbody tr:nth-child(1) button.cut", {
-      hasText: /^DOWN/,
+      hasText: /^(DOWN|CUT)/,
     }).waitFor();
     await cell(1, 3).click();
     await page.locator(

@@ -10,7 +10,7 @@ import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../harness/processes.ts";
 
-const KEYS = Number(Deno.env.get("QUARTET_MISSED_KEYS") ?? 600);
+const KEYS = Number(Deno.env.get("QUARTET_MISSED_KEYS") ?? 1100);
 const ROUNDS = 10;
 /** Puts in flight. */
 const LANES = 128;
