@@ -17,8 +17,9 @@ const HELP =
 A filter is a part of a test file's path, or a part of a test's name.
 
   --all            also run the files in ${SLOW_LIST}
-  --shipped FILE   the files in ${SHIPPED_LIST} test this program instead of the sources
+  --shipped FILE   replica processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
+  --slowest N      print the seconds of the N slowest files
   --verbose        print the name and the output of each test
 
   deno task test
@@ -34,7 +35,7 @@ async function run(args: readonly string[]): Promise<number> {
   const flags: string[] = [];
   const given = parseArgs(args, {
     boolean: ["all", "times", "verbose", "help"],
-    string: ["_", "shipped"],
+    string: ["_", "shipped", "slowest"],
     alias: { h: "help" },
     "--": true,
     // Other flags are those of `deno test`, which refuses the ones that it does not know.
@@ -42,6 +43,8 @@ async function run(args: readonly string[]): Promise<number> {
   });
   if (given.help) return print(HELP), 0;
   if (given.shipped === "") throw new UsageError("--shipped needs a value: --shipped FILE");
+  const timesMax = given.times ? Infinity : Number(given.slowest ?? 0);
+  if (Number.isNaN(timesMax)) throw new UsageError(`--slowest ${given.slowest}: must be a number of files`);
   const filters = given._.map(String);
   const texts = readTestFiles();
   const skipped = filters.length === 0 && !given.all ? readList(SLOW_LIST) : [];
@@ -58,7 +61,7 @@ async function run(args: readonly string[]): Promise<number> {
       `no test ran: no test name in the selected files contains "${selection.name ?? ""}"`,
     );
   }
-  if (given.times) print(timeLines(results).join("\n"));
+  if (timesMax > 0) print(timeLines(results).slice(0, timesMax).join("\n"));
   if (skipped.length > 0) {
     print(`${skipped.length} slow files did not run; ${typedDeno()} task test --all runs them too`);
   }

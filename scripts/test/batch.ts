@@ -27,10 +27,10 @@ export interface BatchResult {
 const BROWSER_TESTS = "tests/browser/";
 
 /**
- * Tests are over before V8's last compiler pays off, and no core is free for its threads. Processes that tests
- * start keep their own flags.
+ * Tests and their processes are over before V8's last compiler pays off, and no core is free for its threads. A
+ * program under test keeps the flags that its users get.
  */
-const V8_FLAGS = "--v8-flags=--no-turbofan,--single-threaded-gc";
+const V8_FLAGS = { DENO_V8_FLAGS: "--no-turbofan,--single-threaded-gc" };
 
 /** Resolves when the process has ended. `signal` ends it early. */
 export async function runBatch(batch: Batch, signal: AbortSignal): Promise<BatchResult> {
@@ -42,11 +42,11 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
     const stream = batch.isVerbose ? "inherit" : "piped";
     const ended = await new Deno.Command(Deno.execPath(), {
       args: [
-        ...["test", "-A", "--no-check", "--sanitize-ops", "--sanitize-resources", V8_FLAGS],
+        ...["test", "-A", "--no-check", "--sanitize-ops", "--sanitize-resources"],
         ...["--config", config, "--junit-path", junit, ...batch.flags, module],
       ],
       cwd: ROOT,
-      env: { NO_COLOR: "1", RUST_BACKTRACE: "0", ...batch.env },
+      env: { NO_COLOR: "1", RUST_BACKTRACE: "0", ...(!batch.env.QUARTET_BINARY && V8_FLAGS), ...batch.env },
       stdin: "null",
       stdout: stream,
       stderr: stream,

@@ -7,7 +7,7 @@ import type { TestResult } from "./results.ts";
 import { readList, type Selection, SHIPPED_LIST, SLOW_LIST } from "./selection.ts";
 
 export interface RunOptions {
-  /** The program that the files in `SHIPPED_LIST` test instead of the sources. */
+  /** The program for all replica processes, and for all commands of the files in `SHIPPED_LIST`. */
   readonly shipped?: string | undefined;
   /** More flags for `deno test`. */
   readonly flags?: readonly string[];
@@ -84,7 +84,10 @@ function batchesOf(
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
   return [...[...alone].map((path) => [path]), ...shared.values()].map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
-    const env = { QUARTET_SEED: seed, ...(binary && { QUARTET_BINARY: binary }) };
+    const env: Record<string, string> = { QUARTET_SEED: seed };
+    if (binary) env.QUARTET_BINARY = binary;
+    // A bundle starts in half the time of the sources.
+    else if (shipped) env.QUARTET_REPLICA = shipped;
     return { paths: own, name, flags, env, isVerbose };
   });
 }

@@ -15,6 +15,7 @@ import { QuartetError } from "../../src/client/library/quartet_error.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { type CommandResult, LocalCluster, runQuartet } from "../harness/processes.ts";
+import { sized } from "../harness/sized.ts";
 
 const SEED = Number(Deno.env.get("QUARTET_SEED") ?? Date.now() % 1_000_000);
 const CLIENTS = 8;
@@ -86,7 +87,7 @@ class Application {
       const own = this.#random.pick(this.own);
       if (this.#random.below(2) === 0) await this.#write(own);
       else await this.#read(own);
-      await pause(this.#random.below(10));
+      await pause(this.#random.below(sized(80, 10)));
     }
   }
 

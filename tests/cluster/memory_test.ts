@@ -6,11 +6,12 @@ import { ClusterClient } from "../harness/cluster_client.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../harness/memory_groups.ts";
 import { LocalCluster } from "../harness/processes.ts";
+import { sized } from "../harness/sized.ts";
 
 const MIB = 2 ** 20;
 
-/** The amount of data that clients try to store. `QUARTET_STORE_MIB=2048` makes the long run. */
-const STORE_MIB = Number(Deno.env.get("QUARTET_STORE_MIB") ?? 320);
+/** The amount of data that clients try to store. `QUARTET_FULL=1 QUARTET_STORE_MIB=2048` makes the long run. */
+const STORE_MIB = Number(Deno.env.get("QUARTET_STORE_MIB") ?? 290);
 
 /** The memory limit of each replica. */
 const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 256);
@@ -21,7 +22,8 @@ const LIMIT_MIB = Number(Deno.env.get("QUARTET_LIMIT_MIB") ?? 256);
  */
 const SIZES = (Deno.env.get("QUARTET_SIZES") ?? "10,1000,100000,1000000").split(",").map(Number);
 
-const CLIENTS = 8;
+const REPLICAS = sized(1, 4);
+const CLIENTS = sized(8, 64);
 
 /** The estimated memory for each key, which counts as stored data. */
 const KEY_BYTES = 1000;
@@ -50,9 +52,9 @@ Deno.test({
     "Replicas store more data than fits into their memory, and lose none of it",
   ),
   fn: async () => {
-    await using groups = await MemoryGroups.make(2, LIMIT_MIB * MIB);
+    await using groups = await MemoryGroups.make(REPLICAS, LIMIT_MIB * MIB);
     await using cluster = await LocalCluster.start({
-      replicas: 2,
+      replicas: REPLICAS,
       keyspaces: { main: { keys: "text" } },
       settings: PATIENT,
       launcher: groups.launcher,

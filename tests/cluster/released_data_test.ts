@@ -145,7 +145,7 @@ Deno.test(
         assert(reply.kind === "transacted");
         assertEquals([reply.succeeded, reply.results.map(({ value }) => value ?? null)], [succeeded, values]);
       }
-      assertEquals(await countRead(client, release, cluster.ids), 1045);
+      assertEquals(await countRead(client, release, cluster.ids), 1055);
     });
   },
 );

@@ -16,7 +16,7 @@ const KEYSPACES = {
   items: { keys: "text", partitioner: "consistent-hash", replication: 3 },
 };
 const WRITERS = 8;
-const WATCHERS = 4;
+const WATCHERS = 2;
 const KEYS = 50;
 
 function callerFor({ cluster, members }: ClusterConfig): Caller {

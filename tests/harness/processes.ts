@@ -1,6 +1,7 @@
 /**
  * Real clusters for tests. The replicas have real ports and disks, and usually are child processes. They run
- * from the sources, or from the compiled binary in the environment variable `QUARTET_BINARY`.
+ * from the sources, or from the program in the environment variable `QUARTET_BINARY`. `QUARTET_REPLICA` names a
+ * program only for the replicas that are processes anyway.
  * @module
  */
 import { join, resolve } from "@std/path";
@@ -98,7 +99,7 @@ export class LocalCluster implements AsyncDisposable {
     const launch: Launch = {
       configFile,
       dataDirectory: join(directory, "data"),
-      program: quartetProgram(binary),
+      program: quartetProgram(binary ?? (Deno.env.get("QUARTET_REPLICA") || undefined)),
     };
     this.directory = directory;
     this.config = configFile;

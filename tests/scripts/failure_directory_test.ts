@@ -6,22 +6,19 @@ import type { keepFailure } from "../../scripts/sim/failure_directory.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { judge } from "../../src/checker/judge.ts";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
-import type { runScenario, simulate } from "../../src/sim/simulation.ts";
+import type { runScenario } from "../../src/sim/simulation.ts";
+import { missedWrites } from "../harness/missed_writes.ts";
 import { type CommandResult, runCommand } from "../harness/processes.ts";
 
 Deno.test("The files of a failure contain a scenario that fails again, its events, history, timeline and command", async () => {
-  await using copy = await PlantedCopy.make(["skip_read_repair"]);
-  const planted = await copy.import<
-    { readonly simulate: typeof simulate; readonly runScenario: typeof runScenario }
-  >(
-    "src/sim/simulation.ts",
-  );
+  await using copy = await PlantedCopy.make(["skip_read_repair"], ["src", "scripts"]);
+  const planted = await copy.import<{ readonly runScenario: typeof runScenario }>("src/sim/simulation.ts");
   const keeping = await copy.import<{ readonly keepFailure: typeof keepFailure }>(
     "scripts/sim/failure_directory.ts",
   );
   const root = await Deno.makeTempDir({ prefix: "quartet-test-" });
   try {
-    const kept = await keeping.keepFailure(await planted.simulate(0, { faults: ["partition"] }), {
+    const kept = await keeping.keepFailure(await planted.runScenario(missedWrites()), {
       root,
       name: "0",
       flags: { bugs: ["skip_read_repair"] },

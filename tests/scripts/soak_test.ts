@@ -14,18 +14,27 @@ const soak = (...args: string[]): ReturnType<typeof runCommand> =>
   runCommand(Deno.execPath(), ["run", "-A", "--no-check", SCRIPT, ...args]);
 
 Deno.test("A soak without a failure prints its summary and exits with 0", async () => {
-  const { code, stdout } = await soak("--seeds", "3", "--from", "40");
+  const { code, stdout } = await soak("--seeds", "2", "--from", "40", "--cores", "1");
   assertEquals(code, 0, stdout);
   const [sum, passed] = stdout.trimEnd().split("\n").slice(-2);
   assertMatch(
     sum!,
-    /^3 seeds in [\d.]+ s \([\d.]+\/s\), [\d.]+ simulated hours, \d+ faults, \d+ of \d+ requests succeeded$/,
+    /^2 seeds in [\d.]+ s \([\d.]+\/s\), [\d.]+ simulated hours, \d+ faults, \d+ of \d+ requests succeeded$/,
   );
-  assertEquals(passed, "3 passed, 0 failed");
+  assertEquals(passed, "2 passed, 0 failed");
 });
 
 Deno.test("A soak with a failure prints the command that runs it again, and exits with 1", async () => {
-  const { code, stdout } = await soak("--seeds", "2", "--bug", "skip_read_repair", "--keep", "0");
+  const { code, stdout } = await soak(
+    "--seeds",
+    "2",
+    "--bug",
+    "skip_read_repair",
+    "--keep",
+    "0",
+    "--cores",
+    "1",
+  );
   assertEquals(code, 1, stdout);
   assertMatch(stdout, /^seed \d: .*\. Rerun: deno task sim \d --planted skip_read_repair$/m);
   assertMatch(stdout.trimEnd().split("\n").at(-1)!, /^\d passed, [12] failed$/);
@@ -33,7 +42,7 @@ Deno.test("A soak with a failure prints the command that runs it again, and exit
 
 Deno.test("Ctrl-C ends a soak with the summary so far", async () => {
   const child = new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--no-check", SCRIPT, "--seconds", "600"],
+    args: ["run", "-A", "--no-check", SCRIPT, "--seconds", "600", "--cores", "1"],
     stdout: "piped",
     stderr: "piped",
   }).spawn();

@@ -3,29 +3,21 @@ import { assert, assertEquals } from "@std/assert";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
 import { parseScenario, scenarioDocument } from "../../src/sim/scenario/document.ts";
 import { shrink } from "../../src/sim/shrinker.ts";
-import { runScenario, simulate } from "../../src/sim/simulation.ts";
+import { runScenario } from "../../src/sim/simulation.ts";
+import { missedWrites } from "../harness/missed_writes.ts";
 
 Deno.test("A failing scenario is reduced to a few steps and faults that still fail", async () => {
-  await using copy = await PlantedCopy.make(["skip_read_repair"]);
-  const planted = await copy.import<
-    { readonly simulate: typeof simulate; readonly runScenario: typeof runScenario }
-  >(
-    "src/sim/simulation.ts",
-  );
+  await using copy = await PlantedCopy.make(["skip_read_repair"], ["src"]);
+  const planted = await copy.import<{ readonly runScenario: typeof runScenario }>("src/sim/simulation.ts");
   const shrinker = await copy.import<{ readonly shrink: typeof shrink }>("src/sim/shrinker.ts");
-  let seed = 0;
-  let result = await planted.simulate(seed, { faults: ["partition"] });
-  while (!result.findings.some(({ judge }) => judge === "convergence")) {
-    seed++;
-    result = await planted.simulate(seed, { faults: ["partition"] });
-  }
+  const result = await planted.runScenario(missedWrites());
   const wanted = result.findings[0]!;
   const first = await shrinker.shrink(result);
   assert(first !== undefined);
   const { scenario } = first.result;
   assertEquals([first.finding.judge, first.finding.kind], [wanted.judge, wanted.kind]);
-  assert(scenario.steps.length <= 10, `${scenario.steps.length} of ${result.scenario.steps.length} steps`);
-  assert(scenario.faults.length <= 3, `${scenario.faults.length} of ${result.scenario.faults.length} faults`);
+  assert(scenario.steps.length <= 2, `${scenario.steps.length} of ${result.scenario.steps.length} steps`);
+  assert(scenario.faults.length <= 1, `${scenario.faults.length} of ${result.scenario.faults.length} faults`);
   const second = await shrinker.shrink(first.result);
   assertEquals(second?.result.scenario, scenario, "it cannot be reduced further");
   const read = parseScenario(scenarioDocument(scenario));
@@ -35,5 +27,5 @@ Deno.test("A failing scenario is reduced to a few steps and faults that still fa
 });
 
 Deno.test("A run without a violation cannot be shrunk", async () => {
-  assertEquals(await shrink(await simulate(3, { faults: [] })), undefined);
+  assertEquals(await shrink(await runScenario(missedWrites())), undefined);
 });

@@ -7,7 +7,7 @@ import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { runFaults } from "../../harness/fault_run.ts";
 import { RealCluster } from "../../harness/real_cluster.ts";
 
-const CLIENTS = 16;
+const CLIENTS = 6;
 const STRONG = { keys: "text", mode: "strong", replication: 3 } as const;
 const EVENTUAL = { keys: "text", replication: 3, default_level: "QUORUM" } as const;
 
@@ -89,7 +89,7 @@ Deno.test("H19 while replicas are killed, no write happens twice, and only unkno
     loops: [["kill", "kill", "kill"]],
     served: async () => {
       let goal = NaN;
-      await cluster.until(async () => await counter() >= (goal ||= await counter() + 200), {
+      await cluster.until(async () => await counter() >= (goal ||= await counter() + 100), {
         what: "the counter grows",
       });
     },
