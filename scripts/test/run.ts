@@ -37,7 +37,8 @@ const LEAVES_WORK = "sanitizeOps: false";
 /** A slow file that imports these mostly waits for processes, which other files can do meanwhile. */
 const WAITS = /harness\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
 
-const PROGRESS_LINES = 10;
+const PROGRESS_LINES = 8;
+const PROGRESS_MS = 90_000;
 
 /** Runs the selected tests. `texts` has the text of each file. Throws `InterruptedError`. */
 export async function runTests(
@@ -65,7 +66,7 @@ export async function runTests(
   return results.sort((a, b) => a.file < b.file ? -1 : a.file > b.file ? 1 : 0);
 }
 
-/** The files that wait come first, in the order of their list. */
+/** The files that wait come first, and the shortest batches last, so that all cores have work until the end. */
 function batchesOf(
   { paths, name }: Selection,
   texts: ReadonlyMap<string, string>,
@@ -73,7 +74,8 @@ function batchesOf(
 ): Batch[] {
   const shippedPaths = shipped === undefined ? [] : readList(SHIPPED_LIST);
   const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
-  const waiting = readList(SLOW_LIST).filter((path) => WAITS.test(texts.get(path) ?? ""));
+  const slow = readList(SLOW_LIST);
+  const waiting = slow.filter((path) => WAITS.test(texts.get(path) ?? ""));
   const alone = new Set(
     [...waiting, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
   );
@@ -81,8 +83,10 @@ function batchesOf(
   // Neighbours test the same code.
   const others = paths.filter((path) => !alone.has(path));
   const shared = Map.groupBy(others, (_, index) => Math.floor(index * count / others.length));
+  const slowCount = (own: readonly string[]): number => own.filter((path) => slow.includes(path)).length;
+  const groups = [...shared.values()].sort((a, b) => slowCount(b) - slowCount(a));
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
-  return [...[...alone].map((path) => [path]), ...shared.values()].map((own) => {
+  return [...[...alone].map((path) => [path]), ...groups].map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
     const env: Record<string, string> = { QUARTET_SEED: seed };
     if (binary) env.QUARTET_BINARY = binary;
@@ -92,21 +96,24 @@ function batchesOf(
   });
 }
 
-/** Prints a line whenever another tenth of the files has ended. */
+/** Prints a line whenever another part of the files has ended, or much time has passed. */
 class Progress {
   readonly #beganMs = performance.now();
   readonly #total: number;
   #count = 0;
+  #printedMs = this.#beganMs;
 
   constructor(total: number) {
     this.#total = total;
   }
 
   onFiles(count: number, results: readonly TestResult[]): void {
-    const tenth = (): number => Math.floor(PROGRESS_LINES * this.#count / this.#total);
-    const before = tenth();
+    const part = (): number => Math.floor(PROGRESS_LINES * this.#count / this.#total);
+    const before = part();
     this.#count += count;
-    if (tenth() === before || this.#count === this.#total) return;
+    const isDue = part() > before || performance.now() - this.#printedMs >= PROGRESS_MS;
+    if (!isDue || this.#count === this.#total) return;
+    this.#printedMs = performance.now();
     const seconds = String(Math.round((performance.now() - this.#beganMs) / 1000));
     const failed = results.filter(({ outcome }) => outcome === "failed").length;
     const state = `${this.#count} of ${this.#total} files, ${results.length} tests`;

@@ -7,10 +7,11 @@ import { ClusterClient } from "../harness/cluster_client.ts";
 import { blankFrom, copyDirectory, flipBit, type LogFile, newestLog } from "../harness/damage.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
+import { sized } from "../harness/sized.ts";
 
-const FLIPS_PER_FILE = 3;
-const SEAL_CUTS = 8;
-const RECORD_CUTS = 8;
+const FLIPS_PER_FILE = sized(1, 3);
+const SEAL_CUTS = sized(4, 8);
+const RECORD_CUTS = sized(4, 8);
 
 /** A copy of the data directory of r1 after a kill, with a table and a log, and its content. */
 interface Evidence {

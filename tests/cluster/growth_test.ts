@@ -12,6 +12,7 @@ import { pause } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../src/client/library/quartet_error.ts";
+import { unless } from "../harness/abilities.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { type CommandResult, LocalCluster, runQuartet } from "../harness/processes.ts";
@@ -87,7 +88,7 @@ class Application {
       const own = this.#random.pick(this.own);
       if (this.#random.below(2) === 0) await this.#write(own);
       else await this.#read(own);
-      await pause(this.#random.below(sized(80, 10)));
+      await pause(this.#random.below(10));
     }
   }
 
@@ -154,111 +155,119 @@ function checkValue({ key, acked, latest, deletes }: Own, value: string | undefi
   assert(isDeleted, `${key} is missing; acknowledged: ${acked}`);
 }
 
-Deno.test(`A cluster of three replicas grows to seven and shrinks again while applications use it (seed ${SEED})`, async () => {
-  await using cluster = await LocalCluster.create({
-    replicas: 8,
-    settings: PATIENT,
-    keyspaces: {
-      items: { keys: "text", replication: 3, partitioner: "consistent-hash", default_level: "QUORUM" },
-    },
-  });
-  const all = await Deno.readTextFile(cluster.config);
-  /** Writes the cluster file for these members. */
-  const configure = (ids: readonly string[]): Promise<void> => {
-    const [head = "", ...parts] = all.split("[[replica]]");
-    const rest = parts.at(-1)!.slice(parts.at(-1)!.indexOf("[keyspace"));
-    const tables = parts.map((part) => part.split("[keyspace")[0]!);
-    const members = cluster.ids.flatMap((id, at) => ids.includes(id) ? [`[[replica]]${tables[at]}`] : []);
-    return Deno.writeTextFile(cluster.config, head + members.join("") + rest);
-  };
-  await configure(FIRST);
-  await Promise.all(FIRST.map((id) => cluster.start(id)));
-  await cluster.waitUp();
-  const random = new Random(SEED);
-  const since = performance.now();
-  await using kv = await connect({ config: cluster.config });
-  let isOver = false;
-  const applications = Array.from(
-    { length: CLIENTS },
-    (_, at) => new Application(kv, at + 1, random.fork(), since),
-  );
-  const running = applications.map((application) => application.run(() => isOver));
-  const report: string[] = [];
-  const blows: Blow[] = [];
-  const strike = async (how: "kill9" | "pause", id: string): Promise<void> => {
-    const beganMs = performance.now() - since;
-    await cluster[how](id);
-    blows.push({ id, beganMs, noticedMs: performance.now() - since + NOTICE_MS[how] });
-    report.push(`${how} ${id} at ${Math.round(beganMs)} ms`);
-  };
-  /** Carries out a change; meanwhile kills a replica, which starts again at once. */
-  const change = async (victim: string, ...words: string[]): Promise<void> => {
-    const beganMs = performance.now();
-    const changing: Promise<CommandResult> = cluster.client(...words, "--yes");
+const WHY_NOT = sized("a long run: QUARTET_FULL=1", undefined);
+
+Deno.test(
+  unless(WHY_NOT, "A cluster of three replicas grows to seven and shrinks again while applications use it"),
+  async () => {
+    await using cluster = await LocalCluster.create({
+      replicas: 8,
+      settings: PATIENT,
+      keyspaces: {
+        items: { keys: "text", replication: 3, partitioner: "consistent-hash", default_level: "QUORUM" },
+      },
+    });
+    const all = await Deno.readTextFile(cluster.config);
+    /** Writes the cluster file for these members. */
+    const configure = (ids: readonly string[]): Promise<void> => {
+      const [head = "", ...parts] = all.split("[[replica]]");
+      const rest = parts.at(-1)!.slice(parts.at(-1)!.indexOf("[keyspace"));
+      const tables = parts.map((part) => part.split("[keyspace")[0]!);
+      const members = cluster.ids.flatMap((id, at) => ids.includes(id) ? [`[[replica]]${tables[at]}`] : []);
+      return Deno.writeTextFile(cluster.config, head + members.join("") + rest);
+    };
+    await configure(FIRST);
+    await Promise.all(FIRST.map((id) => cluster.start(id)));
+    await cluster.waitUp();
+    const random = new Random(SEED);
+    const since = performance.now();
+    await using kv = await connect({ config: cluster.config });
+    let isOver = false;
+    const applications = Array.from(
+      { length: CLIENTS },
+      (_, at) => new Application(kv, at + 1, random.fork(), since),
+    );
+    const running = applications.map((application) => application.run(() => isOver));
+    const report: string[] = [];
+    const blows: Blow[] = [];
+    const strike = async (how: "kill9" | "pause", id: string): Promise<void> => {
+      const beganMs = performance.now() - since;
+      await cluster[how](id);
+      blows.push({ id, beganMs, noticedMs: performance.now() - since + NOTICE_MS[how] });
+      report.push(`${how} ${id} at ${Math.round(beganMs)} ms`);
+    };
+    /** Carries out a change; meanwhile kills a replica, which starts again at once. */
+    const change = async (victim: string, ...words: string[]): Promise<void> => {
+      const beganMs = performance.now();
+      const changing: Promise<CommandResult> = cluster.client(...words, "--yes");
+      await eventually(async () => {
+        const { step } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
+        return step !== undefined;
+      }, { withinMs: 60_000, what: `${words.join(" ")} has begun` });
+      await strike("kill9", victim);
+      await cluster.start(victim);
+      const { code, stderr } = await changing;
+      assertEquals(code, 0, `${words.join(" ")}: ${stderr}`);
+      report.push(`${words.join(" ")}: ${((performance.now() - beganMs) / 1000).toFixed(1)} s`);
+    };
+
+    await configure(MOST);
+    const joining = MOST.slice(3).map((id) => cluster.start(id));
+    await change("r2", "apply");
+    await Promise.all(joining);
+
+    await strike("kill9", "r3");
+    const place = cluster.places.find(({ id }) => id === "r8")!;
+    await configure([...MOST.filter((id) => id !== "r3"), "r8"]);
+    const replacing = cluster.start("r8");
+    await change("r5", "member", "replace", "r3", "r8", `${place.host}:${place.port}`, "--gone");
+    await replacing;
+
+    await strike("pause", "r7");
+    const removing = cluster.client("member", "remove", "r7", "--yes");
     await eventually(async () => {
-      const { step } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
-      return step !== undefined;
-    }, { withinMs: 60_000, what: `${words.join(" ")} has begun` });
-    await strike("kill9", victim);
-    await cluster.start(victim);
-    const { code, stderr } = await changing;
-    assertEquals(code, 0, `${words.join(" ")}: ${stderr}`);
-    report.push(`${words.join(" ")}: ${((performance.now() - beganMs) / 1000).toFixed(1)} s`);
-  };
+      const { waits_for } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
+      return String(waits_for).startsWith("waits for r7");
+    }, { withinMs: 60_000, what: "the removal waits for r7" });
+    cluster.resume("r7");
+    const removed = await removing;
+    assertEquals(removed.code, 0, removed.stderr);
 
-  await configure(MOST);
-  const joining = MOST.slice(3).map((id) => cluster.start(id));
-  await change("r2", "apply");
-  await Promise.all(joining);
+    // This removal ends without r6, which returns later with its old values.
+    await strike("pause", "r6");
+    const forgotten = await cluster.client("member", "remove", "r6", "--gone", "--yes");
+    assertEquals(forgotten.code, 0, forgotten.stderr);
+    cluster.resume("r6");
+    await eventually(() => Promise.resolve(!cluster.isRunning("r6")), {
+      withinMs: 60_000,
+      what: "r6 has stopped",
+    });
 
-  await strike("kill9", "r3");
-  const place = cluster.places.find(({ id }) => id === "r8")!;
-  await configure([...MOST.filter((id) => id !== "r3"), "r8"]);
-  const replacing = cluster.start("r8");
-  await change("r5", "member", "replace", "r3", "r8", `${place.host}:${place.port}`, "--gone");
-  await replacing;
+    await configure(LAST);
+    await change("r1", "apply");
 
-  await strike("pause", "r7");
-  const removing = cluster.client("member", "remove", "r7", "--yes");
-  await eventually(async () => {
-    const { waits_for } = JSON.parse((await cluster.client("--json", "config")).stdout || "{}");
-    return String(waits_for).startsWith("waits for r7");
-  }, { withinMs: 60_000, what: "the removal waits for r7" });
-  cluster.resume("r7");
-  const removed = await removing;
-  assertEquals(removed.code, 0, removed.stderr);
-
-  // This removal ends without r6, which returns later with its old values.
-  await strike("pause", "r6");
-  const forgotten = await cluster.client("member", "remove", "r6", "--gone", "--yes");
-  assertEquals(forgotten.code, 0, forgotten.stderr);
-  cluster.resume("r6");
-  await eventually(() => Promise.resolve(!cluster.isRunning("r6")), {
-    withinMs: 60_000,
-    what: "r6 has stopped",
-  });
-
-  await configure(LAST);
-  await change("r1", "apply");
-
-  isOver = true;
-  await Promise.all(running);
-  for (const own of applications.flatMap((application) => application.own)) {
-    checkValue(own, await kv.get(own.key, { level: "ALL" }));
-  }
-  const operations = applications.flatMap((application) => application.operations);
-  const file = join(cluster.directory, "growth.ndjson");
-  await Deno.writeTextFile(file, encodeHistory({ operations, copies: 3, diskLosses: [], clockSpreadMs: 0 }));
-  const { code, stdout, stderr } = await runQuartet(["client", "check", file, "--model", "sessions"]);
-  assertEquals(code, 0, stdout + stderr);
-  const failures = applications.flatMap((application) => application.failures);
-  const describe = ({ op, invokedMs, endedMs, error }: Failed): string =>
-    `${Math.round(invokedMs)} to ${Math.round(endedMs)} ms: ${op}: ${error.code}: ${error.message}`;
-  report.push(
-    `${operations.length} operations, ${failures.length} failed`,
-    ...failures.map(describe),
-  );
-  print([...report, stdout].join("\n"));
-  const avoidable = failures.filter((failed) => !blows.some((each) => isCutOff(failed, each)));
-  assertEquals(avoidable.map(describe), [], report.join("\n"));
-});
+    isOver = true;
+    await Promise.all(running);
+    for (const own of applications.flatMap((application) => application.own)) {
+      checkValue(own, await kv.get(own.key, { level: "ALL" }));
+    }
+    const operations = applications.flatMap((application) => application.operations);
+    const file = join(cluster.directory, "growth.ndjson");
+    await Deno.writeTextFile(
+      file,
+      encodeHistory({ operations, copies: 3, diskLosses: [], clockSpreadMs: 0 }),
+    );
+    const { code, stdout, stderr } = await runQuartet(["client", "check", file, "--model", "sessions"]);
+    assertEquals(code, 0, stdout + stderr);
+    const failures = applications.flatMap((application) => application.failures);
+    const describe = ({ op, invokedMs, endedMs, error }: Failed): string =>
+      `${Math.round(invokedMs)} to ${Math.round(endedMs)} ms: ${op}: ${error.code}: ${error.message}`;
+    report.push(
+      `${operations.length} operations, ${failures.length} failed`,
+      ...failures.map(describe),
+    );
+    print([...report, stdout].join("\n"));
+    const avoidable = failures.filter((failed) => !blows.some((each) => isCutOff(failed, each)));
+    assertEquals(avoidable.map(describe), [], report.join("\n"));
+  },
+);

@@ -100,7 +100,7 @@ clusterTest(
 );
 
 clusterTest(
-  "A workload follows members that join and leave, and compares the copies on those that are left",
+  "A workload follows members that join and leave, also across a kill, and compares the copies on those that are left",
   { keyspace: { keys: "text", replication: 3, partitioner: "consistent-hash" }, top: { faults: true } },
   async (cluster) => {
     const change = async (...words: string[]): Promise<void> => {
@@ -127,7 +127,17 @@ clusterTest(
     assertEquals(through.code, 0, through.stderr);
     const script = await runQuartet(["client", "--config", config], "coordinator r4\nget x\n");
     assertEquals([script.code, script.stdout], [0, "1\n"], script.stderr);
-    await change("remove", "r1");
+    const { number } = JSON.parse((await cluster.client("--json", "config")).stdout);
+    const removing = change("remove", "r1");
+    await eventually(
+      async () => JSON.parse((await cluster.client("--json", "config")).stdout).number > number,
+      {
+        withinMs: 20_000,
+        what: "the removal has begun",
+      },
+    );
+    await cluster.kill9("r2");
+    await Promise.all([cluster.start("r2"), removing]);
     const faults = await runQuartet(["client", "--config", config, "fault", "skew", "r4", "+1s"]);
     assertEquals(faults.code, 0, faults.stderr);
     const unknown = await runQuartet(["client", "--config", config, "fault", "pause", "r1"]);

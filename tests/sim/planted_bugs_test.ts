@@ -11,7 +11,7 @@ import { CRASH, hasEscaped, lookForPlanted, PLANTED_SEEDS_MAX } from "../../scri
 import { runCommand } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";
 
-const STRIDE = sized(8, 1);
+const STRIDE = sized(12, 1);
 
 function partOf(bugs: readonly BugName[]): BugName[] {
   return bugs.filter((_, index) => index % STRIDE === 0);

@@ -7,6 +7,9 @@ import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
 import type { Fault } from "../../src/sim/scenario/scenario.ts";
 import { runScenario, simulate } from "../../src/sim/simulation.ts";
+import { sized } from "../harness/sized.ts";
+
+const SEEDS = sized(4, 8);
 
 /** A client that puts key 7 through r1 and reads it through r2, twice a second for ten seconds. */
 const STEPS = Array.from({ length: 20 }, (_, index) => ({
@@ -151,26 +154,26 @@ Deno.test("Each kind of fault strikes, and no judge finds a violation", async ()
 
 Deno.test("A power cut during a sync leaves an incomplete frame, and recovery truncates the log there", async () => {
   let cutCount = 0;
-  for (let seed = 0; seed < 8; seed++) {
+  for (let seed = 0; seed < SEEDS; seed++) {
     const { findings } = await simulate(seed, {
       faults: ["tear"],
       onTrace: (_, line) => cutCount += line.includes("ignored an incomplete write") ? 1 : 0,
     });
     assertEquals(findings, [], `seed ${seed}`);
   }
-  assert(cutCount >= 4, `${cutCount} logs truncated`);
+  assert(cutCount >= SEEDS / 2, `${cutCount} logs truncated`);
 });
 
 Deno.test("A replica with a damaged file names it and refuses to start, or has lost nothing", async () => {
   const lines: string[] = [];
-  for (let seed = 0; seed < 8; seed++) {
+  for (let seed = 0; seed < SEEDS; seed++) {
     const { findings } = await simulate(seed, { faults: ["rot"], onTrace: (_, line) => lines.push(line) });
     assertEquals(findings, [], `seed ${seed}`);
   }
   const damages = lines.filter((line) => /^byte \d+ of \S+ on \S+ is damaged$/.test(line)).length;
   const refusals = lines.filter((line) => /refuses to start: byte \d+ of \S+ is damaged/.test(line)).length;
-  assert(damages > 10, `${damages} damaged files`);
-  assert(refusals > 2 && refusals < damages, `${refusals} refusals`);
+  assert(damages > 1.25 * SEEDS, `${damages} damaged files`);
+  assert(refusals > SEEDS / 4 && refusals < damages, `${refusals} refusals`);
 });
 
 Deno.test("A change of the configuration adds a keyspace, and no data is lost", async () => {
