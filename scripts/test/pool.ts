@@ -7,13 +7,13 @@ const SAMPLE_MS = 250;
 const JOBS_PER_CORE_MAX = 3;
 
 /**
- * Runs the jobs in order, one for each core. Many tests mostly wait, so another job begins whenever half a core
+ * Runs the jobs in order, one more than there are cores. Many tests mostly wait, so another job begins whenever half a core
  * has been idle. `DENO_JOBS` fixes the number.
  */
 export async function runPool(jobs: readonly (() => Promise<void>)[]): Promise<void> {
   const fixed = Number(Deno.env.get("DENO_JOBS"));
-  const least = fixed || navigator.hardwareConcurrency;
-  const most = fixed || least * JOBS_PER_CORE_MAX;
+  const least = fixed || navigator.hardwareConcurrency + 1;
+  const most = fixed || navigator.hardwareConcurrency * JOBS_PER_CORE_MAX;
   const running = new Set<Promise<void>>();
   const idle = new IdleCores();
   for (const job of jobs) {
