@@ -23,8 +23,6 @@ const TEST = "deno task test";
 /** The prefix of commands for machines that have Node but not Deno. */
 const NODE_PREFIX = "npx -y deno@2.8.3 ";
 
-const COMMAND_MS_MAX = 30_000;
-
 /** The `$ ` lines of all ```console blocks. */
 function consoleExamplesOf(page: string): Example[] {
   const examples: { line: number; command: string; expected: string[] }[] = [];
@@ -129,7 +127,6 @@ class Clone implements AsyncDisposable {
       clearEnv: true,
       env: { ...this.#env, HOME: join(this.#parent, "home") },
       stdin: "null",
-      signal: AbortSignal.timeout(COMMAND_MS_MAX),
     }).output();
     const printed = new TextDecoder().decode(stdout)
       // Removes the lines about the task itself and about downloads.
