@@ -54,6 +54,7 @@ const IMPORTS: ImportTable = {
     "replica/messages",
     "replica/sessions",
     "replica/expiry",
+    "replica/repair/lineage.ts",
     "replica/watch/history.ts",
   ],
   "replica/watch": ["replica/core", "replica/messages", "replica/eventual/siblings.ts"],

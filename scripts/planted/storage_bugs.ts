@@ -174,4 +174,14 @@ export const STORAGE_BUGS = {
     }],
     draw: { faults: ["kill"], antiEntropy: true },
   },
+  /** A directory that was put back from an older copy counts and votes. */
+  old_copy_counts: {
+    seed: 30,
+    changes: [{
+      file: "replica/repair/lineage.ts",
+      find: "  return index >= 0 && point.ceiling",
+      put: "  return true || point.ceiling",
+    }],
+    draw: { faults: [], restores: true },
+  },
 } satisfies Readonly<Record<string, Bug>>;

@@ -220,6 +220,11 @@ export class Raft<C> {
     this.campaignSoon("broken_connection");
   }
 
+  /** Ends a leadership or a campaign at once. */
+  stepDown(): void {
+    if (this.#role !== "follower") this.#follow(this.#term, undefined);
+  }
+
   /** Shortens the wait for the next election. A message from a leader restarts the wait. */
   campaignSoon(cause: ElectionCause): void {
     this.#timer.shorten(this.#nowMs, cause);

@@ -140,7 +140,7 @@ export class Host {
     },
   ): Host {
     const { engine, leaves, epoch } = store;
-    const { config, id, dataDirectory, log, acceptLoss = [], halt } = options;
+    const { config, id, dataDirectory, log, acceptLoss = [], isRestored = false, halt } = options;
     const recovered = Promise.withResolvers<void>();
     const guarded = (action: () => void) => (): void => {
       try {
@@ -186,6 +186,7 @@ export class Host {
       store: engine.reader,
       version: QUARTET_VERSION,
       acceptLoss,
+      isRestored,
       warnings,
       memory: () => memory.look(performance.now()),
       gauges: () => ({

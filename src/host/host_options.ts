@@ -22,6 +22,8 @@ export interface HostOptions {
   readonly log: Log;
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
+  /** Whether the directory is a copy from a backup, like those of all other replicas. */
+  readonly isRestored?: boolean;
   /** Tables that are known to be damaged. These tables are replaced at startup. */
   readonly damaged?: readonly string[];
   /** Injected faults that carry over from the replica that this process ran before. */

@@ -101,9 +101,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const front = new HttpFront(changesView);
   const turns = new AnswerTurns((wake) => void setTimeout(wake));
   /**
-   * Only the first start uses this option. Why: a restart must not force the recovery of the keyspaces again.
+   * Only the first start uses these options: a restart must not force a recovery again.
    */
-  let { acceptLoss } = options;
+  let { acceptLoss, isRestored } = options;
   const isMendable = (cause: unknown): cause is CorruptionError =>
     cause instanceof CorruptionError && isTable(cause.file) && !damaged.includes(cause.file);
   const halt = (cause: unknown): void => {
@@ -164,6 +164,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
           ...options,
           ...current,
           acceptLoss,
+          isRestored,
           turns,
           openHttp: front.open,
           openWire,
@@ -172,7 +173,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
           halt,
           onLost,
         }, kept);
-        acceptLoss = undefined;
+        acceptLoss = isRestored = undefined;
         faults = [];
         if (early === undefined) {
           started.ready.then(ready.resolve);

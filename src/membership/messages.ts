@@ -44,10 +44,29 @@ export interface Heartbeat {
    * members.
    */
   readonly lives?: Lives;
+  /** What the sender's directory has reached on disk. Absent until the sender has stored a start. */
+  readonly start?: Start;
+  /** The last `start` that the sender has accepted from the receiver (HAZARD H32). */
+  readonly known_start?: Start;
+  /** The token of a `known_start` that the sender has checked, and that is not from its present start. */
+  readonly checked?: number;
+  /** Why the sender does not count or vote, and what to do about it. */
+  readonly reason?: string;
   /** Members that the sender cannot reach. The receiver is asked which of them it can reach. */
   readonly unreached?: readonly string[];
   /** The answer to `unreached`: the listed members that the responder can reach. */
   readonly reached?: readonly string[];
+}
+
+/** A point in the life of a data directory; see `replica/repair/lineage.ts`. */
+export interface Start {
+  readonly epoch: string;
+  /** Rises with each start. */
+  readonly number: number;
+  /** Random, so that two starts from copies of one directory differ. */
+  readonly token: number;
+  /** The ceiling of the clock on disk, which rises while the replica stores writes. */
+  readonly ceiling: number;
 }
 
 /**
@@ -79,6 +98,9 @@ export interface FloorReport {
   /** Whether the sender waits for higher floors, for example to remove tombstones. */
   readonly wants?: true;
 }
+
+/** The fields of a heartbeat that concern the past of the two directories. */
+export type LineageFields = Pick<Heartbeat, "start" | "known_start" | "checked">;
 
 /** The fields of a heartbeat that report which of the sender's writes the receiver has. */
 export type CompleteFields = Pick<Heartbeat, "complete" | "run">;

@@ -74,6 +74,14 @@ export function leftOf(before: Layout, now: Layout): Layout {
   return { members: now.members, keyspaces: Object.fromEntries(entries) };
 }
 
+/** Marks the local data of the given keyspaces as outdated. */
+export function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
+  const placed = Object.entries(layout.keyspaces).map(([name, placement]) =>
+    [name, outdated.has(name) ? { ...placement, replication: 0 } : placement] as const
+  );
+  return { ...layout, keyspaces: Object.fromEntries(placed) };
+}
+
 /** Whether `now` has the same members as `before`, and each of its keyspaces has the same placement. */
 export function isLaidOutSo(before: Layout, now: Layout): boolean {
   return before.members.join() === now.members.join() &&

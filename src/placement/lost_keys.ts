@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../ports.ts";
 import { keyspacesOf } from "./keyspace.ts";
-import { decodeLayout, encodeLayout, type Layout } from "./layout.ts";
+import { decodeLayout, encodeLayout, outdate } from "./layout.ts";
 import {
   DATA_RANGE,
   dataRange,
@@ -72,14 +72,6 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   if (stored === undefined) return [];
   const member = JSON.parse(decodeText(stored));
   return [{ key, value: encodeText(JSON.stringify({ ...member, isDamaged: true })) }];
-}
-
-/** Marks the local data of the given keyspaces as outdated in the layout. */
-function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
-  const placed = Object.entries(layout.keyspaces).map(([name, placement]) =>
-    [name, outdated.has(name) ? { ...placement, replication: 0 } : placement] as const
-  );
-  return { ...layout, keyspaces: Object.fromEntries(placed) };
 }
 
 /**

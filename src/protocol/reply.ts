@@ -303,6 +303,8 @@ export interface Status {
    * level in eventual keyspaces.
    */
   readonly recovering: boolean;
+  /** Why the replica does not count or vote, and what to do. Absent if it does both. */
+  readonly reason?: string;
   readonly disk_full: boolean;
   readonly uptime_ms: number;
   /** The replica's wall clock. */

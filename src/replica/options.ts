@@ -33,6 +33,8 @@ export interface ReplicaOptions {
   readonly warnings?: Warnings;
   /** Strong keyspaces to recover from this replica alone (`--accept-loss`). */
   readonly acceptLoss?: readonly string[];
+  /** Whether the directory is a copy from a backup, like those of all other replicas (`--restore`). */
+  readonly isRestored?: boolean;
   /** Returns an observer for the Raft group of a strong keyspace. Used by the simulator. */
   readonly witness?: (keyspace: string) => RaftWitness<Command>;
 }

@@ -15,9 +15,10 @@ import { recordBytesMax } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import { CEILING_KEY, decodeStamp } from "../placement/store_keys.ts";
-import type { Now } from "../ports.ts";
+import type { Now, StoreWrite } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/reply.ts";
+import type { Stamp } from "../versions/stamp.ts";
 import { originOf } from "../versions/version.ts";
 import { Clock } from "./core/clock.ts";
 import { Questions } from "./core/questions.ts";
@@ -26,6 +27,7 @@ import { Counters, countMessage } from "./core/counters.ts";
 import { EffectQueue } from "./core/effect_queue.ts";
 import type { Message } from "./core/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
+import { leftOut, type Uncounted } from "./core/failures.ts";
 import { Peers } from "./core/peers.ts";
 import type { ReplicaMetrics } from "./core/request_meter.ts";
 import { Copies } from "./eventual/copies.ts";
@@ -43,6 +45,7 @@ import { KeptFloors } from "./feed/kept_floors.ts";
 import { Positions } from "./feed/positions.ts";
 import type { ReadMessage, WriteMessage } from "./messages/copies.ts";
 import { Filling } from "./repair/filling.ts";
+import { Lineage } from "./repair/lineage.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { Repairs } from "./repair/repairs.ts";
 import { Requests } from "./requests.ts";
@@ -68,6 +71,7 @@ export class Replica {
   readonly #collecting: Collecting;
   readonly #expired: ExpirySweep;
   readonly #filling: Filling;
+  readonly #lineage: Lineage;
   readonly #feedLog: FeedLog;
   readonly #catchUp: CatchUp;
   readonly #repairs: Repairs;
@@ -109,7 +113,10 @@ export class Replica {
       isRecovering,
       isSettled: () => this.#filling.isSettled,
       onReplaced: (peer) => this.#frames.onReplaced(peer),
-      reportFor: (peer) => this.#isReady ? this.#positions.reportFor(peer) : {},
+      reportFor: (peer) =>
+        this.#isReady
+          ? { ...this.#positions.reportFor(peer), ...this.#lineage.reportFor(peer), ...this.#reason() }
+          : {},
       account: () => this.#core.floors.report(),
       awaited: () => [...this.#core.questions.awaited(), ...this.#frames.awaited()],
       isUninformed: (peer) => !this.#positions.isTold(peer, this.#frames.sentUntil),
@@ -118,8 +125,11 @@ export class Replica {
     });
     const isCounted = (other: ReplicaId): boolean => other === id ? !isRecovering() : peers.isCounted(other);
     const counted = (replicas: readonly ReplicaId[]): ReplicaId[] => replicas.filter(isCounted);
-    const uncounted = (replicas: readonly ReplicaId[]): ReplicaId[] =>
-      replicas.filter((other) => !isCounted(other) && (other === id || peers.isAlive(other)));
+    const reasonOf = (other: ReplicaId): string | undefined =>
+      other === id ? this.#reason().reason : peers.reasonOf(other);
+    const uncounted = (replicas: readonly ReplicaId[]): Uncounted[] =>
+      replicas.filter((other) => !isCounted(other) && (other === id || peers.isAlive(other)))
+        .map((other) => ({ id: other, reason: reasonOf(other) }));
     this.#keyspaces = keyspacesOf(config);
     // Hints, repair and anti-entropy only concern eventual keyspaces.
     const keyspaces = new Map([...this.#keyspaces].filter(([, { config: { mode } }]) => mode === "eventual"));
@@ -167,8 +177,15 @@ export class Replica {
       isRecovering,
       counted,
       uncounted,
+      reasonOf,
     };
     this.#core = core;
+    this.#lineage = new Lineage({
+      core,
+      entropy: options.entropy,
+      onWentBack: (until) => this.#onWentBack(until),
+      onSuperseded: () => [this.#filling.refill("is back on a directory that another one had replaced")],
+    });
     this.#expired = new ExpirySweep({ core, index: options.leaves.expiries, keyspaces: keyspaces.values() });
     this.#filling = new Filling({
       queue,
@@ -220,6 +237,8 @@ export class Replica {
       entropy: options.entropy,
       witness: options.witness,
       acceptLoss: options.acceptLoss ?? [],
+      isRestored: options.isRestored ?? false,
+      lineage: this.#lineage,
       log,
     });
     this.#strong = new StrongRequests({ core, groups: this.#groups, expiries: options.leaves.expiries });
@@ -306,6 +325,7 @@ export class Replica {
     const { returned, died } = this.#core.peers.tick();
     for (const id of returned) this.#repairs.onReturned(id);
     for (const id of died) this.#onDied(id);
+    this.#lineage.tick();
     this.#writes.tick();
     this.#frames.tick();
     if (this.#isReady) this.#positions.tick();
@@ -333,7 +353,10 @@ export class Replica {
   #recover(): void {
     const ceiling = this.#core.store.get(CEILING_KEY);
     this.#clock.recover(ceiling && decodeStamp(ceiling));
+    this.#lineage.recover();
     this.#core.kept.recover();
+    // Copies from different times have different floors, and each may have keys that the others lack.
+    if (this.#options.isRestored) this.#core.kept.reset();
     this.#core.floors.recover();
     this.#collecting.recover();
     this.#filling.recover();
@@ -341,6 +364,27 @@ export class Replica {
     this.#positions.recover();
     this.#groups.recover();
     this.#isReady = true;
+    if (this.#options.isRestored) this.#lineage.onRestored();
+  }
+
+  /** Stops counting and voting, because the directory has forgotten writes and votes up to this stamp. */
+  #onWentBack(until: Stamp): StoreWrite[] {
+    const { log, isRestored } = this.#options;
+    const cause = isRestored ? "was restored from a copy" : "has a data directory that is an older copy";
+    log.write(
+      isRestored ? "info" : "error",
+      `this replica ${cause}; it counts and votes again when it has caught up`,
+    );
+    this.#clock.observe(until);
+    this.#positions.onWentBack(until);
+    return [this.#filling.refill(cause), ...this.#groups.onWentBack()];
+  }
+
+  /** Why this replica does not count or vote, and what to do. */
+  #reason(): Pick<Status, "reason"> {
+    const eventual = this.#collecting.isLeftOut ? leftOut(this.#options.id).message : this.#filling.reason;
+    const reason = [eventual, this.#groups.reason].filter((each) => each !== undefined).join(". ");
+    return reason === "" ? {} : { reason };
   }
 
   #onDied(id: ReplicaId): void {
@@ -356,6 +400,8 @@ export class Replica {
     for (let i = 0; i < messages.length; i++) {
       const message = messages[i]!;
       countMessage(this.#counters, message);
+      const isHeartbeat = message.type === "heartbeat" || message.type === "heartbeat_ack";
+      if (!isHeartbeat && !this.#lineage.accepts(from, message.type)) continue;
       if (message.type === "write") this.#copies.onWrite(from, message);
       else if (message.type === "read") this.#copies.onRead(from, message, allowance);
       else this.#onMessage(from, message);
@@ -375,6 +421,7 @@ export class Replica {
     switch (message.type) {
       case "heartbeat":
       case "heartbeat_ack":
+        if (this.#isReady) this.#lineage.onHeartbeat(from, message);
         this.#positions.onHeartbeat(from, message);
         this.#core.peers.onHeartbeat(from, message);
         this.#forwards.onHeard(from);
@@ -428,6 +475,7 @@ export class Replica {
       version,
       ready: this.#requests.refusal === undefined,
       recovering: this.#filling.isRecovering || this.#collecting.isLeftOut,
+      ...this.#reason(),
       disk_full: this.#queue.isDiskFull,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,

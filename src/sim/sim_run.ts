@@ -120,6 +120,7 @@ export class SimRun {
       move: (change) => this.#moves.change(contentOf(scenario.cluster, scenario.changes.slice(0, change))),
       isJoining: (id) => this.#moves.isJoining(id),
       mayStrike: () => this.workload.okPerMille >= scenario.phases.okPerMilleMin,
+      onForked: () => this.#watches.clear(),
       leader: () => this.leader?.id,
     });
     this.workload = new Workload({

@@ -28,6 +28,8 @@ import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
 import { listenFailure, tryListen } from "./listen_check.ts";
 import { AgreedConfiguration } from "./agreed_configuration.ts";
+import { lastCopyProblem } from "./last_copy.ts";
+import { finishEmptying, setAside } from "./set_aside.ts";
 import { LiveMembers } from "./live_members.ts";
 import { hasView, type ViewStart } from "./view_start.ts";
 
@@ -97,8 +99,9 @@ function wordProblem(word: string): string {
 }
 
 async function check(flags: Arguments["flags"]): Promise<number> {
-  if (flags.has("rebuild")) {
-    throw new UsageError("--check changes nothing, so it excludes --rebuild; remove one of them");
+  const change = ["rebuild", "restore"].find((name) => flags.has(name));
+  if (change !== undefined) {
+    throw new UsageError(`--check changes nothing, so it excludes --${change}; remove one of them`);
   }
   if (isViewStart(flags)) {
     throw new UsageError(
@@ -129,6 +132,11 @@ function dataDirectoryOf(flags: Arguments["flags"], path: string, id: string): s
 }
 
 async function run(flags: Arguments["flags"]): Promise<number> {
+  if (flags.has("rebuild") && flags.has("restore")) {
+    throw new UsageError(
+      "--restore keeps the data directory, and --rebuild sets it aside; remove one of them",
+    );
+  }
   if (isViewStart(flags)) return await runView(flags);
   const path = flags.get("config") ?? await defaultFile();
   const config = await readConfigFile(path);
@@ -144,6 +152,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   const problem = secretProblem(config.value, { isInsecure: flags.has("insecure") });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
+  await finishEmptying(dataDirectory);
   let log: HostLog | undefined;
   const agreed = await AgreedConfiguration.open({ config: config.value, id, dataDirectory }, {
     path,
@@ -238,7 +247,7 @@ async function runReplica(
     readonly changes: Pick<ProcessOptions, "view" | "configure" | "onReplaceable">;
   },
 ): Promise<number> {
-  const acceptLoss = acceptedLoss(flags.get("accept-loss"), config);
+  const acceptLoss = acceptedLoss(flags, config);
   const log = openLog(flags.get("log"));
   reopenOnHangup(log);
   onLog?.(log);
@@ -246,18 +255,20 @@ async function runReplica(
     if (warning !== undefined) {
       log.write("warn", `${warning}: anyone who can connect can read and write; set QUARTET_SECRET`);
     }
-    if (flags.has("rebuild")) await setAside(dataDirectory, log, () => tryAddresses(config, id));
+    if (flags.has("rebuild")) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
     return await runProcess({
       config,
       id,
       dataDirectory,
       log,
       acceptLoss,
+      isRestored: flags.has("restore"),
       print,
       printError: writeNote,
       ...changes,
     });
   } catch (cause) {
+    if (cause instanceof UsageError) throw cause;
     const { text, exitCode } = startFailure(cause, {
       config,
       id,
@@ -273,13 +284,17 @@ async function runReplica(
   }
 }
 
-/** The strong keyspace that continues without a majority of its replicas (`--accept-loss`), if any. */
-function acceptedLoss(name: string | undefined, { keyspaces }: ClusterConfig): string[] {
-  if (name === undefined) return [];
-  const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong").map((each) => each.name);
-  if (strong.includes(name)) return [name];
-  const known = strong.length === 0 ? "the cluster has none" : `known: ${strong.join(" ")}`;
-  throw new UsageError(`--accept-loss ${name}: not a strong keyspace; ${known}`);
+/** The keyspaces of `--accept-loss`. They must be strong, except with `--rebuild`. */
+function acceptedLoss(flags: Arguments["flags"], { keyspaces }: ClusterConfig): string[] {
+  const names = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
+  const isRebuilt = flags.has("rebuild");
+  const allowed = [...keyspaces.values()].filter(({ mode }) => isRebuilt || mode === "strong").map((
+    { name },
+  ) => name);
+  const wrong = names.find((name) => !allowed.includes(name));
+  if (wrong === undefined) return names;
+  const known = allowed.length === 0 ? "the cluster has none" : `known: ${allowed.join(" ")}`;
+  throw new UsageError(`--accept-loss ${wrong}: not a ${isRebuilt ? "" : "strong "}keyspace; ${known}`);
 }
 
 function openLog(path: string | undefined): HostLog {
@@ -303,16 +318,18 @@ function tryAddresses(config: ClusterConfig, id: string): void {
   }
 }
 
-/** Renames the data directory, so that the replica starts empty and is rebuilt from the other replicas. */
-async function setAside(directory: string, log: HostLog, checkStart: () => void): Promise<void> {
+/** Sets the data directory aside, so that the replica starts empty and is refilled. Throws `UsageError`. */
+async function rebuild(start: ViewStart, acceptLoss: readonly string[], log: HostLog): Promise<void> {
+  const { config, id, dataDirectory: directory } = start;
   if (!(await isDirectory(directory))) return;
-  // Lock the directory first. Why: the directory of a running replica must not be renamed.
+  // The directory of a running replica must not be renamed.
   const disk = await openLockedDisk(directory);
   try {
-    // Why: if the port is in use, the start fails, and the data must stay in place.
-    checkStart();
-    const aside = `${directory}.${new Date().toISOString().replaceAll(":", "-")}`;
-    await Deno.rename(directory, aside);
+    // If the port is in use, the start fails, and the data must stay in place.
+    tryAddresses(config, id);
+    const problem = await lastCopyProblem(start, acceptLoss);
+    if (problem !== undefined) throw new UsageError(problem);
+    const aside = await setAside(directory);
     log.write("warn", "data directory set aside", { from: directory, to: aside });
     writeNote(`rebuild: the old data is in ${aside}; remove it when the replica is refilled`);
   } finally {

@@ -5,6 +5,8 @@ import type { Chosen } from "../../consensus/register.ts";
 import { MemberClient } from "../../host/member_client.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
+import { LOCK_FILE } from "../../storage/identity.ts";
+import { OLD } from "./set_aside.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -66,7 +68,9 @@ export function knownIn({ number, content, former, step, gone, moved, dropped }:
 /** Whether a directory exists and contains anything. */
 export async function hasFiles(directory: string): Promise<boolean> {
   try {
-    for await (const _entry of Deno.readDir(directory)) return true;
+    for await (const { name } of Deno.readDir(directory)) {
+      if (name !== LOCK_FILE && name !== "lost+found" && !name.startsWith(OLD)) return true;
+    }
   } catch {
     // The directory does not exist or cannot be read. A read error is reported during startup.
   }

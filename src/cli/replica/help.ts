@@ -19,7 +19,8 @@ export const REPLICA_FLAGS: Flags = {
   insecure: { help: "allow addresses that other machines can reach without a secret" },
   check: { help: "check whether the replica can start, without starting it" },
   json: { help: "with --check: print one JSON object" },
-  rebuild: { help: "rename the data directory and refill the replica from the others" },
+  rebuild: { help: "set the data aside and refill the replica from the others" },
+  restore: { help: "start from a copy of the data directory, with all other replicas; see above" },
   "accept-loss": {
     value: "KEYSPACE",
     help: "continue a strong keyspace with the data of this replica alone; see above",
@@ -75,7 +76,13 @@ differ too much.
 A strong keyspace (mode = "strong") needs a majority of its replicas, with their data. If a majority is
 lost permanently, no leader can be elected. Then start one replica with --accept-loss KEYSPACE, preferably
 the one with the longest log: the greatest "last" of the keyspace in quartet client status --json. That replica keeps its data, and the other replicas copy the data.
-Writes that only the lost replicas had are lost. Use the flag for one start only.
+Writes that only the lost replicas had are lost. Use the flag for one start only; separate several keyspaces with commas.
+
+A replica whose directory was put back from an older copy notices this when it meets a peer, and counts and votes again
+when it has caught up. To restore all directories, stop all replicas, put the copies back, and start each replica once
+with --restore. The cluster then has every key of the copies; keys that were deleted between two copies may return.
+
+--rebuild refuses to set data aside unless another replica is up that has the same keys, or --accept-loss names the keyspace.
 
 --local N starts N replicas on this machine and shows their logs. Ctrl-C stops them. If there is no cluster.toml in the
 current directory, their cluster file and data are in quartet-local, and the next start uses them again. "quartet client"
@@ -102,7 +109,8 @@ ${
       ["cluster.toml", "the cluster file: replicas, addresses, keyspaces, settings"],
       [LOCAL_FILE, "the cluster file that --local writes"],
       ["data/ID", "data directory: log, tables and identity; created if it does not exist"],
-      ["data/ID.TIME", "old data directory after --rebuild; remove it when the replica is refilled"],
+      ["data/ID.TIME", "old data after --rebuild; remove it when the replica is refilled"],
+      ["data/ID/old-TIME", "the same, if data/ID is a mount point or a link"],
       ["data/IP_PORT/view.json", "members that were added or removed since the start with VIEW"],
     ]).join("\n")
   }
@@ -117,6 +125,7 @@ EXAMPLES
   quartet replica --config cluster.toml --id r1 --check
   quartet replica --config cluster.toml --id r1 --data /var/lib/quartet/r1 --log /var/log/quartet-r1.log
   quartet replica --config cluster.toml --id r1 --rebuild
+  quartet replica --config cluster.toml --id r1 --restore
   quartet replica --config cluster.toml --id r1 --accept-loss ledger
   VIEW=10.0.0.1:80,10.0.0.2:80 IPPORT=10.0.0.1:80 K=2 quartet replica
   PORT=7777 quartet replica

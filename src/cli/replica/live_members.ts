@@ -19,7 +19,7 @@ import { type Replaceable, waitUntil } from "../../host/process.ts";
 import type { Backend, ChangedView, LiveView } from "../../http/routes/route.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { bridgeBetween, holdersOf, idOfAddress, isSameView, parseView, type View, viewOf } from "./view.ts";
-import { hasFiles } from "./find_cluster.ts";
+import { emptyOut, finishEmptying } from "./set_aside.ts";
 import { findView } from "./view_directory.ts";
 import { NO_ADDRESS, ViewRequests } from "./view_requests.ts";
 import { isAnyAddress, isLinkLocal, type ViewStart } from "./view_start.ts";
@@ -41,10 +41,6 @@ const RETRY_MS = 200;
 
 /** The file in a data directory that stores the member list. */
 export const VIEW_FILE = "view.json";
-/** Prefix of the subdirectory that keeps the old content of a data directory. */
-const OLD = "old-";
-/** The temporary name of that subdirectory while the old content is being moved into it. */
-const INCOMPLETE = `${OLD}incomplete`;
 
 /** The content of `view.json`. */
 interface Stored {
@@ -340,7 +336,7 @@ export class LiveMembers implements LiveView {
       if (!isLater || !isMember && !isLeaving) return release();
       const isSame = isSameView(this.#view, view) && !isNew;
       const between = async (): Promise<void> => {
-        if (isNew || isLeaving) await emptyOut(this.#start.dataDirectory);
+        if (isNew || isLeaving) await emptyOut(this.#start.dataDirectory, [VIEW_FILE]);
         if (isNew) this.#sinceMs = 0;
         await this.#store(view);
       };
@@ -388,8 +384,7 @@ export class LiveMembers implements LiveView {
   /** Reads the stored view. Returns the problem, if any. */
   async #recover(): Promise<string | undefined> {
     const { dataDirectory } = this.#start;
-    // The process ended while moving the old data. Move the rest too: the replica cannot start with old data.
-    if (await hasFiles(join(dataDirectory, INCOMPLETE))) await emptyOut(dataDirectory);
+    await finishEmptying(dataDirectory, [VIEW_FILE]);
     const path = join(dataDirectory, VIEW_FILE);
     let text: string;
     try {
@@ -432,19 +427,6 @@ function parseStored(text: string): Stored | undefined {
     // The text is not valid JSON, or is `null`.
     return undefined;
   }
-}
-
-/**
- * Moves the data in a data directory into a subdirectory, and does not rename the directory itself. Why: the
- * data directory may be a mounted volume.
- */
-async function emptyOut(directory: string): Promise<void> {
-  const old = join(directory, INCOMPLETE);
-  const names = (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name)
-    .filter((name) => name !== VIEW_FILE && !name.startsWith(OLD));
-  await Deno.mkdir(old, { recursive: true });
-  for (const name of names) await Deno.rename(join(directory, name), join(old, name));
-  await Deno.rename(old, join(directory, `${OLD}${new Date().toISOString().replaceAll(":", "-")}`));
 }
 
 /**

@@ -121,9 +121,10 @@ export async function missingForUp(
       missing.push(`${id} is down (${result.failure.message})`);
       continue;
     }
-    const { ready, recovering, peers } = result.value;
+    const { ready, recovering, reason, peers } = result.value;
     if (!ready) missing.push(`${id} is not ready`);
     if (recovering) missing.push(`${id} is recovering`);
+    if (reason !== undefined) missing.push(reason);
     const others = peers.filter((peer) => replicas.some((other) => other.id === peer.id));
     const unseen = others.filter((peer) => !peer.alive);
     if (unseen.length > 0) missing.push(`${id} does not see ${unseen.map((peer) => peer.id).join(" ")}`);

@@ -33,6 +33,7 @@ export function headedTable(
 export function warningLines(statuses: readonly Status[], { paint, widthMax }: PageStyle): string[] {
   return [
     ...statuses.flatMap(({ id, warnings = [] }) => warnings.map(({ text }) => `${id}: ${text}`)),
+    ...statuses.flatMap(({ reason }) => reason ?? []),
     ...statuses.flatMap(stallText),
     ...disagreements(statuses),
   ].flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n"));

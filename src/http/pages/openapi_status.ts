@@ -143,6 +143,7 @@ export const STATUS: SchemasOf<Status> = {
   epoch: { ...text, description: "identifies the data directory" },
   version: { ...text, description: "the version of the program" },
   "commit?": { ...text, description: "the commit of the program, with + if its files differed from it" },
+  "reason?": { ...text, description: "why the replica does not count or vote, and what to do" },
   ready: { ...boolean, description: "whether the replica has read its data directory and serves requests" },
   recovering: {
     ...boolean,

@@ -51,6 +51,7 @@ const RECEIVED_GROUP: Readonly<Record<GroupMessage["body"]["kind"], string>> = {
   timeout_now: "received_group_timeout_now",
   found: "received_group_found",
   free: "received_group_free",
+  restored: "received_group_restored",
   snapshot: "received_group_snapshot",
   snapshot_taken: "received_group_snapshot_taken",
   snapshot_wanted: "received_group_snapshot_wanted",

@@ -12,7 +12,13 @@ import type { MemoryGuard } from "./memory_guard.ts";
 /** The replicas of a key that are up. Only the answers of `live` count towards levels. */
 interface Standing {
   readonly live: readonly ReplicaId[];
-  readonly uncounted: readonly ReplicaId[];
+  readonly uncounted: readonly Uncounted[];
+}
+
+/** A live replica whose answers do not count, and the reason that it gives. */
+export interface Uncounted {
+  readonly id: ReplicaId;
+  readonly reason: string | undefined;
 }
 
 /** A key has too few live replicas for the level; no replica was asked. */
@@ -48,9 +54,10 @@ function tooFewLive(
   const names = live.length === 0 ? "" : ` (${live.join(" ")})`;
   const others = uncounted.length === 0
     ? ""
-    : `; ${uncounted.join(" ")} ${uncounted.length === 1 ? "is up, but its" : "are up, but their"} answers ` +
-      "do not count towards the level yet: a replica of a new cluster must first reach more than half of the " +
-      "others, and any other replica must first fetch the data that it lacks";
+    : `; ${uncounted.map(({ id }) => id).join(" ")} ${
+      uncounted.length === 1 ? "is up, but its" : "are up, but their"
+    } answers ` +
+      `do not count towards the level yet${reasonsText(uncounted.map(({ reason }) => reason))}`;
   const areAllUp = live.length + uncounted.length >= copies;
   return {
     code: "unavailable",
@@ -60,6 +67,15 @@ function tooFewLive(
     required,
     live: live.length,
   };
+}
+
+/** The most reasons in one message; `status` has them all. */
+const REASONS_MAX = 2;
+
+function reasonsText(reasons: readonly (string | undefined)[]): string {
+  return reasons.filter((reason) => reason !== undefined).slice(0, REASONS_MAX).map((reason) =>
+    ` (${reason})`
+  ).join("");
 }
 
 /**
@@ -240,15 +256,14 @@ export function tooLate(selfId: ReplicaId, stamp: Stamp, limit: Stamp): Failure 
   };
 }
 
-/**
- * A replica that was not a member while tombstones were collected could bring back deleted keys (HAZARD H14).
- */
+/** A directory that missed a collection of tombstones could bring back deleted keys (HAZARD H14). */
 export function leftOut(id: ReplicaId): Failure {
   return {
     code: "unavailable",
     message:
-      `${id} was not a member while tombstones were collected, so its data may include deleted keys; ` +
-      `start ${id} with --rebuild`,
+      `${id} has missed deletes that the others no longer remember: its directory is an older copy, or it was outside ` +
+      `the cluster. If the other replicas have all data, start ${id} with --rebuild. If they were restored from copies too, ` +
+      "stop all replicas, and start each once with --restore",
   };
 }
 
@@ -424,9 +439,11 @@ export function notLeading(selfId: ReplicaId, keyspace: Keyspace, leader: Replic
 /** No leader answered in time; no value has changed. `lost`: voters that have lost their data directories. */
 export function noLeader(
   keyspace: Keyspace,
-  { live, lost, timeoutMs }: {
+  { live, lost, reasons, timeoutMs }: {
     readonly live: readonly ReplicaId[];
     readonly lost: readonly ReplicaId[];
+    /** Why live replicas do not vote. */
+    readonly reasons: readonly (string | undefined)[];
     readonly timeoutMs: number;
   },
 ): Failure {
@@ -446,7 +463,7 @@ export function noLeader(
       `no leader of "${keyspace.name}" answered within ${timeoutMs} ms: a leader needs ${required} of its ` +
       `${keyspace.copies} replicas; ${voting.length} ${
         voting.length === 1 ? "is" : "are"
-      } live${names}; ${advice}`,
+      } live${names}; ${advice}${reasonsText(reasons)}`,
     required,
     live: voting.length,
   };

@@ -4,7 +4,7 @@ import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import { type ClusterConfig, type Member, placeText } from "../../config/cluster.ts";
 import { FailureDetector } from "../../membership/failure_detector.ts";
-import type { CompleteFields, FloorReport, Heartbeat } from "../../membership/messages.ts";
+import type { CompleteFields, FloorReport, Heartbeat, LineageFields } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { MEMBER_RANGE, memberKey } from "../../placement/store_keys.ts";
 import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
@@ -35,6 +35,8 @@ interface Peer {
   /** The current epoch of the member; undefined before the first heartbeat since the start. */
   epoch: string | undefined;
   isRecovering: boolean;
+  /** Why the member does not count or vote, according to its last heartbeat. */
+  reason?: string | undefined;
   /**
    * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. The offset from
    * the local wall clock is not stored. Why: if the local wall clock jumped, the offset would be wrong until
@@ -53,6 +55,9 @@ interface Peer {
 /** The heartbeat fields that ask a peer which members it can reach, or that carry the answer. */
 type ReachFields = Pick<Heartbeat, "unreached" | "reached">;
 
+/** The heartbeat fields that other parts of the replica supply. */
+type OwnFields = CompleteFields & LineageFields & Pick<Heartbeat, "reason">;
+
 /** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {
   readonly #queue: EffectQueue;
@@ -63,7 +68,7 @@ export class Peers {
   readonly #isSettled: () => boolean;
   readonly #onReplaced: (id: ReplicaId) => void;
   readonly #account: () => FloorReport | undefined;
-  readonly #reportFor: (id: ReplicaId) => CompleteFields;
+  readonly #reportFor: (id: ReplicaId) => OwnFields;
   readonly #awaited: () => Iterable<ReplicaId>;
   readonly #isUninformed: (id: ReplicaId) => boolean;
   readonly #detector: FailureDetector;
@@ -92,8 +97,8 @@ export class Peers {
      * Called when a peer has replaced its data directory. May be called more than once for one replacement.
      */
     readonly onReplaced: (id: ReplicaId) => void;
-    /** The fields of a heartbeat that report which writes of this replica the peer has. */
-    readonly reportFor: (id: ReplicaId) => CompleteFields;
+    /** The fields of a heartbeat to a peer that do not come from this class. */
+    readonly reportFor: (id: ReplicaId) => OwnFields;
     /** The report of this replica on its floors; undefined if there is none. */
     readonly account: () => FloorReport | undefined;
     /** The peers that have not answered a request yet. */
@@ -196,6 +201,11 @@ export class Peers {
     return this.isAlive(id) && !this.#peers.get(id)!.isRecovering;
   }
 
+  /** Why a live peer does not count or vote; undefined if it does, or runs a version that does not say. */
+  reasonOf(id: ReplicaId): string | undefined {
+    return this.isAlive(id) ? this.#peers.get(id)?.reason : undefined;
+  }
+
   /** Milliseconds since bytes last arrived from the peer; `Infinity` before the first bytes. */
   silentMs(id: ReplicaId): number {
     return this.#detector.heardMsAgo(id, this.#queue.now.monotonicMs) ?? Infinity;
@@ -266,6 +276,7 @@ export class Peers {
     this.#leadMs = undefined;
     peer.wallBeginMs = heartbeat.wall_ms - this.#queue.now.monotonicMs;
     peer.isRecovering = heartbeat.recovering;
+    peer.reason = heartbeat.reason;
     peer.epoch = heartbeat.epoch;
     if (!peer.epochs.includes(heartbeat.epoch)) this.#remember(peer, heartbeat.epoch);
     if (heartbeat.reached !== undefined) this.#reach.onAnswer(id, heartbeat.reached);

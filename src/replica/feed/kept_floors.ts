@@ -97,6 +97,13 @@ export class KeptFloors {
     if (isMoved) this.#store(() => {});
   }
 
+  /** Forgets all floors, so that the oldest versions are accepted again. The lowest position stays. */
+  reset(): void {
+    if (this.#isNew) return;
+    this.#floors = this.#keptFloors = new Map();
+    this.#store(() => {});
+  }
+
   /** Whether the floors are known, so that writes can be accepted. */
   get isKnown(): boolean {
     return !this.#isNew;

@@ -173,6 +173,12 @@ export class Positions {
     this.#openGap(this.#members.get(id)!);
   }
 
+  /** Opens a gap for all readers, because the directory has forgotten its writes up to this stamp. */
+  onWentBack(until: Stamp): void {
+    for (const member of this.#members.values()) member.gapUntil = Math.max(member.gapUntil, until);
+    this.#gapsUntil = Math.max(this.#gapsUntil, until);
+  }
+
   /** Moves a reader's cursor as far as possible before the reader gets a backlog, which stops the cursor. */
   onMissed(id: ReplicaId): void {
     this.#advance(id);

@@ -17,6 +17,16 @@ export interface FoundQuestion {
 /** The sender belongs to no group, and can become a member. */
 export interface FoundAnswer {
   readonly kind: "free";
+  /** The sender may have belonged to a group that its directory has lost. */
+  readonly doubted?: true;
+}
+
+/** The end of the sender's log, and its last applied entry. Only members that were restored send this. */
+export interface RestoredCopy {
+  readonly kind: "restored";
+  readonly term: number;
+  readonly index: number;
+  readonly applied: number;
 }
 
 /** One value of a snapshot. `expires` is present only if the value expires. */
@@ -80,6 +90,7 @@ export type GroupBody =
   | RaftMessage<Command>
   | FoundQuestion
   | FoundAnswer
+  | RestoredCopy
   | SnapshotPart
   | SnapshotTaken
   | SnapshotWanted;

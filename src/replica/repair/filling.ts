@@ -44,9 +44,10 @@ import {
   leftOf,
   type Move,
   moveOf,
+  outdate,
 } from "../../placement/layout.ts";
 import { dataKey, FILLED_KEY } from "../../placement/store_keys.ts";
-import type { Log, StoreReader } from "../../ports.ts";
+import type { Log, StoreReader, StoreWrite } from "../../ports.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { encodeRecord } from "../../versions/record.ts";
 import type { Clock } from "../core/clock.ts";
@@ -130,6 +131,7 @@ export class Filling {
   readonly #unknownTo = new Map<Keyspace, Set<ReplicaId>>();
   #state: "unknown" | "undecided" | "filling" | "storing" | "filled" = "unknown";
   #keysFilled = 0;
+  #cause = "lacks keys after a change of members, damage or a restore";
 
   constructor(options: {
     readonly queue: EffectQueue;
@@ -166,8 +168,13 @@ export class Filling {
     this.copied = new Copied(options);
     this.#keyspaces = options.keyspaces;
     this.#layout = layoutOf(options.memberIds, options.keyspaces);
-    const peers = options.memberIds.filter((peer) => peer !== selfId);
-    this.#sources = options.keyspaces.filter((keyspace) => keyspace.isHeldBy(selfId)).flatMap((keyspace) =>
+    this.#sources = this.#allSources();
+  }
+
+  /** Each peer for each local keyspace, from the first key on. */
+  #allSources(): Source[] {
+    const peers = this.#memberIds.filter((peer) => peer !== this.#selfId);
+    return this.#keyspaces.filter((keyspace) => keyspace.isHeldBy(this.#selfId)).flatMap((keyspace) =>
       peers.map((peer) => ({
         keyspace,
         peer,
@@ -190,6 +197,40 @@ export class Filling {
     if (layout === undefined) this.#state = "undecided";
     else this.#goOn(this.#layoutIn(layout));
     this.#decide();
+  }
+
+  /**
+   * Stops counting, and fetches all keys again. `cause` completes a sentence about this replica. Returns the write
+   * that makes a restart go on with it.
+   */
+  refill(cause: string): StoreWrite {
+    const held = this.#keyspaces.filter((keyspace) => keyspace.isHeldBy(this.#selfId));
+    const left = this.#before === undefined ? {} : leftOf(this.#before, this.#layout).keyspaces;
+    const known = { ...this.#layout, keyspaces: { ...left, ...this.#layout.keyspaces } };
+    const layout = outdate(known, new Set(held.map(({ name }) => name)));
+    this.#cause = cause;
+    this.#sources = this.#allSources();
+    this.#late.clear();
+    this.#unknownTo.clear();
+    this.#goOn(layout);
+    return { key: FILLED_KEY, value: encodeLayout(layout) };
+  }
+
+  /** Why this replica does not count, and what to do; undefined if it counts. */
+  get reason(): string | undefined {
+    if (this.#counts) return undefined;
+    const needed = this.#state === "filling"
+      ? this.#sources.filter(({ isDone }) => !isDone).map(({ peer }) => peer)
+      : this.#memberIds;
+    const absent = [...new Set(needed)].filter((id) => id !== this.#selfId && !this.#isAlive(id));
+    const task = this.#state === "undecided"
+      ? "has a new data directory, and counts when more than half of the others have confirmed that it is new"
+      : `${this.#cause}, and counts when it has fetched its keys from the others`;
+    return `${this.#selfId} ${task}; ${
+      absent.length === 0
+        ? "wait for it"
+        : `it cannot ask ${absent.join(" ")}: see status, and start what is down`
+    }`;
   }
 
   /** Whether this replica may lack writes, so that its answers do not count towards any level. */
@@ -264,6 +305,7 @@ export class Filling {
     if (isLost || settled === true) {
       if (isLost) mark("rebuild: peer knows an earlier directory");
       else mark("rebuild: new member of an existing cluster");
+      this.#cause = isLost ? "has lost its data directory" : "is a new member";
       this.#state = "filling";
     } else this.#strangers.add(peer);
     this.#decide();
@@ -473,7 +515,10 @@ export class Filling {
     const before = this.#state;
     if (before === "filling") mark("rebuild: finished");
     this.#state = "storing";
+    const sources = this.#sources;
+    const isOvertaken = (): boolean => sources !== this.#sources;
     this.#settle({ isFilled: before === "filling" }, (begun) => {
+      if (isOvertaken()) return;
       if (begun === "open") {
         this.#state = before;
         return;
@@ -482,6 +527,7 @@ export class Filling {
       const founding = before === "undecided" ? { founding: true as const } : {};
       const keyspaces = { ...left, ...this.#layout.keyspaces };
       this.#keep({ ...this.#layout, keyspaces, ...founding }, (isKept) => {
+        if (isOvertaken()) return;
         this.#state = isKept ? "filled" : before;
         this.#counts ||= isKept;
         if (!isKept) mark("rebuild: result could not be stored");

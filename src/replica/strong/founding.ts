@@ -5,11 +5,15 @@
  * All these replicas must answer. Why: if the first replica is new or has lost its data directory, a group
  * may already exist, and its members do not answer. Skipping a replica could therefore create a second group
  * (HAZARD H17).
+ *
+ * If most replicas of the keyspace have lost their directories, a group may have existed and committed writes. Only
+ * an operator lets the keyspace begin again.
  * @module
  */
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import type { FoundAnswer } from "../messages/group.ts";
 import { replicaOf } from "./members.ts";
 
 /** The interval between requests to the other replicas. */
@@ -24,13 +28,22 @@ export type FoundingStep =
 export class Founding {
   /** The replicas that belong to no group, each with its member name at the time of its answer. */
   readonly #free = new Map<ReplicaId, MemberName>();
+  /** Those of them that may have lost a group. */
+  readonly #doubted = new Set<ReplicaId>();
   #askedMs = -Infinity;
   /** Whether the new group is being stored. */
   isUnderWay = false;
 
   /** Records the answer of a replica that belongs to no group. */
-  onFree(id: ReplicaId, name: MemberName): void {
+  onFree(id: ReplicaId, name: MemberName, { doubted }: FoundAnswer): void {
     this.#free.set(id, name);
+    if (doubted) this.#doubted.add(id);
+  }
+
+  /** The replicas that may have lost a group, if they are enough to have committed writes; otherwise none. */
+  losers(replicas: readonly ReplicaId[]): readonly ReplicaId[] {
+    const losers = replicas.filter((id) => this.#doubted.has(id));
+    return 2 * losers.length > replicas.length ? losers : [];
   }
 
   /** The replicas among `others` that have not answered yet. */

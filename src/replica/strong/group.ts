@@ -15,11 +15,19 @@ import type { Raft } from "../../consensus/raft.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import type { StoreWrite } from "../../ports.ts";
 import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
 import type { GroupStatus } from "../../protocol/reply.ts";
 import type { Stamp } from "../../versions/stamp.ts";
+import type { Doubt } from "../repair/lineage.ts";
 import type { Command, Decision, Proposal } from "../messages/command.ts";
-import { type GroupBody, type GroupMessage, signOfLife, type SnapshotPart } from "../messages/group.ts";
+import {
+  type FoundAnswer,
+  type GroupBody,
+  type GroupMessage,
+  signOfLife,
+  type SnapshotPart,
+} from "../messages/group.ts";
 import { CopyWatch } from "./copy_watch.ts";
 import { firstMembership, Founding, replicasToAsk } from "./founding.ts";
 import {
@@ -36,6 +44,8 @@ import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
 import { partsFor } from "./older_members.ts";
 import { GroupWaits, Proposals, type Waiting } from "./proposals.ts";
+import { NO_COPY, type Ranked, Restoring } from "./restoring.ts";
+import { hasDeletedLog } from "./state/deleted_log.ts";
 import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
 import { bringsValues, commandChars, isTooLarge } from "./state/log_record.ts";
@@ -62,6 +72,10 @@ export class Group {
   readonly #identity: MemberIdentity;
   #isRecoveryDue = false;
   readonly #founding = new Founding();
+  /** Defined from a start with `--restore` until the group goes on. */
+  #restoring: Restoring | undefined;
+  /** Whether this process has told a leader that the present member is excluded. */
+  #hasReported = false;
   #isReplacing = false;
   readonly #proposals = new Proposals();
   #stamps = new LogStamps();
@@ -151,13 +165,58 @@ export class Group {
     // Decided at startup. Why: a copy received later from other members must not replace their state.
     this.#isRecoveryDue = this.#options.acceptsLoss && hasCopy(found);
     if (this.#options.acceptsLoss && !this.#isRecoveryDue) this.#logger.onRecoveryRefused();
-    if (found !== undefined) this.#join(found);
+    if (found === undefined) return;
+    this.#join(found);
+    if (this.#options.isRestored && !this.#options.acceptsLoss) {
+      this.#restoring = new Restoring([this.#core.selfId, ...this.#others]);
+    }
+  }
+
+  /** Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. */
+  onWentBack(): StoreWrite[] {
+    const raft = this.#raft;
+    // With --accept-loss an operator has chosen this copy, whatever its age.
+    if (raft === undefined || this.#options.acceptsLoss || this.#isReplacing) return [];
+    this.#identity.isDamaged = true;
+    this.#hasReported = false;
+    raft.isComplete = false;
+    this.#act(() => raft.stepDown());
+    return [this.#store.memberWrite(this.#identity.record(raft.state))];
+  }
+
+  /** Why this replica has no vote, and what to do; undefined if it has one, or needs no help to get one. */
+  get reason(): string | undefined {
+    const { name } = this.keyspace;
+    const { selfId } = this.#core;
+    if (this.#raft === undefined) {
+      const losers = this.#founding.losers(this.#replicas);
+      if (losers.length === 0 || this.#founding.missing(this.#others).length > 0) return undefined;
+      return `no replica has a copy of ${name}, and ${
+        losers.join(" ")
+      } lost the directories that may have had one: put ` +
+        `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
+    }
+    if (!this.#identity.isDamaged) return undefined;
+    const choice =
+      `start the replica with the greatest "last" in status --json once with --accept-loss ${name}`;
+    const missing = this.#restoring?.missing;
+    if (missing === undefined) {
+      return `${selfId} has no vote in ${name}, because its copy is older or wrong; a majority of the others replaces it. ` +
+        `If there is none, start all replicas once with --restore, or ${choice}`;
+    }
+    if (missing.length > 0) {
+      return `${name} goes on when ${missing.join(" ")} too has been started with --restore`;
+    }
+    return this.#restoring!.chosen === undefined
+      ? `the restored copies of ${name} contradict each other: ${choice}`
+      : undefined;
   }
 
   tick(): void {
     this.#applied.tick();
     if (this.#raft === undefined) return this.#createGroup();
     if (this.#isReplacing) return;
+    if (this.#restoring !== undefined) this.#restore(this.#raft, this.#restoring);
     if (this.#isRecoveryDue) return this.#forceRecovery(this.#raft);
     const { isDiskFull } = this.#raft;
     this.#act((raft) => raft.tick(this.#core.queue.now.monotonicMs));
@@ -187,18 +246,28 @@ export class Group {
     if (this.#identity.isRecoveredLater(message)) this.#isRecoveryDue = false;
     // This copy must stay unchanged until the forced recovery, which a full disk may delay.
     if (this.#isRecoveryDue) return mark("group: a message before a forced recovery ignored");
+    if (body.kind === "restored") {
+      return this.#restoring?.onCopy(from, { ...body, generation: message.generation ?? 0 });
+    }
     const life = this.#raft && this.#identity.newLife(message);
     if (life !== undefined) return this.#rejoin(message, life);
     const refusal = this.#identity.refusalOf(message);
     if (refusal !== undefined) this.#core.queue.send([from], refusal);
     if (!to.includes(this.#self)) return mark("group: a message to an earlier member name ignored");
-    if (body.kind === "found" && this.#raft === undefined) this.#send([name], { kind: "free" });
-    if (body.kind === "found") return;
-    if (body.kind === "free") return this.#founding.onFree(from, name);
+    if (body.kind === "found") {
+      if (this.#raft === undefined && this.#options.lineage.hasListened) this.#send([name], this.#freeAnswer);
+      return;
+    }
+    if (body.kind === "free") {
+      this.#restoring?.onCopy(from, NO_COPY);
+      return this.#founding.onFree(from, name, body);
+    }
     if (this.#raft === undefined) {
       if (body.kind !== "append" && body.kind !== "request_vote") return;
       mark("group: a replica became a member");
-      this.#begin({ ...message, ...NEW_STATE }, new RaftLog(BEGIN), 0);
+      // The directory may have forgotten that it was a member under this name.
+      const isDamaged = this.#doubt === "went back" || undefined;
+      this.#begin({ ...message, ...NEW_STATE, isDamaged }, new RaftLog(BEGIN), 0);
     }
     if (!this.#identity.fits(message)) return mark("group: a message of another group ignored");
     if (this.#identity.isDamaged && body.kind === "request_vote") return;
@@ -299,13 +368,19 @@ export class Group {
 
   /** Creates the group if this replica is the first replica and all others have reported having no group. */
   #createGroup(): void {
-    if (this.#core.selfId !== this.#replicas[0]) return;
+    if (this.#core.selfId !== this.#replicas[0] || !this.#options.lineage.hasListened) return;
+    this.#founding.onFree(this.#core.selfId, this.#self, this.#freeAnswer);
     const names = new Map(this.#others.map((id) => [id, directoryOf(this.#options, id)]));
     const next = this.#founding.next(names, this.#core.queue.now.monotonicMs);
     if (next.kind === "ask") return this.#send(next.names, { kind: "found" });
-    if (next.kind === "wait") return;
+    const isLost = this.#founding.losers(this.#replicas).length > 0;
+    if (next.kind === "wait" || isLost && !this.#options.acceptsLoss) return;
     const member = { group: newGroupId(this.#options, this.#self), ...NEW_STATE };
-    const entries = [{ term: 0, membership: firstMembership(this.#self, next.names, this.#replicas) }];
+    // Members that went back join as excluded ones, so they must not be needed for a majority.
+    const entries = [{
+      term: 0,
+      membership: firstMembership(this.#self, isLost ? [] : next.names, this.#replicas),
+    }];
     const log = new RaftLog<Command>(BEGIN, entries);
     this.#founding.isUnderWay = true;
     // The group is stored first. Why: if this replica forgot the group, its peers would wait forever.
@@ -316,6 +391,38 @@ export class Group {
       this.#begin(member, log, 0);
       this.#act((raft) => raft.campaignSoon("founding"));
     });
+  }
+
+  /** Why this replica may have had a copy that it lacks now. A copy that it deleted after a move does not count. */
+  get #doubt(): Doubt | undefined {
+    const { name } = this.keyspace;
+    return hasDeletedLog(this.#core.store, name) ? undefined : this.#options.lineage.doubtOf(name);
+  }
+
+  get #freeAnswer(): FoundAnswer {
+    return { kind: "free", ...(this.#doubt !== undefined && { doubted: true }) };
+  }
+
+  /** Compares the restored copies, and continues with the local one if it is the most recent. */
+  #restore({ log }: Raft<Command>, restoring: Restoring): void {
+    const { selfId, queue } = this.#core;
+    const { generation, ...copy }: Ranked = this.#applied.isIncomplete ? NO_COPY : {
+      generation: this.#identity.generation,
+      term: log.lastTerm,
+      index: log.lastIndex,
+      applied: this.#applied.index,
+    };
+    restoring.onCopy(selfId, { generation, ...copy });
+    if (restoring.takeReport(queue.now.monotonicMs)) {
+      const names = this.#others.flatMap((id) => directoryOf(this.#options, id) ?? []);
+      this.#send(names, { kind: "restored", ...copy });
+      this.#send(names, { kind: "found" });
+    }
+    if (restoring.chosen !== selfId) return;
+    mark("group: the most recent of the restored copies continues");
+    this.#restoring = undefined;
+    this.#identity.isDamaged = false;
+    this.#isRecoveryDue = true;
   }
 
   #join({ member, applied, first, previousTerm, entries }: FoundGroup): void {
@@ -357,7 +464,17 @@ export class Group {
     this.#receiver.drop();
     this.#sender.stop();
     this.#waits.abandonReads();
-    const member = { group, generation, life, ...NEW_STATE };
+    this.#restoring = undefined;
+    // A name that does not answer this member's own report may have voted in a time that the directory has
+    // forgotten. The member then stays excluded, and the leader gives it the next name.
+    const isFresh = this.#hasReported && this.#identity.isNext(generation, life);
+    const member = {
+      group,
+      generation,
+      life,
+      ...NEW_STATE,
+      isDamaged: this.#identity.isDamaged && !isFresh || undefined,
+    };
     if (life > 0) this.#logger.onCopyReplaced();
     this.#proposals.abandon();
     this.#applied.forget(member, () => {
@@ -368,6 +485,7 @@ export class Group {
 
   #begin(member: MemberRecord, log: RaftLog<Command>, commit: number): void {
     this.#identity.set(member);
+    this.#hasReported = false;
     this.#stamps = new LogStamps();
     if (this.#isRecoveryDue) this.#identity.isDamaged = false;
     this.#raft = raftOf(this.#options, { self: this.#self, state: member, log, commit });
@@ -492,6 +610,7 @@ export class Group {
 
   #send(to: readonly MemberName[], body: GroupBody): void {
     if (to.length === 0) return;
+    this.#hasReported ||= body.kind === "appended" && this.#identity.isDamaged;
     const copy = body.kind === "appended" ? this.#copies.report() : undefined;
     for (const part of partsFor(this.#core, to, body)) {
       this.#core.queue.send(part.to.map(replicaOf), this.#identity.message(part.to, part.body, copy));

@@ -4,7 +4,7 @@ import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { groupKey } from "../../placement/store_keys.ts";
-import type { Entropy, Log } from "../../ports.ts";
+import type { Entropy, Log, StoreWrite } from "../../ports.ts";
 import type { Status } from "../../protocol/reply.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
@@ -12,6 +12,7 @@ import type { Command } from "../messages/command.ts";
 import type { GroupMessage } from "../messages/group.ts";
 import { History, historyBytesMax } from "../watch/history.ts";
 import { Group } from "./group.ts";
+import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
 /** The groups, by keyspace. */
@@ -21,18 +22,20 @@ export class Groups {
   readonly #histories: ReadonlyMap<string, History>;
   readonly #core: Core;
 
-  constructor(options: {
-    readonly core: Core;
-    readonly clock: Clock;
-    /** All keyspaces of the cluster, including eventual keyspaces. */
-    readonly keyspaces: Iterable<Keyspace>;
-    readonly entropy: Entropy;
-    readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
-    /** The keyspaces to recover from this replica alone. */
-    readonly acceptLoss: readonly string[];
-    readonly log: Log;
-  }) {
-    const { core, clock, entropy, witness, acceptLoss, log } = options;
+  constructor(
+    options: {
+      readonly core: Core;
+      readonly clock: Clock;
+      /** All keyspaces of the cluster, including eventual keyspaces. */
+      readonly keyspaces: Iterable<Keyspace>;
+      readonly entropy: Entropy;
+      readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
+      /** The keyspaces to recover from this replica alone. */
+      readonly acceptLoss: readonly string[];
+      readonly log: Log;
+    } & Pick<GroupOptions, "isRestored" | "lineage">,
+  ) {
+    const { core, clock, entropy, witness, acceptLoss, isRestored, lineage, log } = options;
     this.#core = core;
     // Former replicas keep their group too. Why: the group needs their votes until those replicas are
     // replaced.
@@ -53,6 +56,8 @@ export class Groups {
         keyspace,
         seed: entropy.uint32(),
         acceptsLoss,
+        isRestored,
+        lineage,
         log,
         history: this.#histories.get(name)!,
         witness: witness?.(name),
@@ -88,6 +93,17 @@ export class Groups {
   /** Reads the stored state at startup. */
   recover(): void {
     for (const group of this.#groups.values()) group.recover();
+  }
+
+  /** Excludes all members, because the directory has gone back. Returns the writes that store this. */
+  onWentBack(): StoreWrite[] {
+    return [...this.#groups.values()].flatMap((group) => group.onWentBack());
+  }
+
+  /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */
+  get reason(): string | undefined {
+    for (const { reason } of this.#groups.values()) if (reason !== undefined) return reason;
+    return undefined;
   }
 
   tick(): void {

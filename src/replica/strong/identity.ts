@@ -38,6 +38,16 @@ export class MemberIdentity {
     return this.#self;
   }
 
+  /** Identifies the last forced recovery; 0 if there has been none. */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /** Whether this is the name that directly follows the present one. */
+  isNext(generation: number, life: number): boolean {
+    return generation === this.#generation && life === this.#life + 1;
+  }
+
   /**
    * The generation of a forced recovery that begins now, based on the wall time. Why: if two replicas are
    * recovered independently, the whole group must follow one of them, usually the one recovered later. For

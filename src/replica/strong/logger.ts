@@ -49,8 +49,8 @@ export class GroupLogger {
   onRecoveryRefused(): void {
     this.#write(
       "error",
-      `--accept-loss ${this.#keyspace} has no effect, because the copy on this replica is missing or ` +
-        "incomplete; use it on a replica with a complete copy",
+      `--accept-loss ${this.#keyspace} recovers nothing, because the copy on this replica is missing or ` +
+        "incomplete; use it on a replica with a complete copy. If no replica has one, the keyspace begins again, empty",
     );
   }
 

@@ -13,6 +13,7 @@ import { originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../messages/command.ts";
+import type { Lineage } from "../repair/lineage.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";
 import { memberName } from "./members.ts";
@@ -31,6 +32,9 @@ export interface GroupOptions {
   readonly seed: number;
   /** Whether to force recovery from this replica alone (`--accept-loss`). */
   readonly acceptsLoss: boolean;
+  /** Whether all replicas start from copies (`--restore`). */
+  readonly isRestored: boolean;
+  readonly lineage: Pick<Lineage, "doubtOf" | "hasListened">;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;

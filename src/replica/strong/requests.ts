@@ -468,6 +468,7 @@ export class StrongRequests {
         // The list uses `isAlive`. Why: a replica that is still recovering eventual keyspaces may be a voter.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
         lost: group?.lostVoters ?? [],
+        reasons: keyspace.replicasOfCell(0).map(this.#core.reasonOf),
         timeoutMs,
       });
     mark("strong requests: a request timed out");

@@ -29,6 +29,7 @@ const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?
   power: { as: "down" },
   wipe: { as: "down" },
   rot: { as: "down" },
+  restore: { as: "down" },
   pause: { as: "paused" },
   partition: { as: "cut", way: "from" },
   one_way: { as: "cut one way", way: "to" },

@@ -92,6 +92,43 @@ export function drawFaults(seed: number, plan: FaultPlan): Fault[] {
   return faults;
 }
 
+/**
+ * Copies one directory, and puts it back some seconds later. There are several attempts, because a fault may be in the
+ * way. Often a peer is killed then, so that a quorum needs the old copy.
+ */
+export function drawRestore(
+  seed: number,
+  { replicas, endMs }: Pick<FaultPlan, "replicas" | "endMs">,
+): Fault[] {
+  const random = Random.of(seed, "restore");
+  const [victim, other] = random.shuffle(replicas);
+  const copyMs = FIRST_MS + random.below(endMs / 2);
+  const copy: Fault = {
+    ...NO_FAULT,
+    kind: "copy",
+    replicas: [victim!],
+    atMs: copyMs,
+    count: random.below(2),
+  };
+  let atMs = copyMs;
+  return [
+    copy,
+    ...[1, 2, 3].flatMap((): Fault[] => {
+      atMs += 2000 + random.below(2500);
+      const forMs = 100 + random.below(500);
+      const restore: Fault = { ...NO_FAULT, kind: "restore", replicas: [victim!], atMs, forMs };
+      const kill: Fault = {
+        ...NO_FAULT,
+        kind: "kill",
+        replicas: [other!],
+        atMs: atMs + 1,
+        forMs: forMs + 1000,
+      };
+      return other !== undefined && random.chance(300) ? [restore, kill] : [restore];
+    }),
+  ];
+}
+
 function drawFault(
   random: Random,
   { kinds, replicas, skewMsMax }: FaultPlan,

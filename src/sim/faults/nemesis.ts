@@ -13,8 +13,8 @@ import { isRole, resolveRoles } from "./roles.ts";
 /** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
 const RESTART_SPREAD_MS = 1100;
 
-/** Interval between two checks while a fault waits for a leader to be elected. */
-const LOOK_FOR_LEADER_MS = 25;
+/** Interval between two checks while a fault waits, for example for a leader to be elected. */
+const LOOK_MS = 25;
 
 /** Delay before a replica restarts after its damaged data directory was wiped. */
 const REBUILD_MS = 500;
@@ -33,6 +33,8 @@ export interface NemesisOptions {
   readonly isJoining: (id: string) => boolean;
   /** Whether a fault other than a configuration change may start now. */
   readonly mayStrike: () => boolean;
+  /** Called when a majority goes back in time, so that strong keyspaces may begin another history. */
+  readonly onForked: () => void;
   /** Returns the leader of the first strong keyspace; undefined if there is none. */
   readonly leader: () => string | undefined;
 }
@@ -156,7 +158,7 @@ export class Nemesis {
       leader: leader(),
       random: world.draw(`roles at ${world.queue.nowMs}`),
     });
-    if (targets === undefined) this.#later(LOOK_FOR_LEADER_MS, () => this.strike(fault));
+    if (targets === undefined) this.#later(LOOK_MS, () => this.strike(fault));
     else this.#strike({ ...fault, replicas: targets });
   }
 
@@ -173,6 +175,13 @@ export class Nemesis {
       case "rot":
         for (const replica of victims) this.#damageDirectory(replica, fault);
         return;
+      case "copy":
+        for (const [index, replica] of victims.entries()) {
+          this.#later(index * fault.delayMs, () => this.#copy(replica, fault));
+        }
+        return;
+      case "restore":
+        return this.#restore(victims, fault);
       case "pause":
         this.#note(fault, "paused");
         for (const replica of victims) replica.pause();
@@ -231,15 +240,42 @@ export class Nemesis {
   }
 
   /**
-   * Wipes or damages a directory, but only while all members are up and the other members are undamaged. Why:
-   * the other members must have copies of the lost data. New members that are still copying keys are ignored.
+   * Whether these members may lose data: all members are up, and the others have undamaged copies. New members that
+   * are still copying keys are ignored.
    */
-  #damageDirectory(replica: SimReplica, fault: Fault): void {
-    const replicas = this.#options.replicas.filter(({ id, isMember }) =>
+  #mayLose(victims: readonly SimReplica[]): boolean {
+    const members = this.#options.replicas.filter(({ id, isMember }) =>
       isMember && !this.#options.isJoining(id)
     );
-    if (!replica.isMember || replicas.some((each) => !each.isUp || each.isRecovering)) return;
-    if (replicas.some((each) => each !== replica && each.hasHiddenDamage)) return;
+    return victims.every(({ isMember }) => isMember) &&
+      members.every((each) =>
+        each.isUp && !each.isRecovering && (victims.includes(each) || !each.hasHiddenDamage)
+      );
+  }
+
+  #copy(replica: SimReplica, fault: Fault): void {
+    if (!replica.isUp) return;
+    if (!replica.copy()) return this.#later(LOOK_MS, () => this.#copy(replica, fault));
+    if (fault.count > 0) return this.#note({ ...fault, replicas: [replica.id] }, "copied while it runs");
+    this.#crash(replica, "kill", { ...fault, forMs: REBUILD_MS });
+  }
+
+  #restore(victims: readonly SimReplica[], fault: Fault): void {
+    const others = this.#options.replicas.filter((each) => each.isMember && !victims.includes(each));
+    const mayBegin = this.#mayLose(victims) && others.every(({ isUp }) => isUp);
+    if (!mayBegin || !victims.every((replica) => replica.hasOldCopy(others))) return;
+    this.#note(fault, "put back from an older copy");
+    if (victims.length > 1) this.#options.onForked();
+    for (const replica of victims) {
+      this.#lose(replica);
+      replica.restore({ isRestored: others.length === 0 });
+      if (fault.forMs > 0) this.#startAfter(replica, fault.forMs);
+    }
+  }
+
+  /** Wipes or damages a directory. */
+  #damageDirectory(replica: SimReplica, fault: Fault): void {
+    if (!this.#mayLose([replica])) return;
     if (fault.kind === "wipe") {
       this.#lose(replica);
       this.#note({ ...fault, replicas: [replica.id] }, "loses its directory");

@@ -8,7 +8,7 @@ import type { Coordination, KeyspaceConfig } from "../../config/keyspace.ts";
 import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace } from "../clients/steps.ts";
-import { drawFaults, type Drawn, DRAWN_FAULTS } from "../faults/draw.ts";
+import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { drawMoves } from "./draw_moves.ts";
 import {
   type ClockProfile,
@@ -38,6 +38,8 @@ export interface DrawOptions {
   readonly mode?: KeyspaceConfig["mode"];
   /** Whether replicas join and leave, and keys move, while clients send requests. */
   readonly moves?: boolean;
+  /** Whether a directory is put back from an older copy. */
+  readonly restores?: boolean;
   /** Whether clients use sessions. */
   readonly sessions?: boolean;
   /** Whether clients delete keys. */
@@ -128,6 +130,11 @@ export function drawScenario(seed: number, options: DrawOptions = {}): Scenario 
     changeCount: changes.length,
     moveTimesMs: moves.faults.map(({ atMs }) => atMs),
   });
+  const mayRestore = options.faults === undefined && !options.moves &&
+    Random.of(seed, "restores").chance(300);
+  if (options.restores ?? mayRestore) {
+    faults.push(...drawRestore(seed, { replicas: names, endMs: PHASES.faultsMs }));
+  }
   return {
     name: `seed ${seed}`,
     seed,

@@ -142,6 +142,16 @@ export const FAULT_KINDS = [
    * under the conditions of `wipe`.
    */
   "rot",
+  /**
+   * The directories of `replicas` are copied while they run, one every `delayMs`. With `count` 0, each replica is
+   * restarted after its copy.
+   */
+  "copy",
+  /**
+   * `replicas` die, and get their copies back. If these are all members, they start with `--restore`. Happens only
+   * under the conditions of `wipe`, and once every other member has heard of a time after the copies.
+   */
+  "restore",
   "pause",
   /** `replicas` and `peers` (or all others) cannot reach each other. */
   "partition",

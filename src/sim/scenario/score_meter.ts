@@ -38,6 +38,7 @@ const GROUP_CAUSES: Readonly<Record<GroupMessage["body"]["kind"], Cause>> = {
   snapshot_wanted: "snapshots",
   found: "other",
   free: "other",
+  restored: "other",
 };
 
 /** An empty store. Why: the state machine keeps all values in memory here. */

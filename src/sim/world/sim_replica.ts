@@ -32,6 +32,7 @@ import { openIdentity } from "../../storage/identity.ts";
 import type { DiskProfile } from "../scenario/scenario.ts";
 import { haltingMachine } from "./halting_machine.ts";
 import { heldIn } from "./held_copies.ts";
+import { SimBackup } from "./sim_backup.ts";
 import type { SimClock } from "./sim_clock.ts";
 import { SimDamage } from "./sim_damage.ts";
 import { SimDisk, SimDiskError } from "./sim_disk.ts";
@@ -101,6 +102,12 @@ export class SimReplica implements SimEndpoint {
   #hintsDropped = 0;
   #damage = new SimDamage();
   #shown: Shown = new Map();
+  #backup: SimBackup | undefined;
+  /** The copy that the next start writes to an empty disk, and whether it starts with `--restore`. */
+  #restoring: { readonly backup: SimBackup; readonly isRestored: boolean } | undefined;
+  #isOldCopy = false;
+  /** Whether an old copy has started and has heard no peer. It then gets no requests, because nobody can know. */
+  #isUnaware = false;
   #missed: (() => void)[] = [];
   #engine: Engine | undefined;
   #leaves: Leaves | undefined;
@@ -167,7 +174,7 @@ export class SimReplica implements SimEndpoint {
   /** Whether the process is down, is recovering, or is not a voter in one of its Raft groups. */
   get isRecovering(): boolean {
     const status = this.#machine?.status();
-    if (status === undefined || status.recovering) return true;
+    if (status === undefined || status.recovering || this.#isUnaware) return true;
     // After losing its data directory, a replica is not a voter until the Raft group adds it again.
     return status.groups?.some(({ voter }) => !voter) ?? false;
   }
@@ -218,6 +225,56 @@ export class SimReplica implements SimEndpoint {
     this.#world.trace(`byte ${place.offset} of ${place.file} on ${this.id} is damaged`);
     this.onDamage(place.file);
     return true;
+  }
+
+  /** Copies the directory of the running process. False while a write is under way. */
+  copy(): boolean {
+    const machine = this.#machine;
+    if (machine === undefined || machine.metrics().storeBytesWaiting > 0 || this.hasHiddenDamage) {
+      return false;
+    }
+    this.#world.trace(`the directory of ${this.id} is copied`);
+    this.#backup = new SimBackup(this.#disk, this.#engine!.reader, machine.status().epoch);
+    return true;
+  }
+
+  /** Whether there is a copy, and all these running peers know that the replica has gone on after it. */
+  hasOldCopy(peers: readonly SimReplica[]): boolean {
+    const backup = this.#backup;
+    return backup !== undefined && peers.every((peer) => backup.isKnownAsOld(this.id, peer.#engine!.reader));
+  }
+
+  /** Ends the process, and puts the copy back. `isRestored` is the flag `--restore` of the next start. */
+  restore({ isRestored }: { readonly isRestored: boolean }): void {
+    this.#world.trace(`${this.id} gets its copy back`);
+    const backup = this.#backup!;
+    this.#end("wipe");
+    this.#restoring = { backup, isRestored };
+    this.#isOldCopy = true;
+  }
+
+  /** An old copy must be noticed, and nothing else may be taken for one. */
+  #onLogged(text: string): void {
+    this.#world.trace(`${this.id} logs: ${text}`);
+    if (text.includes("is an older copy;") && !this.#isOldCopy) {
+      this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
+    }
+    if (!text.includes("has missed deletes") || !this.#isOldCopy) return;
+    // The operator follows the advice, and uses --rebuild.
+    const { life } = this;
+    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onCorrupt(this));
+  }
+
+  /** The observer of a Raft group. An old copy lacks entries that it has acknowledged, which is no bug. */
+  #witnessOf(keyspace: string): RaftWitness<Command> {
+    const witness = this.#options.witness(keyspace);
+    if (!this.#isOldCopy) return witness;
+    return {
+      onLeader: witness.onLeader.bind(witness),
+      onCommit: witness.onCommit.bind(witness),
+      onContradiction: (name, from, sentence) =>
+        sentence.endsWith("is missing") || witness.onContradiction(name, from, sentence),
+    };
   }
 
   /** Whether a file is damaged, and the replica has not found the damage yet. */
@@ -286,6 +343,8 @@ export class SimReplica implements SimEndpoint {
       this.#disk = this.#newDisk();
       this.#damage = new SimDamage();
       this.#shown = new Map();
+      this.#backup = this.#restoring = undefined;
+      this.#isOldCopy = false;
     }
     this.#options.network.onDeath(this.id);
     // The kernel closes the connections of a dead process, but a machine without power closes none.
@@ -306,7 +365,7 @@ export class SimReplica implements SimEndpoint {
 
   /** Passes a client's request to the process. Returns false if the process is down. */
   request(id: RequestId, request: Request, asker: Asker): boolean {
-    if (!this.#isUp) return false;
+    if (!this.#isUp || this.#isUnaware) return false;
     this.#askers.set(id, asker);
     this.#feed({ kind: "request", id, request });
     return true;
@@ -314,6 +373,7 @@ export class SimReplica implements SimEndpoint {
 
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void {
     this.#world.trace(`${from}>${this.id} `, line);
+    this.#isUnaware &&= !messages.some(({ type }) => type === "heartbeat" || type === "heartbeat_ack");
     this.#feed({ kind: "link", peer: from, state: "heard" });
     this.#feed({ kind: "messages", from, messages });
   }
@@ -352,9 +412,13 @@ export class SimReplica implements SimEndpoint {
     const { queue } = this.#world;
     const { config } = this;
     const isAlive = (): boolean => life === this.#life;
-    const log: Log = { write: (_level, text) => this.#world.trace(`${this.id} logs: ${text}`) };
+    const log: Log = { write: (_level, text) => this.#onLogged(text) };
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
     const disk = this.#disk.mount();
+    const { backup, isRestored = false } = this.#restoring ?? {};
+    if (backup !== undefined) await backup.writeTo(disk);
+    if (isAlive()) this.#restoring = undefined;
+    this.#isUnaware = this.#isOldCopy;
     const leaves = leavesOf(config, log);
     const { cluster } = config;
     const { epoch } = await openIdentity(disk, { cluster, id: this.id, entropy, derive: leaves });
@@ -407,7 +471,8 @@ export class SimReplica implements SimEndpoint {
       leaves,
       store: store.reader,
       version: "sim",
-      witness: this.#options.witness,
+      isRestored,
+      witness: (keyspace) => this.#witnessOf(keyspace),
     });
     const runner = new Runner(haltingMachine(machine, halt), store, {
       now: () => this.#now(),

@@ -53,8 +53,11 @@ function isBody(body: Fields): body is Fields & GroupBody {
     case "timeout_now":
       return isCount(body.term);
     case "found":
-    case "free":
       return true;
+    case "free":
+      return isOptional(body.doubted, isTrue);
+    case "restored":
+      return isCount(body.term) && isCount(body.index) && isCount(body.applied);
     case "snapshot_wanted":
       return isOptional(body.index, isCount) &&
         isOptional(body.term, isCount);

@@ -7,7 +7,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { encodeText } from "../../base/bytes.ts";
-import type { Heartbeat, Lives } from "../../membership/messages.ts";
+import type { Heartbeat, Lives, Start } from "../../membership/messages.ts";
 import { isErrorCode } from "../../protocol/error_codes.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import { TOKEN_ORIGINS_MAX } from "../../protocol/tokens.ts";
@@ -27,6 +27,7 @@ import {
   isName,
   isNameList,
   isOptional,
+  isString,
   isWireKey,
   parseJson,
   present,
@@ -198,10 +199,17 @@ function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | und
   const { lives, unreached, reached } = input;
   if (!isOptional(lives, isLives)) return undefined;
   if (!isOptional(unreached, isNameList) || !isOptional(reached, isNameList)) return undefined;
+  const { start, known_start, checked, reason } = input;
+  if (!isOptional(start, isStart) || !isOptional(known_start, isStart)) return undefined;
+  if (!isOptional(checked, isCount) || !isOptional(reason, isString)) return undefined;
   return present({
     type,
     epoch,
     known_epochs,
+    start,
+    known_start,
+    checked,
+    reason,
     wall_ms: wall_ms as number,
     recovering,
     settled: flag(input.settled),
@@ -224,6 +232,11 @@ function isLives(value: unknown): value is Lives {
 
 function isIndexes(value: unknown): value is readonly number[] {
   return Array.isArray(value) && value.length <= TOKEN_ORIGINS_MAX && value.every(isCount);
+}
+
+function isStart(value: unknown): value is Start {
+  return isFields(value) && isEpoch(value.epoch) && isCount(value.number) && isCount(value.token) &&
+    isCount(value.ceiling);
 }
 
 function isComplete(value: unknown): value is NonNullable<Heartbeat["complete"]> {

@@ -36,6 +36,7 @@ export function isConfigStatus(value: unknown): value is ConfigStatus {
 export function isStatus(value: unknown): value is Status {
   return isFields(value) && isPlain(value.id) && isName(value.cluster) && isPlain(value.epoch) &&
     typeof value.version === "string" && isOptional(value.commit, isString) &&
+    isOptional(value.reason, isString) &&
     typeof value.ready === "boolean" &&
     typeof value.recovering === "boolean" && typeof value.disk_full === "boolean" &&
     typeof value.uptime_ms === "number" && isOptional(value.wall_ms, isNumber) &&

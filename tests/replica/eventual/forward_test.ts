@@ -413,6 +413,7 @@ function siblingsChoice(id: string, alive: readonly string[]): (op: KeyRequest["
     isRecovering,
     counted,
     uncounted: () => [],
+    reasonOf: () => undefined,
   };
   const forwards = new Forwards({ core, coordinate: () => {} });
   return (op) => forwards.pick(keyspace, "\u0007" as ByteString, op);

@@ -208,7 +208,7 @@ Deno.test("H7: the page of a wiped replica does not count towards the level", ()
   const failure = stage.failure(stage.request({ op: "scan", level: "TWO" }));
   assertMatch(
     failure.message,
-    /1 is live \(r1\); r2 r3 are up, but their answers do not count towards the level yet: a replica of a new cluster /,
+    /1 is live \(r1\); r2 r3 are up, but their answers do not count towards the level yet; try again/,
   );
 });
 

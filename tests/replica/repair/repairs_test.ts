@@ -147,9 +147,13 @@ Deno.test("Keys are sent no faster than anti_entropy_keys_per_second, and status
   const cluster = new StagedCluster({ memberCount: 2, main: TEXT, settings });
   plantAll(cluster, ["r1", "r2"], names(0, 10));
   plantAll(cluster, ["r1"], names(10, 5010));
-  cluster.tick(2500);
+  // The first pass begins at a random time.
+  for (let i = 0; i < 100 && cluster.stage("r2").counter("anti_entropy_keys_received") === 0; i++) {
+    cluster.tick(50);
+  }
+  cluster.tick(2000);
   const moved = cluster.stage("r2").counter("anti_entropy_keys_received");
-  assert(moved > 1000 && moved < 4300, `${moved} keys in 2.5 s`);
+  assert(moved > 1000 && moved < 3800, `${moved} keys in 2 s`);
   const [peer] = cluster.stage("r1").status().peers;
   assertEquals(peer!.repair?.moved, moved);
   assert(peer!.repair!.left > 0);

@@ -1,4 +1,4 @@
-/** Tests of forced recovery (`--accept-loss`) on a full disk. @module */
+/** Tests of forced recovery (`--accept-loss`). @module */
 import { assertMatch } from "@std/assert";
 import type { Request } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
@@ -123,4 +123,29 @@ Deno.test("H17: a forced recovery that a full disk delayed does not undo a recov
   for (const id of ["r1", "r2", "r3"]) {
     assertMatch(ask(cluster, id, { op: "get", key: "a" }), /^value 2/, id);
   }
+});
+
+Deno.test("H17: a keyspace whose replicas all lost their directories begins again only with --accept-loss", () => {
+  const cluster = new StagedCluster({ memberCount: 4, main: { ...MAIN, replication: 3 } });
+  cluster.tick(1000);
+  assertMatch(ask(cluster, "r4", { op: "put", key: "a", value: "1" }), /^written/);
+  const holders = ["r1", "r2", "r3"];
+  for (const id of [...holders, "r4"]) cluster.crash(id);
+  // The only member that knows the old directories comes last.
+  for (const [index, id] of holders.entries()) cluster.start(id, { epoch: `f${index}` });
+  cluster.tick(1000);
+  cluster.start("r4");
+  cluster.tick(5000);
+  const asked = cluster.stage("r4").request({ op: "get", key: "a" });
+  cluster.tick(3000);
+  assertMatch(
+    cluster.stage("r4").failure(asked).message,
+    /no replica has a copy of main.* start r1 once with --accept-loss main/,
+  );
+  cluster.crash("r1");
+  cluster.stage("r1").restart({ acceptLoss: ["main"] });
+  cluster.start("r1");
+  cluster.tick(3000);
+  assertMatch(ask(cluster, "r4", { op: "get", key: "a" }), /^not_found/);
+  assertMatch(ask(cluster, "r4", { op: "put", key: "a", value: "2" }), /^written/);
 });

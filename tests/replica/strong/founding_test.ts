@@ -14,15 +14,15 @@ Deno.test("H17: a group is created when all other replicas, under their current 
   const others = new Map<string, string | undefined>([["r2", "r2.a"], ["r3", undefined]]);
   assertEquals(founding.next(others, 0), { kind: "ask", names: ["r2.a"] });
   assertEquals(founding.next(others, 100), { kind: "wait" });
-  founding.onFree("r2", "r2.a");
+  founding.onFree("r2", "r2.a", { kind: "free" });
   assertEquals(founding.missing(["r2", "r3"]), ["r3"]);
   others.set("r3", "r3.a");
   assertEquals(founding.next(others, 200), { kind: "ask", names: ["r2.a", "r3.a"] });
-  founding.onFree("r3", "r3.a");
+  founding.onFree("r3", "r3.a", { kind: "free" });
   // r2 has lost its directory since it answered.
   others.set("r2", "r2.b");
   assertEquals(founding.next(others, 300), { kind: "wait" });
-  founding.onFree("r2", "r2.b");
+  founding.onFree("r2", "r2.b", { kind: "free" });
   assertEquals(founding.next(others, 300), { kind: "found", names: ["r2.b", "r3.a"] });
 });
 
@@ -42,7 +42,8 @@ Deno.test("H17: no group is created before all replicas have answered, and the s
   const free = { type: "group", keyspace: "main", group: "", from: "r2.e2", to: ["r1.e1"], body } as const;
   stage.tick();
   stage.meet("r2");
-  stage.tick(500);
+  // An absent member has two seconds to report an earlier directory.
+  stage.tick(2500);
   assertEquals(
     new Set(stage.takeSent("group").map(({ to, message }) => `${to} ${message.body.kind}`)),
     new Set(["r2 found"]),

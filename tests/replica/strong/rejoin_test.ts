@@ -36,7 +36,7 @@ Deno.test("H17: a member that starts again acknowledges no term before it is on 
   assertEquals(acknowledged(), [1]);
   stage.restart();
   stage.tick();
-  for (const peer of ["r1", "r2"]) stage.linkUp(peer);
+  for (const peer of ["r1", "r2"]) stage.meet(peer);
 
   // The first save after the restart replaces the last entry, which takes two writes.
   stage.disk.isHeld = true;

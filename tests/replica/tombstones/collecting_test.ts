@@ -276,6 +276,7 @@ Deno.test("H14: a wiped replica still refuses old writes after a restart, becaus
   cluster.crash("r3");
   const r3 = cluster.stage("r3");
   r3.tick();
+  r3.meet("r1");
   assert(r3.isReady);
   assertEquals(answersTo(r3, writeOf("put", put)), ["refused clock_skew"]);
 });
@@ -302,6 +303,7 @@ Deno.test("H14: the lowest position is on disk before it is reported, and is val
   assert(after > before + stampOf(3000));
   cluster.crash("r2");
   r2.tick();
+  r2.meet("r1");
   const old = { stamp: after - 1, origin: "r1.e1", value: "late" };
   assertEquals(answersTo(r2, writeOf("put", old)), ["refused clock_skew"]);
   assertEquals(answersTo(r2, writeOf("put", { ...old, stamp: after + 1 }, 79)), ["written"]);
@@ -395,9 +397,7 @@ Deno.test("H14: a directory that missed a collection does not count and is not c
   stage.deliver("r2", heartbeat);
   assert(stage.status().recovering);
   assert(
-    stage.said.some((line) =>
-      line.startsWith("error: r1 was not a member while") && line.includes("--rebuild")
-    ),
+    stage.said.some((line) => line.startsWith("error: r1 has missed deletes") && line.includes("--rebuild")),
   );
   stage.takeAll();
   stage.tick(5000);

@@ -178,7 +178,7 @@ export class GroupStore {
   ): void {
     const previousTerm = entries.length === 0 ? 0 : log.termAt(first - 1)!;
     const save = (): void => {
-      const writes = member === undefined ? [] : [this.#memberWrite(member)];
+      const writes = member === undefined ? [] : [this.memberWrite(member)];
       // If the last record starts at `first`, no truncation is needed: the new record replaces it in the
       // batch that stores `member`. Why: after a refused save, the next save must not store `member` without
       // the entries.
@@ -291,14 +291,14 @@ export class GroupStore {
 
   /** Stores the member record. */
   saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#queue.apply([this.#memberWrite(member)], ({ kind }) => then(kind === "applied"));
+    this.#queue.apply([this.memberWrite(member)], ({ kind }) => then(kind === "applied"));
   }
 
   /** Marks the state as incomplete until a whole snapshot is stored. `clear` deletes old data. */
   markIncomplete({ member, applied }: IncompleteState, then: (isStored: boolean) => void): void {
     this.#incompleteCount++;
     this.#records = [];
-    const writes = [this.#memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
+    const writes = [this.memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
     this.#queue.apply(writes, ({ kind }) => then(kind === "applied"));
   }
 
@@ -345,7 +345,7 @@ export class GroupStore {
     this.#queue.apply([this.#appliedWrite(applied)], ({ kind }) => then(kind === "applied"));
   }
 
-  #memberWrite(member: MemberRecord): StoreWrite {
+  memberWrite(member: MemberRecord): StoreWrite {
     return { key: groupKey(this.#name, "m"), value: toJson(member) };
   }
 

@@ -1,0 +1,84 @@
+/** Keeps `--rebuild` from giving up the last copy of a key. @module */
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
+import { dataRange, groupRange } from "../../placement/store_keys.ts";
+import type { Status } from "../../protocol/reply.ts";
+import { mergeOf } from "../../replica/merge.ts";
+import { readStore } from "../../storage/recovery/inspection.ts";
+import { MANIFEST } from "../../storage/manifest.ts";
+import { ReadOnlyDisk } from "./inspect/read_only_disk.ts";
+import { checkPeer } from "./peer_check.ts";
+
+/**
+ * The refusal if a keyspace has data in the directory, and some of its keys are on no other replica that is up and
+ * complete. The keyspaces in `acceptLoss` are not checked.
+ */
+export async function lastCopyProblem(
+  { config, id, dataDirectory }: {
+    readonly config: ClusterConfig;
+    readonly id: string;
+    readonly dataDirectory: string;
+  },
+  acceptLoss: readonly string[],
+): Promise<string | undefined> {
+  const peers = config.members.filter((member) => member.id !== id);
+  const checks = await Promise.all(peers.map((member) => checkPeer(member, config)));
+  const statuses = checks.flatMap(({ answer }) => answer?.status ?? []);
+  const bare = [...keyspacesOf(config).values()]
+    .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
+  const names = bare.length === 0 ? [] : await withData(dataDirectory, bare.map(({ name }) => name));
+  if (names.length === 0) return undefined;
+  const needed = peers.map((peer) => peer.id).filter((peer) =>
+    bare.some((keyspace) =>
+      keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
+    )
+  );
+  const others = needed.length === 0
+    ? "no other replica stores these keys"
+    : `${
+      needed.join(" ")
+    } did not answer or lack data; start them and wait until they are up. If all replicas were ` +
+      "restored from copies, start each with --restore instead";
+  return `--rebuild would give up what may be the last copy of keys of ${
+    names.join(", ")
+  }, and has changed nothing: ` +
+    `${others}. To give up this copy anyway, add --accept-loss ${names.join(",")}`;
+}
+
+/** Whether each key of this replica is also on a replica that has its copy. */
+function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]): boolean {
+  const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
+  for (let place = 0; place < keyspace.placeCount; place++) {
+    const replicas = keyspace.replicasOfPlace(place);
+    if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
+  }
+  return true;
+}
+
+function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolean {
+  if (status === undefined || !status.ready) return false;
+  if (config.mode === "eventual") return !status.recovering;
+  return status.groups?.some(({ keyspace, voter }) => keyspace === name && voter) ?? false;
+}
+
+/** The keyspaces that have values or a Raft log in the directory; all of them if it cannot be read. */
+async function withData(directory: string, keyspaces: readonly string[]): Promise<readonly string[]> {
+  try {
+    const disk = new ReadOnlyDisk(directory);
+    if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
+    const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));
+    try {
+      return keyspaces.filter((name) =>
+        [dataRange(name), groupRange(name, "l")].some((range) => {
+          const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
+          return page.entries.length > 0 || page.next !== undefined;
+        })
+      );
+    } finally {
+      for (const table of store.levels.all) table.close();
+    }
+  } catch {
+    // Damaged files may still be the best copy that there is.
+    return keyspaces;
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * Finds out whether this replica's data directory has gone back in time, for example because it was restored from
+ * a copy or a snapshot. Such a directory has its old identity, but has forgotten writes and votes that the others
+ * rely on (HAZARD H32).
+ *
+ * Each start stores a random token. Heartbeats carry the token and the ceiling of the clock, which rises about
+ * twice a second under writes. Peers store this pair, and report it back. A directory that has never been at the
+ * reported point has gone back:
+ *
+ * ```
+ * start A ──── copy ──── start B ── ceiling 90      the peers know (B, 90)
+ *                └────── start C                    the copy knows only A and C
+ * ```
+ *
+ * A counter in place of the token would take C for B. Only synced pairs are reported, so a power cut never looks
+ * like an old copy.
+ *
+ * Three rules close the gaps between the messages:
+ * - After a restart, only heartbeats are accepted from a peer until one has arrived. So the replica has checked
+ *   what a peer knows before the two can form a quorum.
+ * - A peer keeps the pair of an earlier start until the replica says that it has checked it, and has stored the
+ *   consequences.
+ * - Until then the peer ignores the replica in Raft, where an outdated leader could replace the peer's log.
+ *
+ * Nothing is noticed if no live peer has heard of the forgotten time.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { decodeText, encodeText } from "../../base/bytes.ts";
+import { mark } from "../../base/mark.ts";
+import type { Heartbeat, LineageFields, Start } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { CEILING_KEY, decodeStamp, FILLED_KEY, LINEAGE_KEY } from "../../placement/store_keys.ts";
+import type { Entropy, StoreWrite } from "../../ports.ts";
+import { type Stamp, stampOf } from "../../versions/stamp.ts";
+import type { Core } from "../core/core.ts";
+import type { Message } from "../core/envelope.ts";
+
+/** A peer that has missed more starts than this cannot tell whether the directory has gone back. */
+const STARTS_MAX = 32;
+
+/** The shortest time between two writes of the peers' ceilings, or two attempts on a full disk. */
+const STORE_INTERVAL_MS = 500;
+
+/** The content of `LINEAGE_KEY`. Disk format: only append. */
+export interface LineageRecord {
+  /** The last starts, oldest first, each with the ceiling that it found. Earlier numbers are not checked. */
+  readonly starts: readonly Omit<Start, "epoch">[];
+  readonly peers: Readonly<Record<ReplicaId, Start>>;
+  /**
+   * The strong keyspaces of which this replica may have had a copy before its directory was `replaced`, or
+   * `went back`.
+   */
+  readonly doubted?: { readonly keyspaces: readonly string[]; readonly cause: Doubt };
+}
+
+export type Doubt = "replaced" | "went back";
+
+/** The parts of the replica that `Lineage` uses. */
+interface LineageOptions {
+  readonly core: Pick<Core, "selfId" | "epoch" | "config" | "queue" | "store" | "peers">;
+  readonly entropy: Entropy;
+  /**
+   * Called when this replica must stop counting. It may have issued stamps up to `until`. Returns the writes that
+   * keep it from counting after a restart.
+   */
+  readonly onWentBack: (until: Stamp) => StoreWrite[];
+  /** Called when a later directory of this replica has taken its place for a while. Returns the same. */
+  readonly onSuperseded: () => StoreWrite[];
+}
+
+/** What one replica knows of the past of its own directory, and of those of its peers. */
+export class Lineage {
+  readonly #options: LineageOptions;
+  #starts: LineageRecord["starts"] = [];
+  /** The last start that is on disk. */
+  #stored: Omit<Start, "epoch"> | undefined;
+  #peers: Record<ReplicaId, Start> = {};
+  #doubted: LineageRecord["doubted"];
+  /** Whether this is the first start of the directory, which then has forgotten nothing. */
+  #isFirst = true;
+  #startedMs = 0;
+  /** The peers whose heartbeat has arrived, and whether they have checked their own past. */
+  readonly #met = new Map<ReplicaId, { readonly hasChecked: boolean }>();
+  /** By peer: the token of the last `known_start`, which this replica has checked. */
+  readonly #checked = new Map<ReplicaId, number>();
+  /** The peers that get a heartbeat with the next tick. */
+  readonly #due = new Set<ReplicaId>();
+  /** What went wrong with this directory, until the consequences are on disk. */
+  #unstored: (() => StoreWrite[]) | undefined;
+  #isChanged = false;
+  #storedMs = -Infinity;
+
+  constructor(options: LineageOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the record, and stores this start before any other write. */
+  recover(): void {
+    const { store, queue } = this.#options.core;
+    const bytes = store.get(LINEAGE_KEY);
+    const record: LineageRecord = bytes === undefined
+      ? { starts: [], peers: {} }
+      : JSON.parse(decodeText(bytes));
+    this.#isFirst = bytes === undefined && store.get(FILLED_KEY) === undefined;
+    this.#startedMs = queue.now.monotonicMs;
+    this.#stored = record.starts.at(-1);
+    this.#peers = { ...record.peers };
+    this.#doubted = record.doubted;
+    const start = this.#newStart((this.#stored?.number ?? 0) + 1);
+    this.#starts = [...record.starts, start].slice(-STARTS_MAX);
+    this.#store();
+  }
+
+  /** Treats the directory as an old copy, because an operator says so. */
+  onRestored(): void {
+    if (!this.#isFirst) this.#goBack(this.#starts.at(-1)!, this.#options.core.queue.now.wallMs);
+  }
+
+  /** Whether a message other than a heartbeat may be handled now. If not, it counts as lost. */
+  accepts(from: ReplicaId, type: Message["type"]): boolean {
+    const met = this.#met.get(from);
+    if (met === undefined ? this.#isFirst : met.hasChecked || type !== "group") return true;
+    mark("lineage: message before the check ignored");
+    this.#due.add(from);
+    return false;
+  }
+
+  /** Why this replica may have had a copy of a strong keyspace that it lacks now; undefined if it had none. */
+  doubtOf(keyspace: string): Doubt | undefined {
+    return this.#doubted?.keyspaces.includes(keyspace) ? this.#doubted.cause : undefined;
+  }
+
+  /** Whether every live peer has had the time to tell a new directory of an earlier one. */
+  get hasListened(): boolean {
+    const { config: { members, settings }, queue } = this.#options.core;
+    return !this.#isFirst || this.#met.size === members.length - 1 ||
+      queue.now.monotonicMs - this.#startedMs >= settings.redialCapMs + settings.failureTimeoutMs;
+  }
+
+  /** The fields of a heartbeat to a peer. */
+  reportFor(peer: ReplicaId): LineageFields {
+    const checked = this.#unstored === undefined ? this.#checked.get(peer) : undefined;
+    const { epoch } = this.#options.core;
+    return {
+      ...(this.#stored && { start: { ...this.#stored, epoch, ceiling: this.#ceiling } }),
+      ...(Object.hasOwn(this.#peers, peer) && { known_start: this.#peers[peer]! }),
+      ...(checked !== undefined && checked !== this.#stored?.token && { checked }),
+    };
+  }
+
+  onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
+    this.#checkOwn(peer, heartbeat);
+    this.#follow(peer, heartbeat);
+  }
+
+  tick(): void {
+    const { queue, peers } = this.#options.core;
+    if (this.#isChanged && queue.now.monotonicMs - this.#storedMs >= STORE_INTERVAL_MS) this.#store();
+    for (const peer of this.#due) if (peers.isAlive(peer)) peers.ping(peer);
+    this.#due.clear();
+  }
+
+  /** Compares what a peer knows of this replica with the past of the directory. */
+  #checkOwn(peer: ReplicaId, { known_start: known, known_epochs, wall_ms }: Heartbeat): void {
+    const { epoch, queue } = this.#options.core;
+    if (this.#doubted === undefined && known_epochs.some((each) => each !== epoch)) this.#doubt("replaced");
+    if (known === undefined) return;
+    const isNews = this.#checked.get(peer) !== known.token;
+    this.#checked.set(peer, known.token);
+    if (isNews && known.token !== this.#stored?.token) this.#due.add(peer);
+    if (known.epoch === epoch) {
+      // The peer's clock limits the harm of a local clock that is far ahead.
+      if (!hasBeenAt(this.#starts, this.#ceiling, known)) {
+        this.#goBack(known, Math.min(queue.now.wallMs, wall_ms));
+      }
+    } else if (
+      isNews && known_epochs.includes(epoch) &&
+      known_epochs.indexOf(epoch) < known_epochs.indexOf(known.epoch)
+    ) {
+      mark("lineage: an earlier directory is back");
+      this.#storeWith(this.#unstored ?? this.#options.onSuperseded);
+    }
+  }
+
+  /** Accepts the present start of a peer, once the peer has checked the one that is known here. */
+  #follow(peer: ReplicaId, { start, checked }: Heartbeat): void {
+    const known = Object.hasOwn(this.#peers, peer) ? this.#peers[peer] : undefined;
+    const isSame = start?.token === known?.token;
+    // A peer without a start runs an earlier version, or cannot write.
+    const hasChecked = start === undefined || known === undefined || checked === known.token ||
+      isSame && start.ceiling >= known.ceiling;
+    this.#met.set(peer, { hasChecked });
+    if (start === undefined || !hasChecked || isSame && start.ceiling <= known!.ceiling) return;
+    this.#peers[peer] = start;
+    this.#isChanged = true;
+    // A new token is stored before the writes that the peer acknowledges under it.
+    if (!isSame) this.#store();
+  }
+
+  #goBack(known: Omit<Start, "epoch">, wallMs: number): void {
+    mark("lineage: the directory has gone back");
+    // Other peers may know later starts of the forgotten time, which must raise no second alarm. No directory
+    // starts once a millisecond, so all their numbers are lower.
+    const number = Math.max(known.number + 1, this.#starts.at(-1)!.number + 1, Math.floor(wallMs));
+    this.#starts = [this.#newStart(number)];
+    this.#doubt("went back");
+    const until = Math.max(known.ceiling, stampOf(Math.floor(wallMs)));
+    this.#storeWith(() => this.#options.onWentBack(until));
+  }
+
+  #doubt(cause: Doubt): void {
+    const strong = [...this.#options.core.config.keyspaces.values()].filter(({ mode }) => mode === "strong");
+    this.#doubted = { keyspaces: strong.map(({ name }) => name), cause };
+    this.#isChanged = true;
+  }
+
+  #newStart(number: number): Omit<Start, "epoch"> {
+    return { number, token: this.#options.entropy.uint32(), ceiling: this.#ceiling };
+  }
+
+  get #ceiling(): Stamp {
+    const bytes = this.#options.core.store.get(CEILING_KEY);
+    return bytes === undefined ? 0 : decodeStamp(bytes);
+  }
+
+  #storeWith(consequences: () => StoreWrite[]): void {
+    this.#unstored = consequences;
+    this.#store();
+  }
+
+  /** Stores the record. The consequences of going back are in the same write, because the record forgets it. */
+  #store(): void {
+    const { queue, peers } = this.#options.core;
+    const [start, unstored] = [this.#starts.at(-1)!, this.#unstored];
+    const record: LineageRecord = { starts: this.#starts, peers: this.#peers, doubted: this.#doubted };
+    this.#isChanged = false;
+    this.#storedMs = queue.now.monotonicMs;
+    queue.apply(
+      [...unstored?.() ?? [], { key: LINEAGE_KEY, value: encodeText(JSON.stringify(record)) }],
+      ({ kind }) => {
+        if (kind !== "applied") return void (this.#isChanged = true);
+        assert(start.number >= (this.#stored?.number ?? 0), "starts were stored out of order");
+        const isNews = start !== this.#stored || unstored !== undefined;
+        this.#stored = start;
+        if (this.#unstored === unstored) this.#unstored = undefined;
+        if (isNews) { for (const peer of this.#met.keys()) if (peers.isAlive(peer)) peers.ping(peer); }
+      },
+    );
+  }
+}
+
+/** Whether a directory with these starts and this ceiling has been at a point, or no longer remembers that time. */
+export function hasBeenAt(
+  starts: LineageRecord["starts"],
+  ceiling: Stamp,
+  point: Omit<Start, "epoch">,
+): boolean {
+  if (point.number < (starts[0]?.number ?? 0)) return true;
+  const index = starts.findIndex(({ number, token }) => number === point.number && token === point.token);
+  return index >= 0 && point.ceiling <= (starts[index + 1]?.ceiling ?? ceiling);
+}

@@ -1,0 +1,47 @@
+/** A copy of the data directory of a simulated replica. @module */
+import { decodeText } from "../../base/bytes.ts";
+import type { Start } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { CEILING_KEY, decodeStamp, LINEAGE_KEY } from "../../placement/store_keys.ts";
+import type { Disk, StoreReader } from "../../ports.ts";
+import type { LineageRecord } from "../../replica/repair/lineage.ts";
+import { writeAll } from "../../storage/transfer.ts";
+import type { SimDisk } from "./sim_disk.ts";
+
+/** The files of one moment, as a snapshot of the file system has them. */
+export class SimBackup {
+  readonly #files: ReadonlyMap<string, Uint8Array>;
+  readonly #epoch: string;
+  readonly #number: number;
+  readonly #ceiling: number;
+
+  /** Requires: no write is under way, so that `store` shows what the files contain. */
+  constructor(disk: SimDisk, store: StoreReader, epoch: string) {
+    const ceiling = store.get(CEILING_KEY);
+    this.#files = new Map(disk.names().map((name) => [name, disk.peek(name).slice()]));
+    this.#epoch = epoch;
+    this.#number = lineageIn(store)?.starts.at(-1)?.number ?? 0;
+    this.#ceiling = ceiling === undefined ? 0 : decodeStamp(ceiling);
+  }
+
+  /** Whether the store of a peer shows that the replica has gone on after this copy. */
+  isKnownAsOld(id: ReplicaId, peerStore: StoreReader): boolean {
+    const known: Start | undefined = lineageIn(peerStore)?.peers[id];
+    return known?.epoch === this.#epoch && (known.number > this.#number || known.ceiling > this.#ceiling);
+  }
+
+  async writeTo(disk: Disk): Promise<void> {
+    for (const [name, bytes] of this.#files) {
+      const file = await disk.open(name);
+      writeAll(file, bytes, 0);
+      await file.sync();
+      file.close();
+    }
+    await disk.syncDirectory();
+  }
+}
+
+function lineageIn(store: StoreReader): LineageRecord | undefined {
+  const bytes = store.get(LINEAGE_KEY);
+  return bytes && JSON.parse(decodeText(bytes));
+}

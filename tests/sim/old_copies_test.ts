@@ -1,0 +1,148 @@
+/** Directories that go back in time or are lost, in simulated clusters (H32). @module */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { Random } from "../../src/base/random.ts";
+import type { Level } from "../../src/protocol/level.ts";
+import type { Status } from "../../src/protocol/reply.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { sized } from "../harness/sized.ts";
+
+const KEYSPACES = {
+  main: { keys: "text", replication: 3 },
+  ledger: { keys: "text", mode: "strong", replication: 3 },
+};
+const LEVELS: Readonly<Record<string, Level>> = { main: "QUORUM", ledger: "LINEARIZABLE" };
+
+async function putBoth(cluster: SimCluster, key: string, value: string): Promise<void> {
+  for (const keyspace of Object.keys(LEVELS)) {
+    await cluster.until(async () =>
+      (await cluster.ask({ op: "put", keyspace, key, value, level: LEVELS[keyspace]! })).outcome === "ok"
+    );
+  }
+}
+
+/** The value, or the code and the message of the failure. */
+async function read(cluster: SimCluster, keyspace: string, key: string, through: string): Promise<string> {
+  const result = await cluster.request({ op: "get", keyspace, key, level: LEVELS[keyspace]! }, { through });
+  if (!result.ok) return `${result.failure.code}: ${result.failure.message}`;
+  assert(result.value.kind === "value");
+  return result.value.value;
+}
+
+async function statusOf(cluster: SimCluster, through: string): Promise<Status | undefined> {
+  const result = await cluster.request({ op: "status" }, { through });
+  return result.ok && result.value.kind === "status" ? result.value.status : undefined;
+}
+
+async function untilUp(cluster: SimCluster, ids: readonly string[]): Promise<void> {
+  await cluster.until(async () => {
+    const statuses = await Promise.all(ids.map((id) => statusOf(cluster, id)));
+    return statuses.every((each) =>
+      each && !each.recovering && !each.reason && (each.groups ?? []).every(({ voter }) => voter)
+    );
+  }, { withinMs: 20_000, what: "all replicas count and vote" });
+}
+
+for (const [count, how] of ["between two starts", "while it runs"].entries()) {
+  Deno.test(`H32: a directory that was copied ${how} does not count or vote until it has caught up`, async () => {
+    await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACES });
+    await putBoth(cluster, "k", "old");
+    await cluster.advance(1000);
+    cluster.fault({ kind: "copy", replicas: ["r3"], count });
+    await cluster.advance(3000);
+    // r2 hears that r3 has gone on, and then misses the last write.
+    await putBoth(cluster, "other", "x");
+    await cluster.advance(1500);
+    cluster.partition(["r2"]);
+    await cluster.advance(1500);
+    await putBoth(cluster, "k", "new");
+    cluster.fault({ kind: "restore", replicas: ["r3"] });
+    cluster.heal();
+    cluster.fault({ kind: "kill", replicas: ["r1"] });
+    await cluster.advance(3000);
+    for (const through of ["r2", "r3"]) {
+      assertMatch(
+        await read(cluster, "main", "k", through),
+        /^unavailable: .*r3 has a data directory that is an older copy.* cannot ask r1/,
+      );
+      assertMatch(await read(cluster, "ledger", "k", through), /^no_leader: .*r3 has no vote in ledger/);
+    }
+    // A restart does not make it forget.
+    cluster.fault({ kind: "power", replicas: ["r3"], forMs: 100 });
+    await cluster.advance(3000);
+    const { recovering, groups } = (await statusOf(cluster, "r3"))!;
+    assertEquals([recovering, groups![0]!.voter], [true, false]);
+    cluster.heal();
+    await untilUp(cluster, ["r1", "r2", "r3"]);
+    cluster.fault({ kind: "kill", replicas: ["r1"] });
+    for (const keyspace of ["main", "ledger"]) {
+      await cluster.until(async () => await read(cluster, keyspace, "k", "r3") === "new");
+    }
+  });
+}
+
+Deno.test("H32: a majority of old copies does not replace the strong copy that has more", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACES });
+  await putBoth(cluster, "k", "old");
+  cluster.fault({ kind: "copy", replicas: ["r1", "r2"] });
+  await cluster.advance(3000);
+  await putBoth(cluster, "k", "new");
+  await cluster.advance(1000);
+  cluster.partition(["r3"]);
+  cluster.fault({ kind: "restore", replicas: ["r1", "r2"], forMs: 100 });
+  // The old copies cannot know, and elect a leader.
+  await cluster.until(async () => await read(cluster, "ledger", "k", "r1") === "old");
+  cluster.heal();
+  await cluster.advance(5000);
+  assertEquals(cluster.held("r3", "ledger").get("k")?.value, "new");
+  assertMatch(await read(cluster, "ledger", "k", "r1"), /^no_leader: .*--accept-loss ledger/);
+  assertEquals(await read(cluster, "main", "k", "r1"), "new");
+});
+
+Deno.test("H32: after --restore on all replicas, every key of the copies is there", async () => {
+  for (let seed = 1; seed <= sized(2, 100); seed++) {
+    const random = new Random(seed);
+    const ids = ["r1", "r2", "r3", "r4", "r5"].slice(0, random.between(3, 5));
+    await using cluster = await SimCluster.start({
+      seed,
+      replicas: ids.length,
+      keyspace: { ...KEYSPACES, main: { keys: "text", partitioner: "consistent-hash", replication: 2 } },
+      settings: { tombstone_grace_ms: 200, anti_entropy_interval_ms: 200 },
+    });
+    const kept = { main: new Set<string>(), ledger: new Set<string>() };
+    for (const id of random.shuffle(ids)) {
+      for (let index = 0; index < 6; index++) await putBoth(cluster, `before ${id} ${index}`, "v");
+      await cluster.advance(1500);
+      for (const [keyspace, keys] of Object.entries(kept)) {
+        for (const key of cluster.held(id, keyspace).keys()) {
+          keys.add(key);
+        }
+      }
+      cluster.fault({ kind: "copy", replicas: [id], count: random.below(2) });
+      await cluster.advance(2500);
+      // The tombstone is collected before the next copy, so the floors of the copies differ.
+      for (let index = 0; index < 4; index++) {
+        await cluster.delete(`never ${id} ${index}`, { keyspace: "main" });
+      }
+      await cluster.until(() =>
+        ids.every((each) => ![...cluster.held(each).keys()].some((key) => key.startsWith("never")))
+      );
+    }
+    await putBoth(cluster, "after all copies", "v");
+    cluster.fault({ kind: "restore", replicas: ids, forMs: 100 });
+    await cluster.advance(200);
+    await untilUp(cluster, ids);
+    for (const [keyspace, keys] of Object.entries(kept)) {
+      assert(keys.size > 6);
+      for (const key of keys) {
+        assertEquals(
+          await read(cluster, keyspace, key, random.pick(ids)),
+          "v",
+          `seed ${seed}: ${keyspace} ${key}`,
+        );
+      }
+      assertMatch(await read(cluster, keyspace, "after all copies", "r1"), /^not_found/);
+    }
+    await putBoth(cluster, "again", "v");
+    await cluster.assertConverged();
+  }
+});
