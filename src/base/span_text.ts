@@ -9,19 +9,20 @@ export function spanText(durationMs: number): string {
   return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;
 }
 
-const UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+/** The units of a duration, in the order in which they are written. */
+const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 
-/** Parses a duration such as `500ms`, `2s`, `1.5m` or `7d` to milliseconds; undefined for invalid text. */
+/** A duration in lower case, as a regular expression: one group for the number before each unit. */
+export const SPAN_PATTERN = `^${
+  Object.keys(UNITS_MS).map((unit) => `(?:([0-9]+(?:[.][0-9]+)?)${unit})?`).join("")
+}$`;
+
+const SPAN = new RegExp(SPAN_PATTERN);
+
+/** Parses a duration such as `500ms`, `1.5m`, `1h30m` or `7d` to milliseconds; undefined for invalid text. */
 export function parseSpan(text: string): number | undefined {
-  const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(plainWord(text)) ?? [];
-  // Rejects a duration such as 10.000ms. Why: the user probably means ten seconds, but would get ten
-  // milliseconds.
-  if (digits === undefined || (unit === "ms" && ungrouped(digits) !== undefined)) return undefined;
-  return Math.round(Number(digits) * UNITS_MS[unit]!);
+  const [whole, ...counts] = SPAN.exec(plainWord(text)) ?? [];
+  // 10.000ms is rejected, because the user probably means ten seconds, but would get ten milliseconds.
+  if (!whole || ungrouped(counts.at(-1) ?? "") !== undefined) return undefined;
+  return Math.round(Object.values(UNITS_MS).reduce((sum, ms, at) => sum + Number(counts[at] ?? 0) * ms, 0));
 }

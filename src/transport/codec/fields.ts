@@ -3,6 +3,7 @@
  * @module
  */
 import { fail, type Result } from "../../base/failure.ts";
+import { exceedsNesting } from "../../base/json_input.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { MEMBERS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
@@ -32,6 +33,15 @@ export function parseJson(text: string): unknown {
     // `JSON.parse` throws only for malformed text, and never returns undefined.
     return undefined;
   }
+}
+
+/** Shorter text is parsed within milliseconds, however deep it is. */
+const UNCHECKED_CHARS_MAX = 128 * 1024;
+const DEPTH_MAX = 1024;
+
+/** Whether text is so long and so deeply nested that `parseJson` would stall the replica. */
+export function isTooDeep(text: string): boolean {
+  return text.length > UNCHECKED_CHARS_MAX && exceedsNesting(text, DEPTH_MAX);
 }
 
 /** Whether `value` can be a key: a safe integer or a well-formed string (HAZARD H25). */
@@ -142,4 +152,16 @@ export function wrongField(name: string, value: unknown, allowed: string): Failu
 /** Like `wrongField`, but wraps the failure in a `Result`. */
 export function refuseField(name: string, value: unknown, allowed: string): Result<never, Failure> {
   return fail(wrongField(name, value, allowed));
+}
+
+/**
+ * The failure for the first field of `value` that is not in `known`; undefined if there is none, or if `value`
+ * is not an object. `where` names the object in the message.
+ */
+export function unknownField(value: unknown, known: readonly string[], where: string): Failure | undefined {
+  if (!isFields(value)) return undefined;
+  const name = Object.keys(value).find((name) => !known.includes(name) && value[name] !== undefined);
+  if (name === undefined) return undefined;
+  const message = `${where} has the unknown field ${show(name)}; known here: ${known.join(", ")}`;
+  return { code: "malformed_request", message };
 }
