@@ -15,7 +15,6 @@ import {
   PAGE_COUNT_MAX,
   PUT_MANY_MAX,
   TOKEN_CHARS_MAX,
-  TTL_MS_MAX,
   WATCH_MS_MAX,
 } from "../../protocol/limits.ts";
 import type {
@@ -38,6 +37,7 @@ import {
   isNameList,
   isOptional,
   isString,
+  isTooDeep,
   isWireKey,
   parseJson,
   present,
@@ -48,7 +48,8 @@ import {
 import { isExpectation, isOnce } from "./group.ts";
 import type { Line } from "./ndjson.ts";
 import { isPageCount, parseScanRequest } from "./page.ts";
-import { isTtl, parseTransaction } from "./transaction.ts";
+import { parseTransaction } from "./transaction.ts";
+import { parseTtl } from "./ttl.ts";
 
 /**
  * The id that a client assigns to a request: a safe integer, or a string of 1 to 64 characters. The reply
@@ -83,7 +84,7 @@ const ENTRY_ALLOWED = `[KEY, VALUE], where KEY is ${KEY_ALLOWED}, and VALUE a we
  * The fields of a put that `put_many` refuses. Why: ignoring these fields would change the meaning of the
  * puts.
  */
-const NOT_FOR_PUT_MANY = ["ttl_ms", "session", "context", "trace", "expect", "once"];
+const NOT_FOR_PUT_MANY = ["ttl", "ttl_ms", "session", "context", "trace", "expect", "once"];
 const KEYS_ALLOWED = `an array of at most ${PAGE_COUNT_MAX} keys`;
 
 /** Whether `value` is a valid request id. */
@@ -102,6 +103,7 @@ export function encodeRequest(id: WireId, request: Request): string {
  */
 export function parseRequestLine(line: Line): Result<readonly ParsedRequest[], Failure> {
   if (line === null) return malformedLine("this line is not UTF-8");
+  if (isTooDeep(line)) return malformedLine("this line is nested too deeply, or has too many brackets");
   return parseRequests(parseJson(line), line);
 }
 
@@ -251,9 +253,9 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   if (typeof value !== "string" || !value.isWellFormed()) {
     return refuseField("value", value, "a well-formed string");
   }
-  if (ttl_ms === undefined) return ok({ op, key, value, ...optional });
-  if (!isTtl(ttl_ms)) return refuseField("ttl_ms", ttl_ms, `milliseconds from 1 to ${TTL_MS_MAX} (10 years)`);
-  return ok({ op, key, value, ttl_ms, ...optional });
+  if (ttl_ms === undefined && input.ttl === undefined) return ok({ op, key, value, ...optional });
+  const ttl = parseTtl(input);
+  return ttl.ok ? ok({ op, key, value, ttl_ms: ttl.value, ...optional }) : ttl;
 }
 
 function parsePutMany(input: Fields): Result<PutManyRequest, Failure> {

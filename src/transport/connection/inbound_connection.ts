@@ -12,7 +12,7 @@ import { HELLO_BYTES_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Message } from "../../replica/core/envelope.ts";
-import { parseJson, show } from "../codec/fields.ts";
+import { isTooDeep, parseJson, show } from "../codec/fields.ts";
 import { parseMessageLine } from "../codec/message.ts";
 import type { Line } from "../codec/ndjson.ts";
 import { encodeReply } from "../codec/reply.ts";
@@ -366,7 +366,7 @@ export class InboundConnection {
   }
 
   #onFirstLine(line: Line): Failure | undefined | Promise<Failure | undefined> {
-    const input = line === null ? undefined : parseJson(line);
+    const input = line === null || isTooDeep(line) ? undefined : parseJson(line);
     if (isHello(input)) return this.#onHello(input);
     if (this.#refusal !== undefined && !asksOnlyFor("status", line)) return this.#refusal;
     if (this.#hello.auth) {
