@@ -28,7 +28,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
       ...CLIENT_FLAGS,
       ...SESSION_FLAGS,
       ...flagsOf([...VERBS, ...LOCAL_VERBS]),
-    });
+    }, { overridable: CLIENT_FLAGS });
     const [name, ...words] = given.words;
     if (name === "help" || given.flags.has("help")) {
       if (name !== undefined) refuseHelpAsValue(name, words);

@@ -12,7 +12,7 @@ import { itemRoutes } from "./routes/items.ts";
 import { keyRoutes } from "./routes/keys.ts";
 import { kvError, kvStoreRoutes } from "./routes/kv_store.ts";
 import { manualRoutes } from "./routes/manual.ts";
-import { memberRoutes } from "./routes/members.ts";
+import { memberRoutes, VIEW_PATH } from "./routes/members.ts";
 import { listingRoutes } from "./routes/listing.ts";
 import type { Backend, Route } from "./routes/route.ts";
 import { type Match, Router } from "./routes/router.ts";
@@ -20,7 +20,7 @@ import { statusRoutes } from "./routes/status.ts";
 import { watchRoutes } from "./routes/watch.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "./server/exchange.ts";
-import { decodeEscapes, escapePart } from "./server/fields.ts";
+import { decodeEscapes, escapePart, readFields } from "./server/fields.ts";
 
 /** The standard methods. Any other method gets status 501 instead of 405. */
 const METHODS: ReadonlySet<string> = new Set([
@@ -71,7 +71,13 @@ export class HttpApi {
     if (foreign !== undefined) return errorInFormatOf(request, foreign);
     const method = request.method === "HEAD" ? "GET" : request.method;
     const match = matches.find(({ route }) => route.method === method);
-    if (match !== undefined) return await match.route.answer({ ...request, method }, match.parameters);
+    if (match !== undefined) {
+      const fields = takesNoFields(match.route)
+        ? readFields(request, { fields: [], body: ["json"] })
+        : undefined;
+      if (fields?.ok === false) return errorInFormatOf(request, fields.failure);
+      return await match.route.answer({ ...request, method }, match.parameters);
+    }
     const allowed = new Set(matches.map(({ route }) => route.method));
     return errorInFormatOf(request, allowed.size === 0 ? this.#noPath(request) : noMethod(request, allowed));
   }
@@ -124,6 +130,15 @@ export class HttpApi {
       : `a slash within a key is written %2F: ${escaped.slice(0, 80)}`;
     return malformed(`there is no path ${JSON.stringify(path.slice(0, 80))}; ${hint}`, 404);
   }
+}
+
+/**
+ * Whether a route reads no fields, so that any field is a mistake. Pages, probes and metrics ignore their query,
+ * because browsers and monitors add parameters of their own. The body of `VIEW_PATH` is not described.
+ */
+function takesNoFields({ path, isOpen, described: { parameters = [], requestBody } }: Route): boolean {
+  const isExempt = isOpen || ["/metrics", "/peers/healthcheck", VIEW_PATH].includes(path);
+  return !isExempt && parameters.length === 0 && requestBody === undefined;
 }
 
 function noMethod({ method }: HttpRequest, known: ReadonlySet<string>): HttpResponse {

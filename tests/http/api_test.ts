@@ -107,7 +107,7 @@ Deno.test("An invalid request gets an error with the wrong value, and does not r
         "PUT",
         KEY,
         { body: "{", headers: { "Content-Type": "application/json" } },
-        /^400 the body is "{"; allowed: one JSON/,
+        /^400 the body is not JSON: line 1, column 2: expected a name in double quotes, found the end/,
       ],
       [
         "PUT",
@@ -119,7 +119,7 @@ Deno.test("An invalid request gets an error with the wrong value, and does not r
         "PUT",
         KEY,
         { body: "hello" },
-        /^400 the body is "hello"; allowed: one JSON object, or text with Content-Type: text\/plain$/,
+        /^400 the body is not JSON: .* found "hello"; to store text, send Content-Type: text\/plain$/,
       ],
       ["PUT", KEY, { body: Uint8Array.of(0xff) }, /^400 the body is not UTF-8; send bytes with \?as=binary$/],
       ["PUT", "/items/a", { body: Uint8Array.of(0xff) }, /^400 the body is not UTF-8$/],

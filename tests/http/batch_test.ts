@@ -43,7 +43,7 @@ Deno.test("A batch answers each request in order, as the request alone would be 
     "unknown_keyspace",
   ]);
   assertEquals([json[0].created, json[2].id, json[3].level, json[5].keyspace], [true, 7, "ONE", "main"]);
-  assertMatch(json[7].error.message, /^the request has the unknown field "levle"; known here: id, op, /);
+  assertMatch(json[7].error.message, /^the put has the unknown field "levle"; known here: key, value, /);
   assertMatch(json[8].error.message, /^"op" is "scan"; allowed: get, put, delete$/);
   const single = await http.ask("GET", "/v1/keyspaces/main/keys/7");
   const [batched] = (await http.ask("POST", "/v1/batch", { body: [{ op: "get", key: 7 }] })).json;
@@ -95,7 +95,8 @@ Deno.test("A malformed batch is rejected as a whole", async () => {
     [[], /^"requests" is an array of length 0; allowed: an array of 1 to 1024 requests/],
     [Array(1025).fill(get), /^"requests" is an array of length 1025; allowed: an array of 1 to 1024/],
     [[get, 7], /^the batch contains 7; allowed: objects such as \{"op":"get","key":"a"\}$/],
-    ["[{", /^the body is "\[\{"; allowed: a JSON array or object$/],
+    ["[{", /^the body is not JSON: line 1, column 3: /],
+    ["7", /^the body is "7"; allowed: a JSON array or object$/],
     [{ requests: [get], as: "binary" }, /^"as" is "binary"; allowed: text, json$/],
     [{ request: [get] }, /unknown field "request"/],
     [{ session: "x\r\nX-Injected: 1", requests: [get] }, /^"session" is "x\\r\\nX-Injected: 1"; allowed: /],

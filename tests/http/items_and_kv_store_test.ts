@@ -55,9 +55,9 @@ Deno.test("An item that is nested too deeply is rejected without a stack overflo
   for (const value of [`[[${nested(255)}]]`, nested(300_000)]) {
     const { status, json } = await put(value);
     assertEquals([status, json.error.code], [400, "malformed_request"]);
-    assertEquals(
+    assertMatch(
       json.error.message,
-      '"value" is nested deeper than 256 levels; use fewer levels, or send it as text',
+      /^the body, line 1, column \d+: nested deeper than 256 levels; use fewer levels, or send it as text$/,
     );
   }
   // A value that was written through another path is returned unchanged, however deep it is.

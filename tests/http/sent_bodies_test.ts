@@ -74,7 +74,7 @@ Deno.test("The numbers of an item keep all their digits", async () => {
   const { status, json } = await http.ask("PUT", "/items/n", { body: deep, headers: JSON_TYPE });
   assertEquals([status, json.error.message], [
     400,
-    '"level" is nested deeper than 256 levels; use fewer levels, or send it as text',
+    "the body, line 1, column 295: nested deeper than 256 levels; use fewer levels, or send it as text",
   ]);
 });
 

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { ok, type Result } from "../../src/base/failure.ts";
 import { watchRoutes } from "../../src/http/routes/watch.ts";
-import type { HttpResponse } from "../../src/http/server/exchange.ts";
+import { errorResponse, type HttpResponse } from "../../src/http/server/exchange.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
@@ -29,6 +29,7 @@ Deno.test("The event stream begins with the current values or after a cursor, an
   const path = "/v1/keyspaces/items/watch";
   const state = await http.answer("GET", `${path}?prefix=user:&after=0`);
   assertEquals([state.status, state.type], [200, "text/event-stream"]);
+  assertEquals(state.headers, { "X-Accel-Buffering": "no" }, "nginx must pass the events on at once");
   const [retry, begin, reset] = await eventsOf(state, 3);
   assertEquals([retry, begin], [
     "retry: 1000\n\n",
@@ -114,6 +115,52 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
   clients[0]![Symbol.dispose]();
   clients[2]![Symbol.dispose]();
   await stopped;
+});
+
+const EVENT_SOURCE = "GET /v1/keyspaces/a/watch HTTP/1.1\r\nHost: a\r\nAccept: text/event-stream\r\n" +
+  "Last-Event-ID: 7.a\r\n\r\n";
+
+Deno.test("An EventSource gets a failure that may pass as an event, and any other failure as a status", async () => {
+  let code: Failure["code"] = "unavailable";
+  const answer = (): Promise<HttpResponse> => Promise.resolve(errorResponse({ code, message: "no" }));
+  await using echo = await EchoServer.start({ answer });
+  using client = await echo.open();
+  for (code of ["unavailable", "no_leader", "overloaded", "timeout", "memory_full"] as const) {
+    await client.send(EVENT_SOURCE);
+    const { status, body } = await client.answer();
+    assertEquals(status, 200, code);
+    assertMatch(
+      body,
+      new RegExp(`^retry: 1000\nid: 7.a\nevent: end\ndata: {"error":{"code":"${code}".*\n\n$`),
+    );
+  }
+  const others = [
+    ["unknown_keyspace", EVENT_SOURCE, 404],
+    ["unavailable", EVENT_SOURCE.replace("text/event-stream", "*/*"), 503],
+    ["unavailable", EVENT_SOURCE.replace("watch", "keys/watch"), 503],
+  ] as const;
+  for (const [given, request, status] of others) {
+    code = given;
+    await client.send(request);
+    assertEquals((await client.answer()).status, status, request);
+  }
+});
+
+Deno.test("An EventSource is told to try again if the server has too many streams or connections", async () => {
+  await using echo = await streaming(untilAborted, { connectionsMax: 2 });
+  // The clock stands still, so that the server waits for the request however slow this machine is.
+  const { now } = performance;
+  const nowMs = performance.now();
+  performance.now = () => nowMs;
+  using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
+  using clients = new DisposableStack();
+  for (const expected of ["", "too many event streams", "limit of 2 HTTP connections"]) {
+    const client = clients.use(await echo.open());
+    await client.send(EVENT_SOURCE);
+    const { status, body } = await client.answer();
+    assertEquals(status, 200, expected);
+    assertStringIncludes(body, expected);
+  }
 });
 
 Deno.test("A stream waits for its reader, and ends with a reason if the client does not read", async () => {

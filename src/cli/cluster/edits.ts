@@ -1,5 +1,6 @@
 /** Pure functions that edit a parsed cluster file. The caller validates the result. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterTable } from "../../config/agreed.ts";
 import { settingNames } from "../../config/cluster.ts";
 import { nearestOf } from "../text/arguments.ts";
@@ -54,7 +55,7 @@ export function withoutKeyspace(content: ClusterTable, name: string): Result<Clu
 
 /** Changes a setting, or an option of a keyspace if the name has the form `main.default_level`. */
 export function withSetting(content: ClusterTable, name: string, text: string): Result<ClusterTable, string> {
-  const value = valueOf(text);
+  const value = valueOf(name, text);
   if (name.includes(".")) {
     const [keyspace = "", option = "", ...rest] = name.split(".");
     if (keyspace === "" || option === "" || rest.length > 0) {
@@ -77,8 +78,13 @@ export function withSetting(content: ClusterTable, name: string, text: string): 
   return ok({ ...content, settings: { ...tableIn(content, "settings"), [name]: value } });
 }
 
-/** Converts text from the command line to a value for the cluster file: an integer, a boolean or a string. */
-export function valueOf(text: string): unknown {
+/**
+ * Converts text from the command line to a value for the cluster file: an integer, a boolean or a string. A
+ * setting in milliseconds also takes a duration such as `2s`.
+ */
+export function valueOf(name: string, text: string): unknown {
+  const spanMs = name.endsWith("_ms") ? parseSpan(text) : undefined;
+  if (spanMs !== undefined) return spanMs;
   if (/^-?\d+$/.test(text)) return Number(text);
   return text === "true" || text === "false" ? text === "true" : text;
 }

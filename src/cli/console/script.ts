@@ -1,13 +1,10 @@
 /** Runs the commands on stdin in order. Without `--keep-going`, stops at the first failure. @module */
-import { VALUE_BYTES_CEILING } from "../../protocol/limits.ts";
 import { UsageError } from "../text/arguments.ts";
 import { Output, printable } from "../text/output.ts";
 import { cut } from "../text/table.ts";
+import { commandsOf, LINE_LENGTH_MAX, splitLines } from "./commands.ts";
 import type { Session } from "./session.ts";
-import { CommandReader, endsTooEarly, isBlankLine } from "./words.ts";
-
-/** Maximum length of a line or command: enough for a key and the largest value with some escapes. */
-const LINE_LENGTH_MAX = 2 * VALUE_BYTES_CEILING + 4096;
+import { endsTooEarly, isBlankLine } from "./words.ts";
 
 /** Maximum length of a failed line in the error message. A longer line is truncated. */
 const SHOWN_LENGTH_MAX = 60;
@@ -45,68 +42,33 @@ export async function runScript(
   return exitCode;
 }
 
-/** One command of a script, and the number of its first line. */
-interface ScriptCommand {
-  readonly text: string;
-  readonly line: number;
-}
-
-/** Joins lines into commands. A quoted value may span several lines. */
-async function* commandsOf(
-  lines: AsyncIterable<string> | Iterable<string>,
-  first = 1,
-): AsyncGenerator<ScriptCommand> {
-  const reader = new CommandReader();
-  let begin = first;
-  let next = first;
-  let length = 0;
-  for await (const line of lines) {
-    next++;
-    length += line.length;
-    if (length > LINE_LENGTH_MAX) {
-      throw new UsageError(
-        reader.openQuote === undefined
-          ? `line ${begin} has more than ${LINE_LENGTH_MAX} characters; put long values into files, with --file`
-          : `line ${begin}: the quote ${reader.openQuote} is not closed within ${LINE_LENGTH_MAX} characters`,
-      );
-    }
-    const text = reader.add(line);
-    if (text === undefined) continue;
-    yield { text, line: begin };
-    begin = next;
-    length = 0;
-  }
-  const [opening, ...rest] = reader.lines;
-  if (opening === undefined) return;
-  // The script ended inside a quote, so the first line of the command fails. If the script continues after
-  // that failure, the remaining lines are read as separate commands.
-  yield { text: opening, line: begin };
-  yield* commandsOf(rest, begin + 1);
-}
-
 /**
- * Decodes a stream into lines. Throws `UsageError` if the stream is not text, or if an unfinished line
+ * Decodes a stream into lines, like `splitLines`. Throws `UsageError` if the stream is not text, or if an unfinished line
  * exceeds `LINE_LENGTH_MAX` at the end of a chunk.
  */
 export async function* linesOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let decoder: ScriptDecoder | undefined;
   let rest = "";
+  // A CR at the end of a chunk waits for the next chunk, which may begin with LF.
+  let cr = "";
   for await (const chunk of stream) {
     decoder ??= new ScriptDecoder(chunk);
-    const [first, ...others] = decoder.decode(chunk).split("\n");
+    const text = cr + decoder.decode(chunk);
+    cr = text.endsWith("\r") ? "\r" : "";
     // Split only the chunk, not `rest + chunk`. Why: a long line arrives in many chunks, and each split would
     // scan the whole line.
+    const [first, ...others] = splitLines(text.slice(0, text.length - cr.length));
     rest += first;
     for (const next of others) {
-      yield rest.replace(/\r$/, "");
+      yield rest;
       rest = next;
     }
     if (rest.length > LINE_LENGTH_MAX) {
       throw new UsageError(`a line of the script is longer than ${LINE_LENGTH_MAX} characters`);
     }
   }
-  rest += decoder?.end() ?? "";
-  if (rest !== "") yield rest.replace(/\r$/, "");
+  rest += cr + (decoder?.end() ?? "");
+  if (rest !== "") yield rest;
 }
 
 /** Decodes chunks of text. A byte-order mark selects the encoding; invalid bytes are an error. */

@@ -1,5 +1,4 @@
 /** A client session, which sends the commands from the console or a script to one coordinator. @module */
-import { invisibleName } from "../../base/typed_text.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
@@ -10,7 +9,6 @@ import { type Arguments, type Flags, parseArguments, parseTimeoutMs, UsageError 
 import { reportUsage } from "../text/exit_codes.ts";
 import { type Output, type Paint, printable } from "../text/output.ts";
 import { EXIT_STOPPED } from "../text/stop_signal.ts";
-import { cut } from "../text/table.ts";
 import type { Verb } from "../text/verb.ts";
 import {
   findVerb,
@@ -20,6 +18,7 @@ import {
   takesValue,
   VERBS,
 } from "../verb_table.ts";
+import { COMMENT_ADVICE, refuseDoubtfulBlank } from "./commands.ts";
 import { knownCluster, type SessionState } from "./session_state.ts";
 import { findSessionVerb, HELP, lineVerbOf, refuseShellVerb } from "./session_verbs.ts";
 import { isBlankLine, WordReader } from "./words.ts";
@@ -67,11 +66,6 @@ export interface SessionOptions {
   history(): readonly string[];
 }
 
-/** Maximum width of a value in an error message. A longer value is truncated. */
-const VALUE_WIDTH_MAX = 40;
-
-const COMMENT_ADVICE = "a comment needs a line of its own; put a value with spaces and # in quotes";
-
 /** A session with a cluster. */
 export class Session {
   readonly caller: Caller;
@@ -109,8 +103,8 @@ export class Session {
       isRead = true;
       // Reject shell-only verbs before parsing the flags. Why: the console does not know all of their flags.
       refuseShellVerb(words[0] ?? "");
-      const given = parseArguments(words, { ...LINE_FLAGS, ...flagsOf(VERBS) });
-      refuseDoubtfulBlank(given.words, reader.blanksBeside);
+      const given = parseArguments(words, { ...LINE_FLAGS, ...flagsOf(VERBS) }, { overridable: LINE_FLAGS });
+      if (reader.blanksBeside.size > 0) refuseDoubtfulBlank(valuesIn(given.words), reader);
       if (reader.warning !== undefined) {
         output.note(`${output.paintErr.yellow("warning")}: ${printable(reader.warning)}`);
       }
@@ -290,18 +284,7 @@ function interrupted(verb: Verb, output: Output): number {
   return EXIT_STOPPED;
 }
 
-/**
- * Throws `UsageError` if a value is next to unusual whitespace, such as a no-break space, which may be meant
- * as part of the value.
- */
-function refuseDoubtfulBlank(words: readonly string[], blanksBeside: ReadonlyMap<string, string>): void {
-  const [name = "", , ...values] = words;
-  if (blanksBeside.size === 0 || !takesValue(findVerb(name))) return;
-  // The last word may be a level.
-  const value = values.find((word, index) => blanksBeside.has(word) && (index === 0 || !parseLevel(word)));
-  if (value === undefined) return;
-  throw new UsageError(
-    `there is ${invisibleName(blanksBeside.get(value)!)} next to "${cut(value, VALUE_WIDTH_MAX)}"; ` +
-      "replace it with a space, or put the value in quotes, with or without this character",
-  );
+/** The words of a command that are values. The last word may be a level instead. */
+function valuesIn([name = "", _key, ...values]: readonly string[]): readonly string[] {
+  return takesValue(findVerb(name)) ? values.filter((word, index) => index === 0 || !parseLevel(word)) : [];
 }

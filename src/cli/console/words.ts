@@ -324,13 +324,16 @@ export class CommandReader {
     return this.#lines.length === 0 ? undefined : this.#reader.openQuote;
   }
 
-  /** Adds a line. Returns the completed command, or undefined if quoted text continues on the next line. */
+  /**
+   * Adds a line, which may end with a CR instead of an LF that was removed. Returns the completed command, or
+   * undefined if quoted text continues on the next line.
+   */
   add(line: string): string | undefined {
     if (this.#lines.length === 0 && isBlankLine(line)) return line;
-    this.#reader.add(this.#lines.length === 0 ? line : `\n${line}`);
+    this.#reader.add(lineEndAfter(this.#lines.at(-1)) + line);
     this.#lines.push(line);
     if (this.#reader.openQuote !== undefined) return undefined;
-    const command = this.#lines.join("\n");
+    const command = this.#lines.map((each, at) => lineEndAfter(this.#lines[at - 1]) + each).join("");
     this.clear();
     return command;
   }
@@ -340,6 +343,10 @@ export class CommandReader {
     this.#reader = new WordReader();
     this.#lines = [];
   }
+}
+
+function lineEndAfter(line: string | undefined): string {
+  return line === undefined || line.endsWith("\r") ? "" : "\n";
 }
 
 /**

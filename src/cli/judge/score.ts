@@ -4,6 +4,7 @@
  * @module
  */
 import { basename, dirname, join } from "@std/path";
+import { jsonProblemText, parseJsonInput } from "../../base/json_input.ts";
 import { scoreScenario } from "../../sim/scenario/score.ts";
 import { readTextFile } from "../cluster/text_file.ts";
 import { type Arguments, type Flags, UsageError } from "../text/arguments.ts";
@@ -88,9 +89,12 @@ async function readSaved(path: string): Promise<SavedScores> {
     if (cause instanceof Deno.errors.NotFound) return "{}";
     throw cause;
   });
-  const saved = parseSavedScores(await orUsageError(`${path} cannot be read`, read));
+  const text = await orUsageError(`${path} cannot be read`, read);
+  const saved = parseSavedScores(text);
   if (saved !== undefined) return saved;
-  throw new UsageError(`${path} has no valid scores; delete it, and write a new one with --save`);
+  const json = parseJsonInput(text);
+  const place = json.ok ? "" : ` (${jsonProblemText(json.failure)})`;
+  throw new UsageError(`${path} has no valid scores${place}; delete it, and write a new one with --save`);
 }
 
 async function write(path: string, text: string): Promise<void> {

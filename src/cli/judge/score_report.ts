@@ -1,4 +1,5 @@
 /** Formats scores as a table, JSON or JUnit XML, and compares them with saved scores. @module */
+import { parseJsonInput } from "../../base/json_input.ts";
 import { escapeText } from "../../checker/timeline/markup.ts";
 import { messageCount, type Score } from "../../sim/scenario/score.ts";
 import { CAUSES } from "../../sim/scenario/score_meter.ts";
@@ -130,12 +131,8 @@ export function worsenedSince(before: Omit<Score, "problems">, now: Omit<Score, 
 
 /** Parses saved scores; undefined if the text is invalid. */
 export function parseSavedScores(text: string): SavedScores | undefined {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const json = parseJsonInput(text);
+  const parsed = json.ok ? json.value : undefined;
   if (typeof parsed !== "object" || parsed === null) return undefined;
   const saved = parsed as SavedScores;
   const isValid = Object.values(saved).every((score) =>

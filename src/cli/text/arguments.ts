@@ -33,12 +33,18 @@ export interface Arguments {
 }
 
 /**
- * Parses a command line. Throws `UsageError`, for example for an unknown flag or a missing value.
+ * Parses a command line. Throws `UsageError`, for example for an unknown flag or a missing value. Of the
+ * `overridable` flags the last value counts, so that an alias can set a default. For any other flag two
+ * different values are an error.
  *
  * Uses `node:util`. Why: its tokens distinguish a negative number from a flag, and @std/cli may take the word
  * after an unknown flag as the value of that flag.
  */
-export function parseArguments(args: readonly string[], known: Flags): Arguments {
+export function parseArguments(
+  args: readonly string[],
+  known: Flags,
+  { overridable = known }: { readonly overridable?: Flags } = {},
+): Arguments {
   const { tokens } = parseArgs({
     args: [...args],
     strict: false,
@@ -78,7 +84,11 @@ export function parseArguments(args: readonly string[], known: Flags): Arguments
           `${token.rawName}=${token.value} if that is the value`,
       );
     }
-    flags.set(token.name, normalizeValue(flag.value, token.value ?? "", token.rawName));
+    const value = normalizeValue(flag.value, token.value ?? "", token.rawName);
+    if ((flags.get(token.name) ?? value) !== value && !Object.hasOwn(overridable, token.name)) {
+      throw new UsageError(`${token.rawName} is given twice; keep one`);
+    }
+    flags.set(token.name, value);
   }
   return { words, flags };
 }

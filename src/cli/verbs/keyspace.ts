@@ -23,10 +23,13 @@ EXAMPLES
     const [word, name, ...given] = words;
     const command = parseCommand("keyspace", word, ["create", "drop"]);
     if (name === undefined || command === "drop" && given.length > 0) throw wordCountError(this, words);
-    const options = given.map((word): [string, unknown] => {
+    const options = given.map((word, at): [string, unknown] => {
       const [, option, value] = /^([a-z_]+)=(.+)$/.exec(word) ?? [];
       if (option === undefined) throw new UsageError(`${word}: write OPTION=VALUE, such as replication=3`);
-      return [option, valueOf(value!)];
+      if (given.slice(0, at).some((earlier) => earlier !== word && earlier.startsWith(`${option}=`))) {
+        throw new UsageError(`${option} is given twice; keep one`);
+      }
+      return [option, valueOf(option, value!)];
     });
     const agreed = { ...changeOptions(flags), ...(command === "create" && { isAgreed: true }) };
     return (call) =>

@@ -19,6 +19,7 @@ keyspace. A value that would break a guarantee is refused with the reason.
 EXAMPLES
   quartet client setting
   quartet client setting failure_timeout_ms 2000
+  quartet client setting anti_entropy_interval_ms 10s
   quartet client setting main.default_level TWO`,
   flags: { "dry-run": CHANGE_FLAGS["dry-run"]! },
   parse({ words, flags }): Action {

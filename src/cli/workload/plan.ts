@@ -1,4 +1,5 @@
 /** Parses the flags of `workload`. @module */
+import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount } from "../../protocol/level.ts";
@@ -31,7 +32,7 @@ export interface WorkloadPlan {
 /** Flags of `workload`. */
 export const WORKLOAD_FLAGS: Flags = {
   history: { value: "FILE", help: "write the history to this file, overwriting it" },
-  seconds: { value: "SECONDS", help: "duration of the workload; default 60" },
+  seconds: { value: "SECONDS", help: "duration of the workload, in seconds or such as 1h30m; default 60" },
   clients: { value: "N", help: "number of clients, each with one request at a time; default 8" },
   mix: { value: "SHARE", help: "share of gets, from 0 to 1; default 0.5; a tenth of the rest are deletes" },
   keys: { value: "N", help: "number of keys; default 16" },
@@ -118,7 +119,8 @@ function integerOf(flags: Arguments["flags"], flag: string, range: Range): numbe
 function numberOf(flags: Arguments["flags"], flag: string, { fallback, min, max }: Range): number {
   const text = flags.get(flag);
   if (text === undefined) return fallback;
-  const number = /^\d+(\.\d+)?$/.test(text) ? Number(text) : NaN;
+  const spanMs = flag === "seconds" ? parseSpan(text) : undefined;
+  const number = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (spanMs ?? NaN) / 1000;
   if (number >= min && number <= max) return number;
   throw new UsageError(`--${flag} ${text}: not a number from ${min} to ${max}`);
 }

@@ -4,6 +4,7 @@ export {
   type BatchResult,
   type Entry,
   type KvClient,
+  type Operation,
   type PutOptions,
   type Reading,
   type ReadOptions,
@@ -18,4 +19,4 @@ export { QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";
 export type { Change, OperationResult, Receipt } from "../../protocol/reply.ts";
-export type { Condition, Operation } from "../../protocol/request.ts";
+export type { Condition } from "../../protocol/request.ts";

@@ -14,7 +14,7 @@ import { type Level, LEVELS } from "../../protocol/level.ts";
 import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Operation, TransactionRequest } from "../../protocol/request.ts";
-import { isTtl } from "../../transport/codec/transaction.ts";
+import { isTtl } from "../../transport/codec/ttl.ts";
 import { afterTurns } from "../turns.ts";
 import { type Calls, isTemporary, type Limits, remainingOf } from "./calls.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";

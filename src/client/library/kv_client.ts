@@ -9,10 +9,16 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Change, OperationResult, PageEntry, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
-import type { Condition, Expectation, KeyRequest, Operation, WireKey } from "../../protocol/request.ts";
+import type {
+  Condition,
+  Expectation,
+  KeyRequest,
+  Operation as WireOperation,
+  WireKey,
+} from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
-import { isTtl } from "../../transport/codec/transaction.ts";
+import { unknownField, wrongField } from "../../transport/codec/fields.ts";
+import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { changeExpiry } from "../expire.ts";
 import { type CallOptions, type Calls, remainingOf } from "./calls.ts";
 import type { JoinedCalls } from "./joined_calls.ts";
@@ -38,7 +44,12 @@ export interface WriteOptions extends ReadOptions {
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time in milliseconds. */
   readonly ttl_ms?: number;
+  /** The same time as a duration, such as "60s" or "1h30m". */
+  readonly ttl?: string;
 }
+
+/** An operation of a transaction or a batch. */
+export type Operation = WireOperation | Extract<WireOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
 
 /** Options that select the keys of a scan. */
 export interface ScanOptions extends ReadOptions {
@@ -148,7 +159,8 @@ export class KvClient implements AsyncDisposable {
 
   /** Writes a value. */
   async put(key: WireKey, value: string, options: PutOptions = {}): Promise<Receipt> {
-    const { ttl_ms, context, level } = options;
+    const { context, level } = options;
+    const ttl_ms = ttlMsOf(options);
     const { keyspace } = this.#defaults;
     const session = this.#session?.token;
     // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
@@ -164,13 +176,18 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Makes a key expire `ttl_ms` from now, or never if `ttl_ms` is null. Resolves to undefined if the key does
-   * not exist. In an eventual keyspace, the call writes the value again and may undo a write that its get
-   * has not seen.
+   * Makes a key expire after `ttl`, in milliseconds or as a duration such as "1h30m", or never if `ttl` is null.
+   * Resolves to undefined if the key does not exist. In an eventual keyspace, the call writes the value again
+   * and may undo a write that its get has not seen.
    */
-  async expire(key: WireKey, ttl_ms: number | null, options: ReadOptions = {}): Promise<Receipt | undefined> {
+  async expire(
+    key: WireKey,
+    ttl: number | string | null,
+    options: ReadOptions = {},
+  ): Promise<Receipt | undefined> {
     const { calls, joined } = this.#parts;
     const { keyspace, level } = this.#defaults;
+    const ttl_ms = typeof ttl === "string" ? ttlMsOf({ ttl }) : ttl;
     if (ttl_ms !== null && !isTtl(ttl_ms)) {
       throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
     }
@@ -201,7 +218,7 @@ export class KvClient implements AsyncDisposable {
     const common = { key, expect, ...this.#where(options) };
     const request: WriteRequest = value === null
       ? { op: "delete", ...common }
-      : { op: "put", value, ttl_ms: options.ttl_ms, ...common };
+      : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
     const result = await this.#write(request, options);
     if (!result.ok && result.failure.code === "conflict") return undefined;
     return receiptOf(valueOf(result));
@@ -221,8 +238,11 @@ export class KvClient implements AsyncDisposable {
    * one atomic step. Needs a strong keyspace.
    */
   async transaction(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
+    // In a program without type checks, a misspelt `if` would make the writes unconditional.
+    const unknown = unknownField(transaction, ["if", "then", "else"], "the transaction");
+    if (unknown !== undefined) throw new QuartetError(unknown);
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
-    const lists = { if: conditions, then, else: otherwise };
+    const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
     const request = { op: "txn", ...lists, ...this.#where(options) } as const;
     const { succeeded, results } = expected("transacted", valueOf(await this.#write(request, options)));
     return { succeeded, results };
@@ -242,8 +262,8 @@ export class KvClient implements AsyncDisposable {
             return entry === undefined ? { key } : { key, value: entry.value, version: entry.version };
           }
           case "put": {
-            const { ttl_ms, value } = operation;
-            const { version, created } = await this.put(key, value, { ttl_ms, ...options });
+            const ttl_ms = ttlMsOf(operation);
+            const { version, created } = await this.put(key, operation.value, { ttl_ms, ...options });
             return { key, version, ...(created && { created }) };
           }
           case "delete":
@@ -406,6 +426,24 @@ export class KvClient implements AsyncDisposable {
       last = page.last;
     }
   }
+}
+
+/** The time to live in milliseconds. `ttl` is converted here, because older replicas would ignore it. */
+function ttlMsOf(options: Pick<PutOptions, "ttl" | "ttl_ms">): number | undefined {
+  if (options.ttl === undefined) return options.ttl_ms;
+  const ttl = parseTtl(options);
+  if (ttl.ok) return ttl.value;
+  throw new QuartetError(ttl.failure);
+}
+
+/** Replaces each `ttl` with `ttl_ms`. Leaves invalid input unchanged, so that the replica reports it. */
+function withTtlMs(operations: readonly Operation[]): readonly WireOperation[] {
+  if (!Array.isArray(operations)) return operations;
+  return operations.map((operation) => {
+    if (operation?.ttl === undefined) return operation;
+    const { ttl: _, ...put } = operation;
+    return { ...put, ttl_ms: ttlMsOf(operation) };
+  });
 }
 
 /** Returns the reply, or throws `QuartetError` if the request failed. */

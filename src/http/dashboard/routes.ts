@@ -5,6 +5,7 @@
  */
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parametersOf } from "../pages/openapi_fields.ts";
 import {
   jsonBody,
@@ -14,7 +15,7 @@ import {
   responsesWith,
   textResponse,
 } from "../pages/openapi_responses.ts";
-import { parseAsWire, replyResponse } from "../routes/key_request.ts";
+import { replyResponse } from "../routes/key_request.ts";
 import type { Backend, Route } from "../routes/route.ts";
 import { errorBody, errorResponse, type HttpResponse, jsonResponse, malformed } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
@@ -91,7 +92,11 @@ export function dashboardRoutes(backend: Backend): Route[] {
       answer: async (request, { replica = "" }) => {
         const fields = readFields(request, FAULT_RULES);
         if (!fields.ok) return fields.failure;
-        const parsed = parseAsWire({ op: "fault", action: "set", ...Object.fromEntries(fields.value) });
+        const parsed = parseStrictRequest({
+          op: "fault",
+          action: "set",
+          ...Object.fromEntries(fields.value),
+        });
         if (!parsed.ok) return errorResponse(parsed.failure);
         return await answerFault(backend, replica, parsed.value as FaultRequest);
       },

@@ -1,6 +1,7 @@
 /** The fields that requests may have, for the routes and for the OpenAPI document. @module */
+import { SPAN_PATTERN } from "../../base/span_text.ts";
 import { LEVELS } from "../../protocol/level.ts";
-import { PAGE_COUNT_MAX, TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
+import { PAGE_COUNT_MAX, TOKEN_CHARS_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Field } from "../server/fields.ts";
 
 /** A part of the OpenAPI document. */
@@ -26,11 +27,14 @@ export const LEVEL: DescribedField = {
 /** The identity of a write, which is sent in the body. */
 export const ONCE: DescribedField = {
   name: "once",
-  schema: {
-    type: "object",
-    description: 'in strong keyspaces: `{"client", "sequence", "acked_below"}` identifies a write of a ' +
-      "registered client, so that retries are safe",
-  },
+  schema: object({
+    client: { type: "string" },
+    sequence: { type: "integer", minimum: 0 },
+    acked_below: { type: "integer", minimum: 0 },
+  }, {
+    additionalProperties: false,
+    description: "in strong keyspaces: identifies a write of a registered client, so that retries are safe",
+  }),
 };
 
 /** The causal context of a write. */
@@ -60,9 +64,15 @@ export const TRACE: DescribedField = {
 /** The time after which a value expires. */
 export const TTL: DescribedField = {
   name: "ttl",
-  description:
-    "the value expires after this time, such as `500ms`, `60s`, `5m`, `2h` or `7d`; default: never",
-  schema: { type: "string", pattern: "^[0-9]+([.][0-9]+)?(ms|s|m|h|d)$" },
+  description: "the value expires after this time, such as `500ms`, `60s`, `1h30m` or `7d`; default: never",
+  schema: { type: "string", minLength: 1, pattern: SPAN_PATTERN },
+};
+
+/** The same time as a number. */
+export const TTL_MS: DescribedField = {
+  name: "ttl_ms",
+  description: "the same as `ttl`, in milliseconds",
+  schema: { type: "integer", minimum: 1, maximum: TTL_MS_MAX },
 };
 
 /** The format of the value in a request and its response. */

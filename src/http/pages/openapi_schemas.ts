@@ -1,7 +1,7 @@
 /** The schemas of the OpenAPI document: the JSON of requests and responses. @module */
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { BATCH_COUNT_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
+import { BATCH_COUNT_MAX } from "../../protocol/limits.ts";
 import type { OperationResult, Page, PageEntry, Receipt, Sibling } from "../../protocol/reply.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
@@ -16,6 +16,7 @@ import {
   SESSION,
   TRACE,
   TTL,
+  TTL_MS,
 } from "./openapi_fields.ts";
 import { schemaOf } from "./openapi_responses.ts";
 import { FAULTS, STATUS } from "./openapi_status.ts";
@@ -82,22 +83,30 @@ const VALUE = { description: "text, or any JSON with `as=json`" };
 
 const ID = { "id?": { oneOf: [text, { type: "integer" }], description: "the `id` of the request" } };
 
-const TTL_MS = {
-  type: "integer",
-  minimum: 1,
-  maximum: TTL_MS_MAX,
-  description: "the value of a put expires after this time",
+const CLOSED = { additionalProperties: false };
+
+const EXPIRY = {
+  "ttl?": { ...TTL.schema, description: TTL.description },
+  "ttl_ms?": { ...TTL_MS.schema, description: TTL_MS.description },
 };
 
+const opOf = (...names: readonly string[]): JsonObject => ({ type: "string", enum: names });
+
+// Each kind of operation has its own schema. Generated clients send every default of a schema, and a put must
+// not get the `by` of an increment.
 const OPERATIONS = {
   type: "array",
-  items: object({
-    op: { enum: ["put", "get", "delete", "increment"] },
-    key: KEY,
-    "value?": { ...text, description: "the value of a put" },
-    "ttl_ms?": TTL_MS,
-    "by?": { type: "integer", default: 1, description: "the number that an increment adds" },
-  }, { additionalProperties: false }),
+  items: {
+    oneOf: [
+      object({ op: opOf("put"), key: KEY, value: text, ...EXPIRY }, CLOSED),
+      object({ op: opOf("get", "delete"), key: KEY }, CLOSED),
+      object({
+        op: opOf("increment"),
+        key: KEY,
+        "by?": { type: "integer", description: "the number to add; default: 1" },
+      }, CLOSED),
+    ],
+  },
 };
 
 const KV_STALE = {
@@ -222,8 +231,8 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     ...RECEIPT,
   }),
   Item: object({ value: anything, "siblings?": SIBLINGS, ...RECEIPT }),
-  Put: bodySchema({ value: VALUE }, LEVEL, CONTEXT, SESSION, TRACE, TTL),
-  PutItem: bodySchema({ value: anything }, LEVEL, CONTEXT, SESSION, TRACE, TTL),
+  Put: bodySchema({ value: VALUE }, LEVEL, CONTEXT, SESSION, TRACE, TTL, TTL_MS),
+  PutItem: bodySchema({ value: anything }, LEVEL, CONTEXT, SESSION, TRACE, TTL, TTL_MS),
   Batch: {
     type: "array",
     minItems: 1,
@@ -233,19 +242,18 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
       key: { oneOf: [text, count] },
       "value?": { description: "the value of a put: text, or any JSON with `as=json`" },
       "keyspace?": text,
-      "ttl_ms?": TTL_MS,
+      ...EXPIRY,
       "level?": LEVEL.schema,
       "session?": SESSION.schema,
       "context?": CONTEXT.schema,
       "trace?": TRACE.schema,
-      "expect?": {
-        type: "object",
-        description:
-          'in strong keyspaces: write only if `{"value"}`, `{"version"}` or `{"absent":true}` holds',
-      },
+      "expect?": object({ "value?": text, "version?": count, "absent?": { const: true } }, {
+        ...CLOSED,
+        description: "in strong keyspaces: the condition of a write, with one of these fields",
+      }),
       "once?": ONCE.schema,
       "id?": { oneOf: [text, { type: "integer" }], description: "an id that is echoed in the response" },
-    }),
+    }, CLOSED),
   },
   BatchAnswers: {
     type: "array",
@@ -301,7 +309,18 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     },
   }),
   SetFault: object({
-    fault: { type: "object", description: 'such as `{"kind": "pause"}`; `/manual/faults` lists all kinds' },
+    fault: object({
+      kind: { type: "string", enum: ["cut", "delay", "drop", "pause", "skew"] },
+      "peers?": replicaIds,
+      "way?": { type: "string", enum: ["both", "to", "from"] },
+      "delay_ms?": count,
+      "percent?": { type: "number" },
+      "skew_ms?": { type: "integer" },
+    }, {
+      ...CLOSED,
+      description:
+        "`cut` needs `peers` and `way`, `delay` needs `delay_ms`, `drop` `percent`, and `skew` `skew_ms`",
+    }),
     "for_ms?": { ...count, description: "the duration of the fault in milliseconds; default: 60000" },
   }, { additionalProperties: false }),
   Faults: object({ replica: text, faults: FAULTS }),

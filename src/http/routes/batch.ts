@@ -1,11 +1,12 @@
 /** `/v1/batch`: many gets, puts and deletes in one request, with the fields of the wire protocol. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { BATCH_COUNT_MAX, HTTP_JSON_DEPTH_MAX, TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
+import { BATCH_COUNT_MAX, TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { joinSessions, parseSession } from "../../protocol/tokens.ts";
 import { type Fields, isFields, show, wrongField } from "../../transport/codec/fields.ts";
 import { isWireId } from "../../transport/codec/request.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { BATCH_AS, KEYSPACE, LEVEL, parametersOf, SESSION } from "../pages/openapi_fields.ts";
 import { jsonBody, responsesWith } from "../pages/openapi_responses.ts";
 import {
@@ -17,7 +18,8 @@ import {
 } from "../server/exchange.ts";
 import { type FieldRules, jsonTextOf, readFields, type RequestFields } from "../server/fields.ts";
 import { type BatchRoom, BatchRunner } from "./batch_runner.ts";
-import { parseAsWire, replyResponse } from "./key_request.ts";
+import { conditionProblem } from "./condition.ts";
+import { replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 import { exactJson, jsonProblem, jsonReply } from "./value_forms.ts";
 
@@ -25,22 +27,6 @@ const COMMON = [KEYSPACE, LEVEL, SESSION, BATCH_AS];
 const RULES: FieldRules = { fields: [...COMMON, { name: "requests" }], body: ["json"], list: "requests" };
 
 const OPS: readonly unknown[] = ["get", "put", "delete"];
-
-/** The fields of one request. */
-const KNOWN: readonly string[] = [
-  "id",
-  "op",
-  "keyspace",
-  "key",
-  "value",
-  "ttl_ms",
-  "level",
-  "session",
-  "context",
-  "trace",
-  "expect",
-  "once",
-];
 
 /** The route for batches. */
 export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): Route[] {
@@ -59,6 +45,8 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
       responses: responsesWith("BatchAnswers", [400, 413, 415]),
     },
     answer: async (request) => {
+      const problem = conditionProblem(request, 'is not allowed with a batch; give its writes an "expect"');
+      if (problem !== undefined) return problem;
       const fields = readFields(request, RULES);
       if (!fields.ok) return fields.failure;
       const requests = requestsIn(fields.value, request);
@@ -131,8 +119,7 @@ function withJsonValues(
   fields: RequestFields,
   request: HttpRequest,
 ): Result<readonly Fields[], HttpResponse> {
-  // Each value is nested two levels below the request list, so the depth limit is raised by 2.
-  const problem = jsonProblem(fields, HTTP_JSON_DEPTH_MAX + 2);
+  const problem = jsonProblem(fields);
   if (problem !== undefined) return fail(problem);
   const exact = exactJson(jsonTextOf(request)) as
     | readonly Fields[]
@@ -146,12 +133,9 @@ function withJsonValues(
   );
 }
 
-function parseEntry(given: Fields): ReturnType<typeof parseAsWire> {
+function parseEntry(given: Fields): ReturnType<typeof parseStrictRequest> {
   if (!OPS.includes(given.op)) return fail(wrongField("op", given.op, OPS.join(", ")));
-  const unknown = Object.keys(given).find((name) => !KNOWN.includes(name));
-  if (unknown === undefined) return parseAsWire(given);
-  const message = `the request has the unknown field ${show(unknown)}; known here: ${KNOWN.join(", ")}`;
-  return fail({ code: "malformed_request", message });
+  return parseStrictRequest(given);
 }
 
 function isSession(value: unknown): value is string {

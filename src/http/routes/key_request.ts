@@ -3,14 +3,10 @@
  * fields, so a field has the same meaning in both protocols.
  * @module
  */
-import { fail, ok, type Result } from "../../base/failure.ts";
-import { parseSpan } from "../../base/span_text.ts";
+import { ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Reply, Sibling } from "../../protocol/reply.ts";
-import type { Request } from "../../protocol/request.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
-import { parseRequests } from "../../transport/codec/request.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import {
   CONTEXT,
   type DescribedField,
@@ -20,6 +16,7 @@ import {
   SESSION,
   TRACE,
   TTL,
+  TTL_MS,
   WRITE_CONDITIONS,
 } from "../pages/openapi_fields.ts";
 import { conditionalReadResponses, WRITE_RESPONSES } from "../pages/openapi_responses.ts";
@@ -39,7 +36,7 @@ export const KEY_RULES: FieldRules = { fields: [LEVEL, CONTEXT, SESSION, TRACE],
 
 /** The fields of a put. Its body may also be the value itself. */
 export const PUT_RULES: FieldRules = {
-  fields: [{ name: "value" }, ...KEY_RULES.fields, TTL],
+  fields: [{ name: "value" }, ...KEY_RULES.fields, TTL, TTL_MS],
   body: ["json", "text"],
 };
 
@@ -84,7 +81,7 @@ export function routesOfKey({ path, noun, schema, put, form, answer }: {
         summary: `Write ${noun}`,
         ...put,
         ...write,
-        parameters: [...writeParameters, ...parametersOf(TTL), ...others],
+        parameters: [...writeParameters, ...parametersOf(TTL, TTL_MS), ...others],
       },
       answer: (request, parameters) => answer("put", request, parameters),
     },
@@ -97,14 +94,6 @@ export function routesOfKey({ path, noun, schema, put, form, answer }: {
   ];
 }
 
-/** Parses these fields as a wire protocol request. Returns a failure if the fields are invalid. */
-export function parseAsWire(fields: Readonly<Record<string, unknown>>): Result<Request, Failure> {
-  const parsed = parseRequests({ id: 0, ...fields }, "");
-  if (!parsed.ok) return parsed;
-  const [request] = parsed.value;
-  return request!.isRequest ? ok(request!.request) : fail(request!.failure);
-}
-
 /**
  * Converts the query strings "true" and "false" to booleans. Any other value is returned unchanged, for the
  * parser to validate.
@@ -113,13 +102,9 @@ export function booleanOf(value: unknown): unknown {
   return value === "true" ? true : value === "false" ? false : value;
 }
 
-/** Parses the field `ttl`, the time after which a value expires. */
-export function ttlOf(ttl: unknown): Result<{ readonly ttl_ms?: number }, HttpResponse> {
-  if (ttl === undefined) return ok({});
-  const ttlMs = typeof ttl === "string" ? parseSpan(ttl) : undefined;
-  if (ttlMs !== undefined && ttlMs >= 1 && ttlMs <= TTL_MS_MAX) return ok({ ttl_ms: ttlMs });
-  const allowed = `a time from 1ms to ${TTL_MS_MAX / 86_400_000}d, such as 60s, 5m or 7d`;
-  return fail(errorResponse(wrongField("ttl", ttl, allowed)));
+/** Converts an integer in a query to a number. Any other value is returned unchanged, as by `booleanOf`. */
+export function integerOf(value: unknown): unknown {
+  return typeof value === "string" && /^-?\d{1,16}$/.test(value) ? Number(value) : value;
 }
 
 /**
@@ -142,15 +127,12 @@ export async function answerKey(
   if (problem !== undefined) return problem;
   const condition: ReturnType<typeof readCondition> = op === "get" ? ok({}) : readCondition(request);
   if (!condition.ok) return condition.failure;
-  const trace = booleanOf(fields.get("trace"));
-  const ttl = ttlOf(fields.get("ttl"));
-  if (!ttl.ok) return ttl.failure;
-  const parsed = parseAsWire({
+  const parsed = parseStrictRequest({
     op,
     ...target,
     ...Object.fromEntries(fields),
-    trace,
-    ...ttl.value,
+    trace: booleanOf(fields.get("trace")),
+    ttl_ms: integerOf(fields.get("ttl_ms")),
     ...condition.value,
   });
   if (!parsed.ok) return errorResponse(parsed.failure);

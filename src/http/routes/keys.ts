@@ -5,20 +5,21 @@
 import { changeExpiry } from "../../client/expire.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
 import { wrongField } from "../../transport/codec/fields.ts";
-import { AS, LEVEL, parametersOf, SESSION, TTL } from "../pages/openapi_fields.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
+import { parseTtl } from "../../transport/codec/ttl.ts";
+import { AS, LEVEL, parametersOf, SESSION, TTL, TTL_MS } from "../pages/openapi_fields.ts";
 import { EXPIRE_RESPONSES, jsonBody } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, malformed } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { conditionProblem } from "./condition.ts";
 import {
   answerKey,
+  integerOf,
   KEY_RULES,
   type KeyOp,
-  parseAsWire,
   PUT_RULES,
   replyResponse,
   routesOfKey,
-  ttlOf,
 } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 import { binaryReply, encodeJsonValue, jsonReply } from "./value_forms.ts";
@@ -34,7 +35,7 @@ const BYTES = "application/octet-stream";
 
 const NEW_TTL = {
   ...TTL,
-  description: "the new time to live, such as `60s` or `7d`, or `never`; required",
+  description: "the new time to live, such as `60s` or `7d`, or `never`; required without `ttl_ms`",
   schema: { type: "string" },
 };
 
@@ -44,7 +45,7 @@ export function keyRoutes(backend: Backend): Route[] {
 }
 
 function expireRoute({ ask, config }: Backend): Route {
-  const fields = [NEW_TTL, LEVEL, SESSION];
+  const fields = [NEW_TTL, TTL_MS, LEVEL, SESSION];
   return {
     method: "POST",
     path: "/v1/keyspaces/{keyspace}/keys/{key}/expire",
@@ -60,16 +61,19 @@ function expireRoute({ ask, config }: Backend): Route {
       if (problem !== undefined) return problem;
       const read = readFields(request, { fields, body: ["json"] });
       if (!read.ok) return read.failure;
-      const { ttl: text, ...rest } = Object.fromEntries(read.value);
-      if (text === undefined) return malformed('"ttl" is missing; send ?ttl=60s, for example, or ?ttl=never');
-      const ttl = ttlOf(text === "never" ? undefined : text);
-      if (!ttl.ok) return ttl.failure;
-      const get = parseAsWire({ ...rest, op: "get", keyspace, key });
+      const { ttl: text, ttl_ms, ...rest } = Object.fromEntries(read.value);
+      if (text === undefined && ttl_ms === undefined) {
+        return malformed('"ttl" is missing; send ?ttl=60s, for example, or ?ttl=never');
+      }
+      const isNever = text === "never" && ttl_ms === undefined;
+      const ttl = parseTtl(isNever ? {} : { ttl: text, ttl_ms: integerOf(ttl_ms) });
+      if (!ttl.ok) return errorResponse(ttl.failure);
+      const get = parseStrictRequest({ ...rest, op: "get", keyspace, key });
       if (!get.ok) return errorResponse(get.failure);
       const { level, session } = get.value as KeyRequest;
       const mode = config.keyspaces.get(keyspace)?.mode;
       return replyResponse(
-        await changeExpiry(ask, { keyspace, mode, key, ttlMs: ttl.value.ttl_ms, level, session }),
+        await changeExpiry(ask, { keyspace, mode, key, ttlMs: ttl.value, level, session }),
       );
     },
   };

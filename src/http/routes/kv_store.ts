@@ -11,6 +11,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import { parseSession } from "../../protocol/tokens.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import {
   bodySchema,
   CAUSAL_PAYLOAD,
@@ -22,7 +23,6 @@ import { readResponses, responsesOf, responsesWith } from "../pages/openapi_resp
 import { type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { type FieldRules, readFields } from "../server/fields.ts";
 import { conditionProblem, needsStrong } from "./condition.ts";
-import { parseAsWire } from "./key_request.ts";
 import { CHANGE_REASONS, changeView, UPDATE_PATH } from "./members.ts";
 import type { Backend, Route } from "./route.ts";
 
@@ -66,7 +66,7 @@ export function kvStoreRoutes(backend: Backend): Route[] {
     if (!fields.ok) return fields.failure;
     const { val, session } = fields.value;
     const put = op === "put" ? { value: val } : {};
-    const parsed = parseAsWire({ op, keyspace, key, level, session, ...put });
+    const parsed = parseStrictRequest({ op, keyspace, key, level, session, ...put });
     if (!parsed.ok) return failureResponse(parsed.failure);
     const result = await ask(parsed.value);
     if (!result.ok) return failureResponse(result.failure);

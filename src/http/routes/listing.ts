@@ -2,11 +2,12 @@
 import { fail, type Result } from "../../base/failure.ts";
 import type { Request } from "../../protocol/request.ts";
 import { wrongField } from "../../transport/codec/fields.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { readFields, type RequestFields } from "../server/fields.ts";
-import { parseAsWire, replyResponse } from "./key_request.ts";
+import { booleanOf, integerOf, replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
 /** The route for the keys of a keyspace. */
@@ -36,15 +37,13 @@ export function listingRoutes({ ask }: Backend): Route[] {
 
 function scanRequest(keyspace: string, fields: RequestFields): Result<Request, HttpResponse> {
   const { values = false, limit, ...rest } = Object.fromEntries(fields);
-  const hasValues = values === "true" ? true : values === "false" ? false : values;
+  const hasValues = booleanOf(values);
   if (typeof hasValues !== "boolean") return fail(errorResponse(wrongField("values", values, "true, false")));
-  // Text that is not an integer stays text, and is rejected as in the wire protocol.
-  const isNumber = typeof limit === "string" && /^[0-9]{1,9}$/.test(limit);
-  const parsed = parseAsWire({
+  const parsed = parseStrictRequest({
     op: "scan",
     keyspace,
     ...rest,
-    limit: isNumber ? Number(limit) : limit,
+    limit: integerOf(limit),
     keys_only: !hasValues,
   });
   return parsed.ok ? parsed : fail(errorResponse(parsed.failure));

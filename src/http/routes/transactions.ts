@@ -3,12 +3,13 @@
  * protocol.
  * @module
  */
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { LEVEL, ONCE, parametersOf, SESSION, TRACE } from "../pages/openapi_fields.ts";
 import { jsonBody, transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { type Field, readFields } from "../server/fields.ts";
 import { conditionProblem } from "./condition.ts";
-import { booleanOf, parseAsWire, replyResponse } from "./key_request.ts";
+import { booleanOf, integerOf, replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
 const COMMON = [LEVEL, SESSION, TRACE] as const;
@@ -40,14 +41,7 @@ export function transactionRoutes({ ask }: Backend): Route[] {
     const read = readFields(request, { fields, body: ["json"] });
     if (!read.ok) return read.failure;
     const { by, trace, ...rest } = Object.fromEntries(read.value);
-    // A `by` that is not an integer is left as text, so the wire protocol parser rejects it.
-    const isNumber = typeof by === "string" && /^-?\d{1,16}$/.test(by);
-    const parsed = parseAsWire({
-      ...rest,
-      ...target,
-      by: isNumber ? Number(by) : by,
-      trace: booleanOf(trace),
-    });
+    const parsed = parseStrictRequest({ ...rest, ...target, by: integerOf(by), trace: booleanOf(trace) });
     if (!parsed.ok) return errorResponse(parsed.failure);
     const result = await ask(parsed.value);
     if (result.ok && result.value.kind === "registered") {

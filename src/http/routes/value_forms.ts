@@ -6,7 +6,6 @@
 import { bytesOfBase64 } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import { binaryFailure, type Failure } from "../../protocol/failure.ts";
-import { HTTP_JSON_DEPTH_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { parseJson } from "../../transport/codec/fields.ts";
 import { CONTEXT, SESSION } from "../pages/openapi_fields.ts";
@@ -58,29 +57,17 @@ export function exactJson(text: string): unknown {
   );
 }
 
-/** Returns an error if a field cannot be stored exactly as JSON, or is nested deeper than `depthMax`. */
-export function jsonProblem(
-  fields: RequestFields,
-  depthMax: number = HTTP_JSON_DEPTH_MAX,
-): HttpResponse | undefined {
-  for (const [name, field] of fields) {
-    const problem = problemOf(field, depthMax);
-    if (problem !== undefined) return malformed(`"${name}" ${problem}`);
-  }
-  return undefined;
+/** Returns an error if a field cannot be stored exactly as JSON. */
+export function jsonProblem(fields: RequestFields): HttpResponse | undefined {
+  const [name] = [...fields].find(([, field]) => hasInfinity(field)) ?? [];
+  if (name === undefined) return undefined;
+  return malformed(`"${name}" holds a number beyond ${Number.MAX_VALUE}; send it as text`);
 }
 
-/** The reason why a value cannot be stored exactly; undefined if there is no such reason. */
-function problemOf(value: unknown, depthMax: number): string | undefined {
-  let level = [value];
-  for (let depth = 0; depth <= depthMax; depth++) {
-    if (level.some((each) => typeof each === "number" && !Number.isFinite(each))) {
-      return `holds a number beyond ${Number.MAX_VALUE}; send it as text`;
-    }
-    level = level.flatMap((each) => typeof each === "object" && each !== null ? Object.values(each) : []);
-    if (level.length === 0) return undefined;
-  }
-  return `is nested deeper than ${depthMax} levels; use fewer levels, or send it as text`;
+/** Requires: `readFields` has limited the nesting of the value. */
+function hasInfinity(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return value === Infinity || value === -Infinity;
+  return (Array.isArray(value) ? value : Object.values(value)).some(hasInfinity);
 }
 
 /** A stored value as JSON. A value that is not JSON becomes a string. */

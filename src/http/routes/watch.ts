@@ -2,15 +2,14 @@
 import { type WatchBatch, watchKeys, type WatchOptions } from "../../client/watch.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
+import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parametersOf, WATCH_FIELDS } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses, textResponse } from "../pages/openapi_responses.ts";
-import { errorBody, errorResponse, type HttpResponse } from "../server/exchange.ts";
+import { endEvent, EVENT_STREAM, RETRY_LINE } from "../server/event_stream.ts";
+import { errorResponse, type HttpResponse } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
-import { parseAsWire, replyResponse } from "./key_request.ts";
+import { replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
-
-/** How long the browser waits before reconnecting after a stream ends. */
-const RETRY_MS = 1000;
 
 /**
  * The timeout of each watch request equals the age of its stream, clamped to these limits. Why: a watch keeps
@@ -43,7 +42,8 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       description:
         'The data of an event is `{"changes":[…],"next":…}`; with `"reset":true` the current values follow, ' +
         "because of `after=0` or because changes were missed. A `progress` event has no changes. An `end` event has the `error` that ended the stream. " +
-        "`Last-Event-ID` continues after an event, as browsers do by themselves.",
+        "`Last-Event-ID` continues after an event, as browsers do by themselves. " +
+        "With `Accept: text/event-stream`, a failure that may pass is an `end` event instead of a status from 503 to 507.",
       parameters: parametersOf(...WATCH_FIELDS),
       responses: {
         ...readResponses("Error", NO_KEYSPACE),
@@ -55,11 +55,11 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
       if (!fields.ok) return fields.failure;
       const given = Object.fromEntries(fields.value);
       const after = request.headers.get("last-event-id") ?? given.after;
-      const parsed = parseAsWire({ op: "watch", keyspace, ...given, after, wait_ms: 0 });
+      const parsed = parseStrictRequest({ op: "watch", keyspace, ...given, after, wait_ms: 0 });
       if (!parsed.ok) return errorResponse(parsed.failure);
       if (parsed.value.op !== "watch") return replyResponse(await ask(parsed.value));
-      // The first watch request is sent before the stream begins. Why: its failure must be reported as an
-      // HTTP error, not as an event.
+      // The first watch request is sent before the stream begins. An invalid request then gets an HTTP
+      // error, which stops an `EventSource` from repeating it.
       const { key, prefix } = parsed.value;
       const first = await ask(parsed.value);
       if (!first.ok && first.failure.code !== "compacted") return errorResponse(first.failure);
@@ -67,12 +67,11 @@ export function watchRoutes({ ask }: Pick<Backend, "ask">): Route[] {
         (first.ok && first.value.kind === "changes" ? first.value.changes.next : undefined);
       const options = { keyspace, key, prefix, after: begin };
       return {
-        status: 200,
-        type: "text/event-stream",
+        ...EVENT_STREAM,
         body: "",
         stream: {
           parts: (signal) => eventsOf(ask, { ...options, signal }),
-          last: (reason) => endEvent(ENDS[reason]),
+          last: (reason) => failureEvent(ENDS[reason]),
         },
       };
     },
@@ -90,7 +89,7 @@ async function* eventsOf(
   const end = new AbortController();
   options.signal.addEventListener("abort", () => end.abort(), { once: true });
   let failure: Failure | undefined;
-  yield `retry: ${RETRY_MS}\n\n`;
+  yield `${RETRY_LINE}\n`;
   // The cursor is sent at once. Why: a client that loses the connection before the first change must know
   // where to continue.
   if (options.after !== undefined) {
@@ -114,7 +113,7 @@ async function* eventsOf(
     if (!done) yield eventOf(value);
     else {
       const why = value ?? failure;
-      if (why !== undefined) yield endEvent(why);
+      if (why !== undefined) yield failureEvent(why);
       return;
     }
   }
@@ -131,6 +130,6 @@ function eventOf({ changes, next, isReset, isStale }: WatchBatch): string {
   return `${type}id: ${next}\ndata: ${JSON.stringify(data)}\n\n`;
 }
 
-function endEvent(failure: Failure): string {
-  return `event: end\ndata: ${JSON.stringify({ error: errorBody(failure) })}\n\n`;
+function failureEvent(failure: Failure): string {
+  return endEvent(errorResponse(failure).body);
 }

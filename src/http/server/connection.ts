@@ -12,6 +12,7 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import { HTTP_HEAD_BYTES_MAX } from "../../protocol/limits.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "../../transport/connection/answer_turns.ts";
 import { ChunkedBody } from "./chunked_body.ts";
+import { forEventSource } from "./event_stream.ts";
 import {
   errorResponse,
   type HttpRequest,
@@ -63,7 +64,7 @@ export interface ConnectionContext {
 }
 
 /** The parts of a request that determine how its response is encoded. */
-type ResponseTo = Pick<RequestHead, "method" | "isOld">;
+type ResponseTo = Pick<RequestHead, "method" | "isOld"> & Partial<Pick<RequestHead, "path" | "headers">>;
 
 /**
  * `waiting`: a request is not complete yet, or the replica is paused. `streaming`: a response is being
@@ -80,6 +81,8 @@ const TOO_MANY_STREAMS = errorResponse({
   message: "this replica has too many event streams; close some or use another replica",
 });
 const CONTINUE = encodeText("HTTP/1.1 100 Continue\r\n\r\n");
+/** A refused client that sends no request gets its response after this time. */
+const REFUSAL_WAIT_MS = 200;
 /** While more bytes than this are unsent, the next request or the next part of a stream is delayed. */
 const UNSENT_BYTES_MAX = 64 * 1024;
 /** Reading stops if more bytes than this are buffered during a response or a pause. */
@@ -119,6 +122,8 @@ export class HttpConnection {
   #lastPart: HttpStream["last"] = () => "";
   /** Time at which the `end` event was queued for a client that stopped reading. */
   #toldMs = -Infinity;
+  /** The response to the first request, if the server has no room for this connection. */
+  #refusal: HttpResponse | undefined;
 
   constructor(socket: Socket, context: ConnectionContext) {
     this.#socket = socket;
@@ -160,10 +165,17 @@ export class HttpConnection {
     return isIdle ? this.#sinceMs : undefined;
   }
 
-  /** Sends a response without waiting for a request, and ends the connection. */
+  /**
+   * Answers the first request with `response`, and ends the connection. The head is awaited for a moment,
+   * because an `EventSource` needs the response in another form.
+   */
   refuse(response: HttpResponse): void {
-    this.#isLast = true;
-    this.#send(response, undefined);
+    this.#refusal = response;
+  }
+
+  /** Sends the response given to `refuse` without waiting any longer. */
+  refuseNow(): void {
+    if (this.#refusal !== undefined) this.#refuseRest(this.#refusal, this.#begun());
   }
 
   /** Ends the connection after the current response, or at once if there is none. A stream ends early. */
@@ -200,7 +212,9 @@ export class HttpConnection {
     const waitedMs = nowMs - this.#sinceMs;
     if (this.#state === "lingering" && waitedMs > timeouts.lingerMs) return this.close();
     if (this.#state !== "waiting") return;
-    if (this.#head !== undefined) {
+    if (this.#refusal !== undefined) {
+      if (waitedMs > REFUSAL_WAIT_MS) this.refuseNow();
+    } else if (this.#head !== undefined) {
       const allowedMs = timeouts.bodyMs + this.#bodyBytes / timeouts.bodyBytesPerSecond * 1000;
       if (waitedMs > allowedMs) this.#timeOut("body", allowedMs);
     } else if (this.#input.length > 0) {
@@ -272,6 +286,7 @@ export class HttpConnection {
     input.take(4);
     if (!head.ok) return this.#refuseRest(head.failure, begun);
     this.#isNew = false;
+    if (this.#refusal !== undefined) return this.#refuseRest(this.#refusal, head.value);
     const { bodyBytesMax } = this.#context;
     const isComplete = head.value.length !== "chunked" && head.value.length <= input.length;
     // Check the request before its body arrives. Why: an unauthorized client must not consume memory.
@@ -358,8 +373,9 @@ export class HttpConnection {
     this.#refuseRest(malformed(message, 408), this.#head ?? this.#begun());
   }
 
-  #send(response: HttpResponse, head: ResponseTo | undefined): void {
+  #send(given: HttpResponse, head: ResponseTo | undefined): void {
     if (this.#state === "closed" || this.#state === "lingering") return;
+    const response = head === undefined ? given : forEventSource(given, head);
     if (response.stream !== undefined && head?.method !== "HEAD") {
       if (!this.#context.mayStream()) return this.#send(TOO_MANY_STREAMS, head);
       this.#stream(response, response.stream).catch((cause) => {

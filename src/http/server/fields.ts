@@ -5,8 +5,10 @@
  */
 import { base64Of, decodeText } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { jsonProblemText, parseJsonInput } from "../../base/json_input.ts";
 import { parseTextInput } from "../../base/text_input.ts";
-import { type Fields, isFields, parseJson, show } from "../../transport/codec/fields.ts";
+import { HTTP_JSON_DEPTH_MAX } from "../../protocol/limits.ts";
+import { type Fields, isFields, isTooDeep, parseJson, show } from "../../transport/codec/fields.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "./exchange.ts";
 
 /** Fields by name. Values from the query, a header or a form are text; values from JSON have any type. */
@@ -27,8 +29,8 @@ export interface FieldRules {
   readonly fields: readonly Field[];
   /**
    * The allowed body formats. The first format applies if `Content-Type` is missing. With `text` and `bytes`,
-   * the whole body becomes the field `value`; bytes are encoded as base64. If `bytes` is the only format, the
-   * media type is ignored.
+   * the whole body becomes the field `value`; bytes are encoded as base64. If `bytes` is the only format, any
+   * media type but that of a form upload is accepted.
    */
   readonly body: readonly BodyFormat[];
   /** The field that receives a JSON array body. Absent if the body must be an object. */
@@ -45,9 +47,11 @@ const TYPES = {
 /** Content-Encoding values that mean no compression. Some clients put the charset in this header. */
 const PLAIN_CODINGS: ReadonlySet<string> = new Set(["", "identity", "utf-8", "utf8"]);
 
+const OWN_HEADERS = ["X-Quartet-Level", "X-Quartet-Session", "X-Quartet-Context"];
+
 /** All fields of a request, or the error response. */
 export function readFields(request: HttpRequest, rules: FieldRules): Result<RequestFields, HttpResponse> {
-  const problem = wholenessProblem(request);
+  const problem = wholenessProblem(request) ?? unknownHeader(request);
   if (problem !== undefined) return fail(problem);
   const fields: RequestFields = new Map();
   for (const { name, header } of rules.fields) {
@@ -97,6 +101,15 @@ function wholenessProblem({ method, headers, body }: HttpRequest): HttpResponse 
   return { ...answer, headers: { "Accept-Encoding": "identity" } };
 }
 
+/** Returns an error for a header that looks like one of ours, such as `X-Quartet-TTL`, but that no route reads. */
+function unknownHeader({ headers }: HttpRequest): HttpResponse | undefined {
+  for (const name of headers.keys()) {
+    if (!name.startsWith("x-quartet-") || OWN_HEADERS.some((own) => own.toLowerCase() === name)) continue;
+    return malformed(`the header ${show(name)} is unknown; known: ${OWN_HEADERS.join(", ")}`);
+  }
+  return undefined;
+}
+
 function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules): HttpResponse | undefined {
   const type = request.headers.get("content-type");
   const kind = formatOf(type, rules);
@@ -118,16 +131,31 @@ function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules)
       : addField(fields, "value", text);
   }
   if (kind === "form") return addPairs(fields, text, "the form", rules);
-  const input = parseJson(text);
-  if (rules.list !== undefined && Array.isArray(input)) return addField(fields, rules.list, input);
-  if (!isFields(input)) {
-    const allowed = rules.list === undefined ? "one JSON object" : "a JSON array or object";
-    // `curl -T` sends a file without a media type.
-    const isUntyped = type === undefined && rules.body.includes("text");
-    const hint = isUntyped ? ", or text with Content-Type: text/plain" : "";
-    return malformed(`the body is ${show(text)}; allowed: ${allowed}${hint}`);
+  return addJson(fields, text, { rules, isTyped: type !== undefined });
+}
+
+function addJson(
+  fields: RequestFields,
+  text: string,
+  { rules, isTyped }: { readonly rules: FieldRules; readonly isTyped: boolean },
+): HttpResponse | undefined {
+  // A value lies within the body, and in a list also within its request, and perhaps within the field `list`.
+  const envelope = rules.list === undefined ? 1 : text.trimStart().startsWith("[") ? 2 : 3;
+  const input = parseJsonInput(text, { depthMax: HTTP_JSON_DEPTH_MAX, envelope });
+  // `curl -T` sends a file without a media type.
+  const mayBeText = !isTyped && rules.body.includes("text");
+  if (!input.ok) {
+    const isJson = input.failure.kind !== "syntax";
+    const hint = mayBeText ? "; to store text, send Content-Type: text/plain" : "";
+    return malformed(`the body${isJson ? "," : " is not JSON:"} ${jsonProblemText(input.failure)}${hint}`);
   }
-  return addObject(fields, input, rules);
+  if (rules.list !== undefined && Array.isArray(input.value)) {
+    return addField(fields, rules.list, input.value);
+  }
+  if (isFields(input.value)) return addObject(fields, input.value, rules);
+  const allowed = rules.list === undefined ? "one JSON object" : "a JSON array or object";
+  const hint = mayBeText ? ", or text with Content-Type: text/plain" : "";
+  return malformed(`the body is ${show(text)}; allowed: ${allowed}${hint}`);
 }
 
 /**
@@ -154,7 +182,7 @@ function bodyText(body: Uint8Array, kind: "json" | "form" | "text"): string | un
  */
 function isMislabelled(text: string, type: string | undefined, rules: FieldRules): boolean {
   if (!/;\s*charset=/i.test(type ?? "") || !/^[\uFEFF\s]*\{/.test(text)) return false;
-  const input = parseJson(text);
+  const input = isTooDeep(text) ? undefined : parseJson(text);
   return isFields(input) && Object.hasOwn(input, "value") &&
     Object.keys(input).every((name) => isKnown(name, rules));
 }
@@ -170,9 +198,14 @@ function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
 
 /** The format of the body, or the error if the format is not supported. */
 function formatOf(type: string | undefined, { body }: FieldRules): BodyFormat | HttpResponse {
-  // Any media type is accepted for bytes. Why: curl labels the body from `--data-binary` as a form.
-  if (body[0] === "bytes") return "bytes";
   const [name = "", ...parameters] = (type ?? "").split(";").map((part) => part.trim().toLowerCase());
+  if (name === "multipart/form-data" && body.includes("bytes")) {
+    const message = "the body is a form upload (multipart/form-data); send the file itself as the body, " +
+      "as curl -T FILE does, with ?as=binary";
+    return malformed(message, 415);
+  }
+  // Any other media type is accepted for bytes, because curl labels the body from `--data-binary` as a form.
+  if (body[0] === "bytes") return "bytes";
   const charset = parameters.find((parameter) => parameter.startsWith("charset="))?.slice("charset=".length);
   const allowed = body.map((kind) => TYPES[kind]).join(", ");
   if (charset !== undefined && !/^"?utf-?8"?$/.test(charset)) {
@@ -240,6 +273,6 @@ function isKnown(name: string, { fields }: FieldRules): boolean {
 }
 
 function unknownField(name: string, where: string, { fields }: FieldRules): HttpResponse {
-  const known = fields.map((field) => field.name).join(", ");
+  const known = fields.map((field) => field.name).join(", ") || "none";
   return malformed(`${where} has the unknown field ${show(name)}; known here: ${known}`);
 }

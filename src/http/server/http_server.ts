@@ -164,7 +164,9 @@ export class HttpServer {
     this.counters.refused++;
     if (this.#refused.size >= this.#refusedMax) {
       // Close the oldest refused connection: its client has most likely received the error already.
-      this.#refused.values().next().value!.close();
+      const oldest = this.#refused.values().next().value!;
+      oldest.refuseNow();
+      oldest.close();
     }
     this.#refused.add(connection);
     const message =

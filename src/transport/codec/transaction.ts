@@ -5,7 +5,7 @@
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { TRANSACTION_PARTS_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
+import { TRANSACTION_PARTS_MAX } from "../../protocol/limits.ts";
 import type { OperationResult } from "../../protocol/reply.ts";
 import type { Condition, Operation, Transaction } from "../../protocol/request.ts";
 import { isExpiryTime } from "../../versions/version.ts";
@@ -19,7 +19,9 @@ import {
   isVersionName,
   isWireKey,
   refuseField,
+  unknownField,
 } from "./fields.ts";
+import { isTtl, parseTtl } from "./ttl.ts";
 
 const CONDITION_ALLOWED =
   '{"key": KEY, …} with one of "value": TEXT, "version": STAMP, "absent": true, "exists": true';
@@ -27,13 +29,15 @@ const OPERATION_ALLOWED =
   '{"op": "put", "key": KEY, "value": TEXT, "ttl_ms": MS}, {"op": "get", "key": KEY}, ' +
   '{"op": "delete", "key": KEY} or {"op": "increment", "key": KEY, "by": INTEGER}';
 
-/** The fields of each operation. `by` and `ttl_ms` are optional. */
-const OPERATION_FIELDS: Readonly<Record<Operation["op"], readonly string[]>> = {
-  put: ["op", "key", "value", "ttl_ms"],
-  get: ["op", "key"],
-  delete: ["op", "key"],
-  increment: ["op", "key", "by"],
-};
+const CONDITION_FIELDS = ["key", "value", "version", "absent", "exists"];
+
+/** The fields of each operation. `by`, `ttl` and `ttl_ms` are optional. */
+const OPERATION_FIELDS = new Map<unknown, readonly string[]>([
+  ["put", ["op", "key", "value", "ttl", "ttl_ms"]],
+  ["get", ["op", "key"]],
+  ["delete", ["op", "key"]],
+  ["increment", ["op", "key", "by"]],
+]);
 
 /** Parses the conditions and operations of a client's transaction. */
 export function parseTransaction(input: Fields): Result<Transaction, Failure> {
@@ -59,19 +63,35 @@ export function parseTransaction(input: Fields): Result<Transaction, Failure> {
   for (const [at, item] of (conditions as unknown[]).entries()) {
     // Unknown fields are rejected. Why: silently ignoring a condition would be worse than an error.
     const isKnown = isCondition(item) && Object.keys(item).length === 2;
-    if (!isKnown) return refuseField(`if[${at}]`, item, CONDITION_ALLOWED);
+    if (isKnown) continue;
+    const unknown = unknownField(item, CONDITION_FIELDS, `"if[${at}]"`);
+    return unknown === undefined ? refuseField(`if[${at}]`, item, CONDITION_ALLOWED) : fail(unknown);
   }
   const branches: Record<"then" | "else", Operation[]> = { then: [], else: [] };
   for (const name of ["then", "else"] as const) {
     for (const [at, item] of (lists[name] as unknown[]).entries()) {
-      const whole = isFields(item) && item.op === "increment" ? { by: 1, ...item } : item;
-      const isKnown = isOperation(whole) &&
-        Object.keys(whole).every((field) => OPERATION_FIELDS[whole.op].includes(field));
-      if (!isKnown) return refuseField(`${name}[${at}]`, item, OPERATION_ALLOWED);
-      branches[name].push(whole);
+      const operation = parseOperation(item, `"${name}[${at}]"`);
+      if (operation === undefined) return refuseField(`${name}[${at}]`, item, OPERATION_ALLOWED);
+      if (!operation.ok) return operation;
+      branches[name].push(operation.value);
     }
   }
   return ok({ if: conditions as Condition[], ...branches });
+}
+
+/** Parses an operation of a client; undefined if it is invalid, and no single field is to blame. */
+function parseOperation(item: unknown, where: string): Result<Operation, Failure> | undefined {
+  if (!isFields(item)) return undefined;
+  const known = OPERATION_FIELDS.get(item.op) ?? [...new Set([...OPERATION_FIELDS.values()].flat())];
+  const unknown = unknownField(item, known, where);
+  if (unknown !== undefined) return fail(unknown);
+  let whole = item.op === "increment" ? { by: 1, ...item } : item;
+  if (item.ttl !== undefined) {
+    const ttl = parseTtl(item);
+    if (!ttl.ok) return ttl;
+    whole = { op: item.op, key: item.key, value: item.value, ttl_ms: ttl.value };
+  }
+  return isOperation(whole) ? ok(whole) : undefined;
 }
 
 /** Whether these fields of a log entry are a transaction. */
@@ -109,11 +129,6 @@ function isOperation(value: unknown): value is Operation {
     default:
       return value.op === "get" || value.op === "delete";
   }
-}
-
-/** Whether `value` is a valid `ttl_ms`. */
-export function isTtl(value: unknown): value is number {
-  return isCount(value) && value >= 1 && value <= TTL_MS_MAX;
 }
 
 function isText(value: unknown): value is string {

@@ -16,6 +16,11 @@ Deno.test("a setting is changed by its whole name only", () => {
   assert(!withoutKeyspace(CONTENT, "toString").ok);
 });
 
+Deno.test("a setting in milliseconds takes a duration, and is stored as a number", () => {
+  const changed = withSetting(CONTENT, "failure_timeout_ms", "1m30s");
+  assertEquals(changed.ok && changed.value.settings, { failure_timeout_ms: 90_000 });
+});
+
 Deno.test("member names the argument that is wrong, and what each command takes", async () => {
   const told = async (...words: string[]): Promise<string> => {
     const { code, stderr } = await runQuartet(["client", "member", ...words]);

@@ -103,6 +103,28 @@ Deno.test("durations need a unit", () => {
   }
 });
 
+Deno.test("a duration may have several units, from the greatest to the least", () => {
+  const texts = ["1h30m", "1m30s", "1m5ms", "1s500ms", "0d1H0m1.5s"];
+  assertEquals(texts.map((text) => parseDurationMs(text, "for")), [
+    5_400_000,
+    90_000,
+    60_005,
+    1500,
+    3_601_500,
+  ]);
+  for (const text of ["1h30", "30m1h", "1m1m", "1h 30m", "1s10.000ms", "h30m"]) {
+    assertThrows(() => parseDurationMs(text, "for"), UsageError, "not a duration");
+  }
+});
+
+Deno.test("two values of a flag are an error, unless the flag is overridable", () => {
+  const read = (...args: string[]): string[] => [
+    ...parseArguments(args, FLAGS, { overridable: { timeout: FLAGS.timeout } }).flags.values(),
+  ];
+  assertEquals(read("--timeout=1s", "--limit=1", "--timeout=2s", "--limit=1"), ["2s", "1"]);
+  assertThrows(() => read("--limit=1", "--limit=2"), UsageError, "--limit is given twice; keep one");
+});
+
 Deno.test("addresses are host and port", () => {
   assertEquals(parseAddress("127.0.0.1:7411", "connect"), { host: "127.0.0.1", port: 7411 });
   assertEquals(parseAddress("[::1]:1", "connect"), { host: "::1", port: 1 });

@@ -52,7 +52,7 @@ Deno.test("All flags except --history have a default, and levels are case-insens
 Deno.test("A flag out of its range is refused, with the range", () => {
   const cases: readonly (readonly [string, string, string])[] = [
     ["seconds", "0", "--seconds 0: not a number from 0.1 to 86400"],
-    ["seconds", "1m", "--seconds 1m: not a number"],
+    ["seconds", "1x", "--seconds 1x: not a number"],
     ["clients", "101", "--clients 101: not a number from 1 to 100"],
     ["clients", "2.5", "--clients 2.5: not an integer; allowed: 1 to 100"],
     ["mix", "1.1", "--mix 1.1: not a number from 0 to 1"],
@@ -90,4 +90,8 @@ Deno.test("LINEARIZABLE is the only level of a strong keyspace, and not allowed 
     UsageError,
     '--write-level LINEARIZABLE: not supported by keyspace "main"; allowed: ONE TWO THREE QUORUM ALL',
   );
+});
+
+Deno.test("--seconds also takes a duration", () => {
+  assertEquals(["90", "1m30s"].map((seconds) => planOf({ seconds }).seconds), [90, 90]);
 });

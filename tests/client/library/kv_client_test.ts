@@ -389,3 +389,18 @@ Deno.test("the registration before a first write takes its time from that write"
 async function sent(received: readonly unknown[], count: number): Promise<void> {
   await eventually(() => received.length >= count, { withinMs: 10_000, what: `${count} requests arrive` });
 }
+
+Deno.test("ttl is sent as ttl_ms, and a transaction with an unknown field is not sent", () =>
+  withReplica([errorOf("conflict")], { isStrong: true }, async (kv, received) => {
+    const put = { op: "put", key: "a", value: "x", ttl: "1h30m" } as const;
+    const misspelt = { If: [{ key: "a", absent: true }], then: [put] };
+    await assertRejects(() => kv.transaction(misspelt), QuartetError, 'unknown field "If"');
+    await assertRejects(() => kv.put("a", "x", { ttl: "soon" }), QuartetError, '"ttl" is "soon"');
+    assertEquals(received, []);
+    await assertRejects(() => kv.put("a", "x", { ttl: put.ttl }));
+    await kv.cas("a", "w", "x", { ttl: put.ttl });
+    await kv.batch([put]);
+    await assertRejects(() => kv.transaction({ then: [put] }));
+    const ttls = JSON.stringify(received).match(/"ttl\w*":[^,}]*/g);
+    assertEquals(ttls, Array(4).fill('"ttl_ms":5400000'));
+  }));

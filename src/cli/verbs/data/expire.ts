@@ -16,7 +16,7 @@ export const EXPIRE: Verb = {
   words: "KEY TIME [LEVEL]",
   summary: "sets or removes the expiry time of a key",
   details:
-    `The value stays the same. TIME counts from now, such as 500ms, 60s, 5m, 2h or 7d, up to ten years, or is the word
+    `The value stays the same. TIME counts from now, such as 500ms, 60s, 1h30m or 7d, up to ten years, or is the word
 "never". Exits with 4 if the key does not exist or has expired.
 
 In a strong keyspace this is one atomic step. In other keyspaces, expire reads and rewrites the value, so it can replace a value

@@ -305,15 +305,19 @@ export async function valueOf(
   command: string,
   form: ValueForm = TEXT,
 ): Promise<string> {
-  const suspicion = suspicionOf(word);
-  if (suspicion !== undefined) {
-    output.note(`${output.paintErr.yellow("warning")}: this stores "${printable(shown(word))}" ${suspicion}`);
-  }
+  const warning = valueWarning(word);
+  if (warning !== undefined) output.note(`${output.paintErr.yellow("warning")}: ${printable(warning)}`);
   if (word !== "-") return word;
   if (!isStdinTaken) return await readValue(form);
   throw new UsageError(
     `a value of - is read from stdin, but these commands come from stdin; use a shell: … | quartet client ${command}`,
   );
+}
+
+/** The warning for a value that was probably mistyped, if any. */
+export function valueWarning(value: string): string | undefined {
+  const suspicion = suspicionOf(value);
+  return suspicion && `this stores "${shown(value)}" ${suspicion}`;
 }
 
 /** Typographic quotes, as word processors insert them. */

@@ -1,13 +1,17 @@
 /**
- * Parses the text form of a transaction: one condition or operation per line, with the same quoting rules as
- * the console.
+ * Parses a transaction from a file: JSON, or one condition or operation per line with the syntax of scripts.
  * @module
  */
-import type { Condition, Operation, Transaction } from "../../../protocol/request.ts";
-import { CommandReader, isBlankLine, splitWords } from "../../console/words.ts";
-import { UsageError } from "../../text/arguments.ts";
+import { jsonProblemText, parseJsonInput } from "../../../base/json_input.ts";
+import type { Condition, Operation, Transaction, TransactionRequest } from "../../../protocol/request.ts";
+import { type Fields, isFields, show, wrongField } from "../../../transport/codec/fields.ts";
+import { parseStrictRequest } from "../../../transport/codec/strict_request.ts";
+import { commandsOf, COMMENT_ADVICE, refuseDoubtfulBlank, splitLines } from "../../console/commands.ts";
+import { isBlankLine, WordReader } from "../../console/words.ts";
+import { parseArguments, UsageError } from "../../text/arguments.ts";
 import { cut } from "../../text/table.ts";
-import { parseTtlMs } from "./ttl.ts";
+import { valueWarning } from "./keys.ts";
+import { TTL_FLAG, ttlFlag } from "./ttl.ts";
 
 /** Messages truncate user input that is longer than this. */
 const SHOWN_MAX = 60;
@@ -15,61 +19,94 @@ const SHOWN_MAX = 60;
 const IF_ALLOWED = "if KEY = VALUE, if KEY version STAMP, if KEY absent, if KEY exists";
 const OPERATION_ALLOWED = "put KEY VALUE [--ttl TIME], get KEY, delete KEY, increment KEY [BY]";
 
-/** Parses the lines of a transaction. Throws `UsageError`, with the line number if a line is invalid. */
-export function parseTransactionText(text: string): Transaction {
-  const transaction = { if: [] as Condition[], then: [] as Operation[], else: [] as Operation[] };
-  let branch: "then" | "else" | undefined;
-  for (const { command, line } of commandsOf(text)) {
-    const words = at(line, () => splitWords(command));
-    const word = words[0]!.toLowerCase();
-    const wrong = (allowed: string): UsageError =>
-      new UsageError(`line ${line}: "${cut(command.trim(), SHOWN_MAX)}" is not valid; allowed: ${allowed}`);
-    if (word === "if") {
-      if (branch !== undefined || transaction.then.length > 0) {
-        throw new UsageError(`line ${line}: conditions come before the operations`);
+/** Parses a transaction, given as lines or as JSON. Throws `UsageError`. */
+export async function parseTransactionFile(
+  text: string,
+  onWarning: (warning: string) => void,
+): Promise<TransactionRequest> {
+  const fields = /^\s*[{[]/.test(text) ? jsonOf(text) : await linesOf(text, onWarning);
+  const parsed = parseStrictRequest({ ...fields, op: "txn" });
+  if (parsed.ok) return parsed.value as TransactionRequest;
+  throw new UsageError(parsed.failure.message);
+}
+
+function jsonOf(text: string): Fields {
+  const json = parseJsonInput(text);
+  if (!json.ok) throw new UsageError(jsonProblemText(json.failure));
+  if (!isFields(json.value)) {
+    throw new UsageError(`the transaction is ${show(json.value)}; allowed: an object such as {"then":[…]}`);
+  }
+  const { op = "txn" } = json.value;
+  if (op !== "txn") throw new UsageError(wrongField("op", op, "txn").message);
+  return { ...json.value, id: 0 };
+}
+
+async function linesOf(text: string, onWarning: (warning: string) => void): Promise<Transaction> {
+  const draft: Draft = { if: [], then: [], else: [], branch: undefined };
+  for await (const { text: command, line } of commandsOf(splitLines(text))) {
+    if (isBlankLine(command)) continue;
+    const reader = new WordReader();
+    reader.add(command);
+    let words: readonly string[] | undefined;
+    try {
+      words = reader.end();
+      const part = addCommand(draft, words, command);
+      const value = part !== undefined && "value" in part ? part.value : undefined;
+      if (value !== undefined) refuseDoubtfulBlank([value], reader);
+      const suspicion = value !== undefined && "op" in part! ? valueWarning(value) : undefined;
+      for (const warning of [reader.warning, suspicion]) {
+        if (warning !== undefined) onWarning(`line ${line}: ${warning}`);
       }
-      const condition = conditionOf(words.slice(1));
-      if (condition === undefined) throw wrong(IF_ALLOWED);
-      transaction.if.push(condition);
-    } else if (word === "then" || word === "else") {
-      if (words.length > 1) throw wrong(`${word} alone on its line`);
-      if (branch === word || branch === "else") {
-        throw new UsageError(`line ${line}: then and else each appear once, in this order`);
-      }
-      branch = word;
-    } else {
-      const operation = at(line, () => operationOf(word, words.slice(1)));
-      if (operation === undefined) throw wrong(`${OPERATION_ALLOWED}, if …, then, else`);
-      transaction[branch ?? "then"].push(operation);
+    } catch (cause) {
+      if (!(cause instanceof UsageError)) throw cause;
+      throw new UsageError(`line ${line}: ${words && reader.hasComment ? COMMENT_ADVICE : cause.message}`);
     }
   }
-  if (transaction.then.length + transaction.else.length === 0) {
+  if (draft.then.length + draft.else.length === 0) {
     throw new UsageError(`the transaction has no operation; allowed: ${OPERATION_ALLOWED}`);
   }
-  return transaction;
+  return { if: draft.if, then: draft.then, else: draft.else };
 }
 
-/** Joins lines into commands, because a quoted value may span several lines. */
-function* commandsOf(text: string): Generator<{ readonly command: string; readonly line: number }> {
-  const reader = new CommandReader();
-  let begin = 1;
-  for (const [index, line] of text.split(/\r?\n/).entries()) {
-    if (reader.lines.length === 0) begin = index + 1;
-    const command = reader.add(line);
-    if (command !== undefined && !isBlankLine(command)) yield { command, line: begin };
-  }
-  if (reader.lines.length > 0) {
-    throw new UsageError(`line ${begin}: the quote ${reader.openQuote} is not closed`);
-  }
+/** The part of a transaction that has been read. */
+interface Draft {
+  readonly if: Condition[];
+  readonly then: Operation[];
+  readonly else: Operation[];
+  /** The last of the words `then` and `else` so far. */
+  branch: "then" | "else" | undefined;
 }
 
-/** Runs `parse`, and adds the line number to a `UsageError`. */
-function at<T>(line: number, parse: () => T): T {
-  try {
-    return parse();
-  } catch (cause) {
-    throw cause instanceof UsageError ? new UsageError(`line ${line}: ${cause.message}`) : cause;
+/** Adds a command to `draft`, and returns its condition or operation, if any. Throws `UsageError`. */
+function addCommand(
+  draft: Draft,
+  [first = "", ...words]: readonly string[],
+  command: string,
+): Condition | Operation | undefined {
+  const word = first.toLowerCase();
+  const wrong = (allowed: string): UsageError =>
+    new UsageError(`"${cut(command.trim(), SHOWN_MAX)}" is not valid; allowed: ${allowed}`);
+  if (word === "if") {
+    if (draft.branch !== undefined || draft.then.length > 0) {
+      throw new UsageError("conditions come before the operations");
+    }
+    const condition = conditionOf(words);
+    if (condition === undefined) throw wrong(IF_ALLOWED);
+    draft.if.push(condition);
+    return condition;
   }
+  if (word === "then" || word === "else") {
+    if (words.length > 0) throw wrong(`${word} alone on its line`);
+    if (draft.branch === word || draft.branch === "else") {
+      throw new UsageError("then and else each appear once, in this order");
+    }
+    draft.branch = word;
+    return undefined;
+  }
+  const operation = operationOf(word, words);
+  if (operation === undefined) throw wrong(`${OPERATION_ALLOWED}, if …, then, else`);
+  draft[draft.branch ?? "then"].push(operation);
+  return operation;
 }
 
 function conditionOf([key, word, value, ...rest]: readonly string[]): Condition | undefined {
@@ -91,13 +128,12 @@ function conditionOf([key, word, value, ...rest]: readonly string[]): Condition 
 
 function operationOf(op: string, [key, value, ...rest]: readonly string[]): Operation | undefined {
   if (key === undefined) return undefined;
-  if (op === "put" && rest.length === 2 && rest[0] === "--ttl") {
-    return { op, key, value: value!, ttl_ms: parseTtlMs(rest[1]!, "--ttl") };
+  if (op === "put" && value !== undefined) {
+    const { words, flags } = parseArguments(rest, TTL_FLAG, { overridable: {} });
+    return words.length > 0 ? undefined : { op, key, value, ...ttlFlag(flags) };
   }
   if (rest.length > 0) return undefined;
   switch (op) {
-    case "put":
-      return value === undefined ? undefined : { op, key, value };
     case "get":
     case "delete":
       return value === undefined ? { op, key } : undefined;

@@ -3,32 +3,33 @@ import { parseSpan } from "../../../base/span_text.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
 import { TTL_MS_MAX } from "../../../protocol/limits.ts";
 import type { Reply } from "../../../protocol/reply.ts";
+import { isTtl, TTL_ALLOWED } from "../../../transport/codec/ttl.ts";
 import { type Arguments, type Flags, UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 
-/** The `--ttl` flag of `put` and `cas`. */
+/** The flags of `put` and `cas` that set an expiry time. */
 export const TTL_FLAG: Flags = {
   ttl: {
     value: "TIME",
-    help: "the value expires after TIME, such as 500ms, 60s, 5m, 2h or 7d; default: never",
+    help: "the value expires after TIME, such as 500ms, 60s, 1h30m or 7d; default: never",
   },
+  "ttl-ms": { value: "N", help: "the same as --ttl, in milliseconds" },
 };
 
-/** Converts `--ttl`, if given, to the request field `ttl_ms`. Throws `UsageError`. */
+/** Converts `--ttl` or `--ttl-ms`, if given, to the request field `ttl_ms`. Throws `UsageError`. */
 export function ttlFlag(flags: Arguments["flags"]): { ttl_ms?: number } {
-  const text = flags.get("ttl");
-  return text === undefined ? {} : { ttl_ms: parseTtlMs(text, "--ttl") };
+  const [text, digits] = [flags.get("ttl"), flags.get("ttl-ms")];
+  if (digits === undefined) return text === undefined ? {} : { ttl_ms: parseTtlMs(text, "--ttl") };
+  if (text !== undefined) throw new UsageError("--ttl and --ttl-ms are both given; keep one");
+  if (/^\d+$/.test(digits) && isTtl(Number(digits))) return { ttl_ms: Number(digits) };
+  throw new UsageError(`--ttl-ms ${digits}: not an integer from 1 to ${TTL_MS_MAX}`);
 }
 
 /** Parses the time after which a value expires. `what` names the argument. Throws `UsageError`. */
 export function parseTtlMs(text: string, what: string, others = ""): number {
   const ttlMs = parseSpan(text);
-  if (ttlMs !== undefined && ttlMs >= 1 && ttlMs <= TTL_MS_MAX) return ttlMs;
-  throw new UsageError(
-    `${what} ${text}: not a time; allowed: 1ms to ${
-      TTL_MS_MAX / 86_400_000
-    }d, such as 60s, 5m or 7d${others}`,
-  );
+  if (isTtl(ttlMs)) return ttlMs;
+  throw new UsageError(`${what} ${text}: not a time; allowed: ${TTL_ALLOWED}${others}`);
 }
 
 /**

@@ -1,20 +1,19 @@
 /** `txn`: a transaction on several keys of a strong keyspace. @module */
 import type { OperationResult } from "../../../protocol/reply.ts";
 import type { TransactionRequest } from "../../../protocol/request.ts";
-import { isFields, parseJson } from "../../../transport/codec/fields.ts";
-import { parseRequests } from "../../../transport/codec/request.ts";
+import { type Fields, present, show } from "../../../transport/codec/fields.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { readTextFile } from "../../cluster/text_file.ts";
 import { orUsageError } from "../../judge/named_file.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EXIT_CONFLICT } from "../../text/exit_codes.ts";
-import type { Output } from "../../text/output.ts";
+import { type Output, printable } from "../../text/output.ts";
 import { receiptText, replyObject, reportFailure } from "../../text/receipt.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { KEY_FLAGS, noteSession, noteTrace, optionsOf } from "./keys.ts";
 import { sendOnce } from "./once.ts";
 import { entryLines } from "./scan.ts";
-import { parseTransactionText } from "./transaction_text.ts";
+import { parseTransactionFile } from "./transaction_text.ts";
 import { readText } from "./value_files.ts";
 
 /** `txn [FILE]` */
@@ -37,7 +36,7 @@ export const TXN: Verb = {
   else                      the next operations happen if a condition does not hold
 
 Quote words with spaces, as in the console. Lines that begin with # are comments. Without conditions, "then" may be omitted. The
-JSON object of the wire protocol works too.
+JSON object of the wire protocol works too; a field that is unknown or given twice is an error.
 
 Prints the key and value of each get and increment. Exits with 3 if a condition does not hold. A get sees the earlier
 operations of the same transaction. A transaction has at most 128 conditions and operations in total, and
@@ -56,8 +55,16 @@ EXAMPLES
   parse({ words, flags }): Action {
     if (words.length > 1) throw wordCountError(this, words);
     const [file] = words;
-    const options = optionsOf(flags);
-    return async (call) => transact(call, { ...requestOf(await textOf(call, file)), ...options });
+    const options = present({ ...optionsOf(flags), keyspace: flags.get("keyspace") });
+    return async (call) => {
+      const { output } = call;
+      const request = await parseTransactionFile(
+        await textOf(call, file),
+        (warning) => output.note(`${output.paintErr.yellow("warning")}: ${printable(warning)}`),
+      );
+      refuseConflict({ ...request }, options);
+      return await transact(call, { ...request, ...options });
+    };
   },
 };
 
@@ -72,21 +79,19 @@ async function textOf({ isStdinTaken, output }: Call, file: string | undefined):
   return await readText("the transaction on stdin");
 }
 
-/** Parses a transaction, given as text or as JSON. Throws `UsageError`. */
-function requestOf(text: string): TransactionRequest {
-  const json = /^\s*\{/.test(text) ? parseJson(text) : parseTransactionText(text);
-  if (!isFields(json)) throw new UsageError("the transaction begins with { but is not valid JSON");
-  const parsed = parseRequests({ ...json, id: 0, op: "txn" }, "");
-  const [request] = parsed.ok ? parsed.value : [];
-  if (request?.isRequest && request.request.op === "txn") return request.request;
-  throw new UsageError(
-    request?.isRequest === false ? request.failure.message : "the transaction is not valid",
-  );
+/** Throws `UsageError` if a flag and a field of the JSON have different values. */
+function refuseConflict(request: Fields, flags: Fields): void {
+  for (const [name, value] of Object.entries(flags)) {
+    if ((request[name] ?? value) === value) continue;
+    throw new UsageError(
+      `"${name}" is ${show(request[name])} in the transaction, but --${name} differs; keep one`,
+    );
+  }
 }
 
 async function transact(call: Call, request: TransactionRequest): Promise<number> {
   const { output } = call;
-  const keyspace = call.keyspace ?? request.keyspace;
+  const keyspace = request.keyspace ?? call.keyspace;
   const beginMs = performance.now();
   const result = await sendOnce(call, { ...request, keyspace });
   const elapsedMs = performance.now() - beginMs;
@@ -101,7 +106,7 @@ async function transact(call: Call, request: TransactionRequest): Promise<number
   if (reply.kind !== "transacted") throw new TypeError(`a transaction was answered with ${reply.kind}`);
   const { succeeded, results, receipt } = reply;
   if (output.isJson) output.json({ ...replyObject(reply), elapsed_ms: Math.round(elapsedMs * 1000) / 1000 });
-  else show(output, results);
+  else showResults(output, results);
   if (!succeeded) output.note(output.paintErr.yellow("a condition does not hold"));
   const { paintErr: paint, widthErr: widthMax } = output;
   const isRead = receipt.version === undefined;
@@ -112,7 +117,7 @@ async function transact(call: Call, request: TransactionRequest): Promise<number
 }
 
 /** Prints the values of gets and increments, and names the keys that a get did not find. */
-function show(output: Output, results: readonly OperationResult[]): void {
+function showResults(output: Output, results: readonly OperationResult[]): void {
   const found = results.filter(({ value }) => value !== undefined);
   if (found.length > 0) output.line(entryLines(found, output).join("\n"));
   for (const { key, value, version } of results) {

@@ -1,6 +1,7 @@
 /** Reads values from files and writes them to files. With `--binary`, bytes are stored as base64. @module */
 import { base64Of, bytesOfBase64, decodeText } from "../../../base/bytes.ts";
 import { fail, type Result } from "../../../base/failure.ts";
+import { fileTextProblem, parseTextInput } from "../../../base/text_input.ts";
 import { binaryFailure, type Failure } from "../../../protocol/failure.ts";
 import { VALUE_BYTES_CEILING } from "../../../protocol/limits.ts";
 import type { Reply } from "../../../protocol/reply.ts";
@@ -39,12 +40,14 @@ export async function readValue({ path, isBinary }: ValueForm): Promise<string> 
   return isBinary ? base64Of(bytes) : textIn(bytes, name, "; add --binary to store it as bytes");
 }
 
-/** Reads text from stdin. `name` describes the input in error messages. Throws `UsageError`. */
+/** Reads stdin like a text file. `name` describes the input in error messages. Throws `UsageError`. */
 export async function readText(name: string): Promise<string> {
-  return textIn(await readBytes(Deno.stdin, name), name);
+  const text = parseTextInput(await readBytes(Deno.stdin, name));
+  if (text.ok) return text.value;
+  throw new UsageError(`${name} ${fileTextProblem(text.failure)}`);
 }
 
-function textIn(bytes: Uint8Array, name: string, wayOut = ""): string {
+function textIn(bytes: Uint8Array, name: string, wayOut: string): string {
   try {
     return decodeText(bytes);
   } catch {

@@ -1,0 +1,38 @@
+/** Server-sent events (HTML standard, 9.2): the parts of an event stream that the server itself needs. @module */
+import type { HttpRequest, HttpResponse } from "./exchange.ts";
+
+/** The head of a response with events. Without the header, nginx holds events back until its buffer is full. */
+export const EVENT_STREAM = {
+  status: 200,
+  type: "text/event-stream",
+  headers: { "X-Accel-Buffering": "no" },
+} as const;
+
+/** Makes an `EventSource` wait for a second before it connects again. */
+export const RETRY_LINE = "retry: 1000\n";
+
+/** The statuses of failures that may pass, such as a full disk or an election. */
+const TEMPORARY: ReadonlySet<number> = new Set([503, 504, 507]);
+
+const WATCH_PATH = /^\/v1\/keyspaces\/[^/]+\/watch$/;
+
+/** The last event of a stream. `error` is the JSON body of an error response. */
+export function endEvent(error: string): string {
+  return `event: end\ndata: ${error}\n\n`;
+}
+
+/**
+ * Converts a temporary failure to a stream with only an `end` event, if the request is from an `EventSource`.
+ * An `EventSource` connects again when a stream ends, but gives up for good after any status other than 200.
+ */
+export function forEventSource(
+  response: HttpResponse,
+  { method, path = "", headers }: Partial<Pick<HttpRequest, "method" | "path" | "headers">>,
+): HttpResponse {
+  if (!TEMPORARY.has(response.status) || method !== "GET" || !WATCH_PATH.test(path)) return response;
+  if (!headers?.get("accept")?.toLowerCase().includes(EVENT_STREAM.type)) return response;
+  // The id is repeated, because by the standard an event without one would clear the client's cursor.
+  const id = headers.get("last-event-id");
+  const idLine = id === undefined ? "" : `id: ${id}\n`;
+  return { ...EVENT_STREAM, body: `${RETRY_LINE}${idLine}${endEvent(response.body)}` };
+}
