@@ -110,7 +110,12 @@ Deno.test("The greatest number of copies and the last replicas of a key apply", 
 
 Deno.test("Each wrong line is reported with its number and the allowed values", () => {
   const table: readonly [string, RegExp][] = [
-    [`{"type":"invoke"`, /^2: not JSON; each line must be one JSON object$/],
+    [
+      `{"type":"invoke"`,
+      /^2: not JSON; each line must be one JSON object \(column 17: expected "," or "}", /,
+    ],
+    [` {"type":"fault","type":"ok"}`, /^2: column 18: the field "type" is given twice/],
+    [`{}\r{}`, /^2: the lines end with CR/],
     [`[1]`, /^2: an array of length 1 is not an object/],
     [
       `{"type":"invoice"}`,

@@ -1,5 +1,6 @@
 /** Parses the text of a history (`HISTORY.md`), and reports invalid lines by line number. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { type JsonProblem, parseJsonInput } from "../../base/json_input.ts";
 import {
   compareVersions,
   type DiskLoss,
@@ -122,11 +123,12 @@ class HistoryParser {
     if (end - begin > HISTORY_LINE_CHARS_MAX) {
       return `too long: ${end - begin} characters; allowed: ${HISTORY_LINE_CHARS_MAX}, so use shorter values`;
     }
-    const content = text.slice(begin, end).trim();
+    const whole = text.slice(begin, end).trimEnd();
+    const content = whole.trimStart();
     if (content === "") return undefined;
-    const json = parseJson(content);
-    if (json === undefined) return "not JSON; each line must be one JSON object";
-    const line = new LineFields(json);
+    const json = parseJsonInput(content);
+    if (!json.ok) return jsonProblem(json.failure, whole.length - content.length);
+    const line = new LineFields(json.value);
     if (!this.#header) this.#onHeader(line);
     else this.#onLine(number, line, this.#header);
     return line.problem;
@@ -338,12 +340,9 @@ function time(line: LineFields): number {
   return line.required("time_ms", MILLISECONDS);
 }
 
-/** The parsed JSON; undefined if the text is not JSON. */
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    // `JSON.parse` throws only for malformed text.
-    return undefined;
-  }
+/** The message for a line that is not valid JSON. `indent` characters were removed from its beginning. */
+function jsonProblem({ kind, reason, line, column }: JsonProblem, indent: number): string {
+  if (line > 1) return "the lines end with CR; save the file with LF or CR LF";
+  const place = `column ${indent + column}: ${reason}`;
+  return kind === "syntax" ? `not JSON; each line must be one JSON object (${place})` : place;
 }

@@ -106,7 +106,8 @@ Deno.test("A history that is invalid or proves nothing exits with 2 and the reas
   });
   await withFile("junk\n".repeat(1000), async (path) => {
     const wrong = await runQuartet(["client", "check", path]);
-    const lines = [1, 2].map((line) => `${path}:${line}: not JSON; each line must be one JSON object\n`);
+    const message = 'not JSON; each line must be one JSON object (column 1: expected a value, found "junk")';
+    const lines = [1, 2].map((line) => `${path}:${line}: ${message}\n`);
     assertEquals(
       wrong.stderr,
       `error: invalid history:\n${lines.join("")}and at least 18 more such errors\n`,
