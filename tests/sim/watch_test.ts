@@ -42,6 +42,42 @@ Deno.test("A watch reports each change of a strong keyspace once, through any re
   await Promise.all(watchers.map((watcher) => watcher.end()));
 });
 
+Deno.test("A watch reports no put that had ended before it began, whichever replica is asked", async () => {
+  for (const replicas of [3, 6]) {
+    const main = { ...STRONG.keyspace.main, replication: Math.min(replicas, 5) };
+    await using cluster = await SimCluster.start({ seed: 1, replicas, keyspace: { main } });
+    for (let number = 1; number <= replicas; number++) {
+      const through = `r${number}`;
+      await cluster.put("k", "before", { through });
+      const watcher = watcherOf(cluster, { through });
+      await begun(cluster, [watcher]);
+      await cluster.put("k", "after", { through });
+      await cluster.advance(1000);
+      assertEquals(watcher.changes.map(({ value }) => value), ["after"], `${through} of ${replicas}`);
+      await watcher.end();
+    }
+  }
+});
+
+Deno.test("A watch that begins while the leader is silent misses no change", async () => {
+  await using cluster = await SimCluster.start({ seed: 1, replicas: 3, ...STRONG });
+  const reply = await cluster.request({ op: "put", key: "k", value: "before" });
+  assert(reply.ok && reply.value.kind === "written");
+  const leader = reply.value.receipt.coordinator;
+  const through = leader === "r1" ? "r2" : "r1";
+  await cluster.advance(1000);
+  cluster.fault({ kind: "pause", replicas: [leader] });
+  const asked = cluster.request({ op: "watch" }, { through });
+  await cluster.advance(5000);
+  const first = await asked;
+  assert(first.ok && first.value.kind === "changes");
+  await cluster.put("k", "after", { through });
+  const watcher = watcherOf(cluster, { through, after: first.value.changes.next });
+  await cluster.advance(1000);
+  assertEquals(watcher.changes.map(({ value }) => value), ["after"]);
+  await watcher.end();
+});
+
 Deno.test("A watch from the cursor 0 begins with the current values, even if all changes are kept", async () => {
   await using cluster = await SimCluster.start({ seed: 1, replicas: 4, ...STRONG });
   for (const value of ["x", "y"]) await cluster.put("a", value);

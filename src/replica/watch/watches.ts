@@ -25,12 +25,13 @@ import {
   WATCH_MS_MAX,
   WATCHES_MAX,
 } from "../../protocol/limits.ts";
-import type { Change } from "../../protocol/reply.ts";
+import type { Change, Changes } from "../../protocol/reply.ts";
 import type { WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
 import { pageBounds, parseScanRange } from "../core/pages.ts";
+import { askLatestCursor } from "./first_cursor.ts";
 import { type History, historyBytesMax } from "./history.ts";
 import { LoggedChanges, type WatchedGroup } from "./logged_changes.ts";
 import { compacted, noState, notFollowing, recovering, stopping, wrongCursor } from "./refusals.ts";
@@ -129,7 +130,9 @@ export class Watches {
       asked: [],
     };
     this.#open.add(watch);
-    const stored = keyspace.config.mode === "strong" ? undefined : this.#storedOf(keyspace);
+    const isStrong = keyspace.config.mode === "strong";
+    if (isStrong && after === undefined && from === undefined) return this.#beginStrong(watch);
+    const stored = isStrong ? undefined : this.#storedOf(keyspace);
     if (stored !== undefined) {
       stored.askedMs = queue.now.monotonicMs;
       if (from === undefined) stored.clientMs = queue.now.monotonicMs;
@@ -262,6 +265,32 @@ export class Watches {
       this.#add(keyspace, new LoggedChanges(this.#groups.get(keyspace.name)!, history, this.#core.queue));
   }
 
+  /** Answers a client's watch without a cursor. Asks the leader, or all members if no leader is known. */
+  #beginStrong(watch: Watch): void {
+    const { keyspace } = watch;
+    const { selfId, queue } = this.#core;
+    const source = this.#watchedIn(keyspace)?.source;
+    const own = source?.nameFor(undefined) === undefined
+      ? undefined
+      : this.#changesOf(watch, source, [], source.history.revision);
+    const leader = own === undefined ? undefined : this.#groups.get(keyspace.name)?.leaderId;
+    const members = this.#otherMembers(keyspace).filter((id) => leader === undefined || id === leader);
+    askLatestCursor(this.#core, { keyspace: keyspace.name, members, own }, (changes) => {
+      if (!this.#open.has(watch)) return;
+      if (changes === undefined) return this.#refuse(watch, noState(selfId, keyspace));
+      this.#open.delete(watch);
+      queue.reply(watch.id, { kind: "changes", changes });
+    });
+  }
+
+  /** The other live members of a strong keyspace that can answer a watch. */
+  #otherMembers(keyspace: Keyspace): ReplicaId[] {
+    const { selfId, peers } = this.#core;
+    const members = keyspace.replicasOfCell(0);
+    const older = peers.olderThan(TRANSACTIONS_VERSION, members);
+    return members.filter((id) => id !== selfId && !older.includes(id) && peers.isAlive(id));
+  }
+
   /** Answers or forwards a watch, or lets it wait. */
   #serve(watch: Watch): void {
     const { keyspace, after, from, endMs } = watch;
@@ -334,12 +363,11 @@ export class Watches {
    */
   #askOthers(watch: Watch, failure: Failure): void {
     const { keyspace, asked, from, request, endMs } = watch;
-    const { selfId, peers, questions, queue, config } = this.#core;
-    const members = from === undefined && keyspace.config.mode === "strong" ? keyspace.replicasOfCell(0) : [];
-    const older = peers.olderThan(TRANSACTIONS_VERSION, members);
-    const next = members.find((id) =>
-      id !== selfId && !asked.includes(id) && !older.includes(id) && peers.isAlive(id)
-    );
+    const { questions, queue, config } = this.#core;
+    const members = from === undefined && keyspace.config.mode === "strong"
+      ? this.#otherMembers(keyspace)
+      : [];
+    const next = members.find((id) => !asked.includes(id));
     if (next === undefined) return this.#refuse(watch, failure);
     mark("watch: forwarded to another member");
     asked.push(next);
@@ -362,20 +390,21 @@ export class Watches {
   }
 
   #reply(watch: Watch, source: ChangeSource, changes: readonly Change[], revision: number): void {
-    const { id, keyspace, from } = watch;
+    this.#open.delete(watch);
+    const reply = { kind: "changes", changes: this.#changesOf(watch, source, changes, revision) } as const;
+    this.#core.queue.reply(watch.id, reply);
+  }
+
+  #changesOf(watch: Watch, source: ChangeSource, changes: readonly Change[], revision: number): Changes {
     const { queue, selfId } = this.#core;
     const isStale = source.isStale(queue.now.monotonicMs);
-    this.#open.delete(watch);
-    queue.reply(id, {
-      kind: "changes",
-      changes: {
-        replica: selfId,
-        keyspace: keyspace.name,
-        changes,
-        next: encodeCursor({ revision, history: source.nameFor(from)!, isStale }),
-        ...(isStale ? { maybe_stale: true } : {}),
-      },
-    });
+    return {
+      replica: selfId,
+      keyspace: watch.keyspace.name,
+      changes,
+      next: encodeCursor({ revision, history: source.nameFor(watch.from)!, isStale }),
+      ...(isStale ? { maybe_stale: true } : {}),
+    };
   }
 
   #refuse(watch: Watch, failure: Failure): void {
