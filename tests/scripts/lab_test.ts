@@ -159,6 +159,11 @@ Deno.test({
   },
 });
 
+Deno.test("the unit allows the system calls for the memory protection keys of V8", async () => {
+  const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
+  assertEquals(/^SystemCallFilter=(.*)$/m.exec(unit)![1]!.split(" ").includes("@pkey"), true);
+});
+
 Deno.test("the flags in the unit and the Containerfile exist", async () => {
   const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
   const container = await Deno.readTextFile(join(LAB, "Containerfile"));
