@@ -161,7 +161,7 @@ Deno.test({
 
 Deno.test("the unit allows the system calls for the memory protection keys of V8", async () => {
   const unit = await Deno.readTextFile(join(LAB, "quartet@.service"));
-  assertEquals(/^SystemCallFilter=(.*)$/m.exec(unit)![1]!.split(" ").includes("@pkey"), true);
+  assertMatch(unit, /^SystemCallFilter=.* @pkey\b/m);
 });
 
 Deno.test("the flags in the unit and the Containerfile exist", async () => {
