@@ -59,7 +59,7 @@ clusterTest("Wrong expiry times are rejected before anything is sent", OPTIONS, 
   ) {
     const { code, stderr } = await cluster.client(...words);
     assertEquals(code, 2);
-    assertMatch(stderr, /not a time; allowed: 1ms to 3650d, such as 60s, 5m or 7d/);
+    assertMatch(stderr, /not a time; allowed: 1ms to 3650d, such as 60s, 1h30m or 7d/);
   }
   const text = await cluster.client("get", "a", "--ttl", "5s");
   assertMatch(text.stderr, /get takes no --ttl; it belongs to put, cas/);
