@@ -5,8 +5,9 @@
  * record   u8 format = 1 | u8 count, 0 for more than 255 | version*
  * version  u8 flags | f64 stamp | text8 origin | vector seen | vector deps | u32 length | UTF-8 value | extra
  * flags    1 = tombstone, 2 = extra is present
- * extra    u16 length | expires? | fields of newer versions of quartet, which older versions keep unchanged
+ * extra    u16 length | expires? | ttl? | fields of newer versions of quartet, which older versions keep unchanged
  * expires  u8 1 | u8 8 | f64 wall time in ms
+ * ttl      u8 2 | u8 8 | f64 ms that the value must still live once the time is known, then 0; see expiry.ts
  * vector   u16 count | (text8 origin | f64 stamp)*; for the names in deps, see dependence.ts
  * text8    u8 length | ASCII
  * ```
@@ -32,6 +33,8 @@ const TOMBSTONE = 1;
 const EXTRA = 2;
 const EXPIRES = 1;
 const EXPIRES_BYTES = 10;
+const TTL_HEAD = "\x02\x08";
+const TTL_BYTES = 10;
 const HEADER_BYTES = 2;
 /** Offset of the stamp of the first version. */
 const FIRST_STAMP = HEADER_BYTES + 1;
@@ -198,6 +201,20 @@ export function soonestExpiry(record: Uint8Array): number | undefined {
   return soonest;
 }
 
+/** The `extra` of a version with this `ttl` field. */
+export function ttlField(ttlMs: number): ByteString {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setFloat64(0, ttlMs);
+  return TTL_HEAD + byteString(bytes) as ByteString;
+}
+
+/** The `ttl` field of a version, if it has one. */
+export function ttlOf({ extra }: Version): number | undefined {
+  if (extra === undefined || !extra.startsWith(TTL_HEAD) || extra.length < TTL_BYTES) return undefined;
+  const { buffer, byteOffset } = bytesOf(extra);
+  return new DataView(buffer, byteOffset).getFloat64(TTL_HEAD.length);
+}
+
 /** Compares two single-version records like `compareVersions`, then by bytes, without decoding. */
 export function compareSingles(a: Uint8Array, b: Uint8Array): number {
   for (let i = FIRST_STAMP; i < FIRST_ORIGIN; i++) {
@@ -225,10 +242,13 @@ export function hasOtherTwin(a: Uint8Array, b: Uint8Array): boolean {
   return decodeRecord(a).some((version) => {
     const twin = others.find((other) => compareVersions(version, other) === 0);
     if (twin === undefined || equalBytes(encodeRecord([version]), encodeRecord([twin]))) return false;
-    // The versions may differ only because one replica has already removed the expired value.
-    const isExpiry = version.expires !== undefined && version.expires === twin.expires &&
-      (version.value === undefined || twin.value === undefined);
-    return !isExpiry;
+    // The versions may differ only because one replica has already removed the expired value, or has
+    // replaced a provisional deadline.
+    const isRemoved = version.value === undefined || twin.value === undefined;
+    if (ttlOf(version) !== undefined && ttlOf(twin) !== undefined) {
+      return !isRemoved && version.value !== twin.value;
+    }
+    return !(isRemoved && version.expires !== undefined && version.expires === twin.expires);
   });
 }
 

@@ -41,8 +41,9 @@ export function winner(held: Held): Version | undefined {
  * every replica.
  *
  * Such versions differ if one replica has removed the expired value; the version without the value sorts
- * last. The versions also differ if a disk lost data and the replica reused a stamp (HAZARD H6). In that
- * case, a replica that receives both usually logs an error.
+ * last. They differ if a replica has replaced a provisional deadline; the later deadline sorts last. They
+ * also differ if a disk lost data and the replica reused a stamp (HAZARD H6). In that case, a replica that
+ * receives both usually logs an error.
  */
 function settleEqualDots(a: Version, b: Version): Version {
   // Compares the values before encoding. Why: the values are almost always equal, and encoding a large value

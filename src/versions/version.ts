@@ -40,7 +40,10 @@ export interface Version {
    * removed.
    */
   readonly expires?: number;
-  /** Fields of the stored record that this build does not recognise. These fields are preserved unchanged. */
+  /**
+   * The fields of the stored record after the expiry time (`record.ts`). Fields that this build does not
+   * recognise are preserved unchanged.
+   */
   readonly extra?: ByteString;
 }
 

@@ -2,9 +2,15 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import type { ByteString } from "../../src/base/bytes.ts";
-import { asDelete, hasLiveValue, withoutExpired } from "../../src/versions/expiry.ts";
+import { asDelete, hasLiveValue, withFinalDeadline, withoutExpired } from "../../src/versions/expiry.ts";
 import { mergeRecords, mergeSiblings } from "../../src/versions/merge_records.ts";
-import { decodeRecord, encodeRecord, hasOtherTwin, soonestExpiry } from "../../src/versions/record.ts";
+import {
+  decodeRecord,
+  encodeRecord,
+  hasOtherTwin,
+  soonestExpiry,
+  ttlField,
+} from "../../src/versions/record.ts";
 import { resolve } from "../../src/versions/resolve.ts";
 import { stampOf } from "../../src/versions/stamp.ts";
 import { oldestTombstone, withoutTombstones } from "../../src/versions/tombstones.ts";
@@ -51,6 +57,23 @@ Deno.test("The record without the expired value wins, and is no sign of a lost d
   // An older version of quartet drops the expiry time.
   const { expires: _, ...permanent } = VALUE;
   assertEquals(decodeRecord(mergeRecords(encodeRecord([permanent]), value)), [VALUE]);
+});
+
+Deno.test("H34: a provisional deadline expires nothing, and loses to a final one, a later one and a removal", () => {
+  const provisional = { ...VALUE, extra: ttlField(50) };
+  assertEquals(withoutExpired([provisional], () => 1000), [provisional]);
+  const [final, later] = [withFinalDeadline(provisional, 100), withFinalDeadline(provisional, 300)];
+  assertEquals([149, 150].map((ms) => hasLiveValue(encodeRecord([final]), () => ms)), [true, false]);
+  const records = [provisional, final, later, asDelete(final)].map((version) => encodeRecord([version]));
+  for (const [index, winner] of records.entries()) {
+    for (const loser of records.slice(0, index)) {
+      for (const merge of [mergeRecords, mergeSiblings]) {
+        assertEquals([merge(winner, loser), merge(loser, winner)], [winner, winner]);
+      }
+      assert(!hasOtherTwin(winner, loser));
+    }
+  }
+  assert(hasOtherTwin(records[0]!, encodeRecord([{ ...final, value: "y" }])));
 });
 
 Deno.test("The tombstone of an expired value stays until all clocks have passed its expiry time", () => {

@@ -11,6 +11,7 @@ import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
 import type { PeerStatus } from "../../protocol/reply.ts";
 import { originOf } from "../../versions/version.ts";
+import { ClockReadings, type TtlStart } from "./clock_readings.ts";
 import { ClockWatch } from "./clock_watch.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 import { Reach } from "./reach.ts";
@@ -37,12 +38,6 @@ interface Peer {
   isRecovering: boolean;
   /** Why the member does not count or vote, according to its last heartbeat. */
   reason?: string | undefined;
-  /**
-   * The peer's wall clock at time 0 of the local monotonic clock; undefined while unknown. The offset from
-   * the local wall clock is not stored. Why: if the local wall clock jumped, the offset would be wrong until
-   * the next heartbeat.
-   */
-  wallBeginMs: number | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
   wasToldRecovering: boolean;
   wasAlive: boolean;
@@ -82,6 +77,7 @@ export class Peers {
   /** The smallest known `version` of all peers. */
   #oldestVersion = Infinity;
   #leadMs: number | undefined;
+  readonly #clocks = new ClockReadings();
   readonly #clockWatch: ClockWatch;
 
   constructor(options: {
@@ -140,7 +136,6 @@ export class Peers {
       epochs: [],
       epoch: undefined,
       isRecovering: false,
-      wallBeginMs: undefined,
       wasToldRecovering: true,
       wasAlive: false,
       changedMs: undefined,
@@ -274,7 +269,7 @@ export class Peers {
     if (!this.#isRecovered) return mark("peers: heartbeat ignored before known epochs were read");
     this.#detector.onHeartbeat(id, heartbeat.lives, this.#queue.now.monotonicMs);
     this.#leadMs = undefined;
-    peer.wallBeginMs = heartbeat.wall_ms - this.#queue.now.monotonicMs;
+    this.#clocks.hear(id, heartbeat.wall_ms, this.#queue.now);
     peer.isRecovering = heartbeat.recovering;
     peer.reason = heartbeat.reason;
     peer.epoch = heartbeat.epoch;
@@ -325,53 +320,44 @@ export class Peers {
   }
 
   /**
-   * The wall-clock time that decides whether keys have expired. This time is normally the local clock. If
-   * most live peers are behind, or most are ahead, by more than `clock_skew_max_ms`, the median of their
-   * clocks is used. If no peer is live, the clocks of dead peers are used. A single peer's clock is used only
-   * if that clock is behind.
-   *
-   * `agreedWallMs` is an arrow function, not a method. Why: `agreedWallMs` is passed to other functions as a
-   * callback.
+   * The time that decides whether values have expired: the clocks of most members have passed it. It is 0
+   * until most of them have been heard. An arrow function, because it is passed on as a callback.
    */
-  readonly agreedWallMs = (): number => {
-    const { wallMs, monotonicMs } = this.#queue.now;
-    const clocks: number[] = [];
-    let isAnyAlive = false;
-    for (const [id, { wallBeginMs }] of this.#peers) {
-      if (wallBeginMs === undefined) continue;
-      const isAlive = this.isAlive(id);
-      // Use the clocks of dead peers if no peer is alive. Why: the local clock may be wrong, and their clocks
-      // can be extrapolated from their last heartbeats.
-      if (isAlive && !isAnyAlive) clocks.length = 0;
-      isAnyAlive ||= isAlive;
-      if (isAlive || !isAnyAlive) clocks.push(Math.floor(wallBeginMs + monotonicMs));
-    }
-    if (clocks.length === 0) return wallMs;
-    clocks.sort((a, b) => a - b);
-    const skewMaxMs = this.#config.settings.clockSkewMaxMs;
-    const upperMs = clocks[clocks.length >> 1]!;
-    if (wallMs - upperMs > skewMaxMs) return upperMs;
-    // A single peer's clock is not used if that clock is ahead. Why: either of the two clocks may be wrong,
-    // and an early expiry loses data.
-    const lowerMs = clocks[clocks.length - 1 >> 1]!;
-    return clocks.length > 1 && lowerMs - wallMs > skewMaxMs ? lowerMs : wallMs;
-  };
+  readonly agreedWallMs = (): number => this.#clocks.passedMs(this.#queue.now, this.#clockCount());
 
-  /**
-   * Whether `agreedWallMs` is reliable enough to remove values permanently. A machine may boot with a wrong
-   * clock, so a peer must have reported its time, or the process must have run long enough for the clock to
-   * be synchronized. A replica without peers always trusts its clock.
-   */
-  get isTimeConfirmed(): boolean {
-    if (this.#queue.now.monotonicMs >= CLOCK_SET_MS || this.#peers.size === 0) return true;
-    for (const { wallBeginMs } of this.#peers.values()) if (wallBeginMs !== undefined) return true;
-    return false;
+  /** The time from which a TTL is measured. */
+  ttlStart(): TtlStart {
+    const { now } = this.#queue;
+    const start = this.#clocks.ttlStart(now, this.#clockCount());
+    // The local clock is a lower bound unless live peers contradict it. If this machine has slept, the
+    // clocks of dead peers are behind by that time, because the monotonic clock stood still.
+    const isAhead = this.leadMs() > this.#config.settings.clockSkewMaxMs;
+    return isAhead ? start : { ...start, wallMs: Math.max(start.wallMs, now.wallMs) };
   }
 
-  /** The milliseconds by which the clocks of most live peers are ahead of the local clock; at least 0. */
-  behindMs(): number {
-    const offsets = [...this.#liveOffsets().values()].sort((a, b) => a - b);
-    return Math.max(0, offsets[offsets.length - 1 >> 1] ?? 0);
+  /** The peers whose clocks have not been heard since the start. */
+  unheardClocks(): ReplicaId[] {
+    return this.ids().filter((id) => !this.#clocks.has(id));
+  }
+
+  /**
+   * The number of members whose clocks count. An added member counts once it has been heard, so that one
+   * that never starts does not stop expiry (HAZARD H28).
+   */
+  #clockCount(): number {
+    if (!this.#isRecovered || !this.#isSettled() || this.#isRecovering()) return this.#peers.size + 1;
+    let count = 1;
+    for (const [id, { epochs }] of this.#peers) if (epochs.length > 0 || this.#clocks.has(id)) count++;
+    return count;
+  }
+
+  /**
+   * Whether the local clock could be checked. A machine may boot with a wrong clock, so a peer must have
+   * reported its time, or the process must have run long enough for the clock to be synchronized. A replica
+   * without peers always trusts its clock.
+   */
+  get isTimeConfirmed(): boolean {
+    return this.#clocks.count > 1 || this.#peers.size === 0 || this.#queue.now.monotonicMs >= CLOCK_SET_MS;
   }
 
   #computeLeadMs(): number {
@@ -384,17 +370,11 @@ export class Peers {
   /** The clock offset of each live peer: its clock minus the local clock. */
   #liveOffsets(): Map<ReplicaId, number> {
     const offsets = new Map<ReplicaId, number>();
-    for (const [id, peer] of this.#peers) {
-      const offsetMs = this.#offsetOf(peer);
+    for (const id of this.#peers.keys()) {
+      const offsetMs = this.#clocks.offsetMs(id, this.#queue.now);
       if (offsetMs !== undefined && this.isAlive(id)) offsets.set(id, offsetMs);
     }
     return offsets;
-  }
-
-  /** The peer's clock minus the local clock, if known. */
-  #offsetOf({ wallBeginMs }: Peer): number | undefined {
-    const { monotonicMs, wallMs } = this.#queue.now;
-    return wallBeginMs === undefined ? undefined : Math.round(wallBeginMs + monotonicMs - wallMs);
   }
 
   /** The entry of one peer in `status`. */
@@ -403,7 +383,7 @@ export class Peers {
     const nowMs = this.#queue.now.monotonicMs;
     const heardMsAgo = this.#detector.heardMsAgo(id, nowMs);
     const isAlive = this.isAlive(id);
-    const offsetMs = this.#offsetOf(peer);
+    const offsetMs = this.#clocks.offsetMs(id, this.#queue.now);
     const reachedBy = isAlive ? [] : this.#reach.reachedBy(id);
     // If the state has changed since the last tick, the time of the change is not known yet.
     const changedMs = isAlive === peer.wasAlive ? peer.changedMs ?? nowMs : nowMs;

@@ -4,7 +4,7 @@ import { siblingBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { encodeRecord } from "../../versions/record.ts";
+import { encodeRecord, ttlField } from "../../versions/record.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Origin, Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
@@ -38,22 +38,19 @@ export class NewVersions {
       stamp,
       origin: this.#origin,
       ...(value === undefined ? {} : { value }),
-      ...(ttlMs === undefined ? {} : { expires: this.#nowMs(causal, stamp) + ttlMs }),
+      ...(ttlMs === undefined ? {} : this.#deadlineOf(ttlMs, causal, stamp)),
       ...(keyspace.config.siblings ? this.#seenOf(keyspace.replicasOf(key), causal) : {}),
       ...depsOf(causal),
     };
   }
 
-  /**
-   * The time at which the TTL starts. This time is never earlier than the latest expiry that the session has
-   * seen.
-   */
-  #nowMs({ session }: Causal, stamp: Stamp): number {
-    const { peers, queue } = this.#core;
-    // After startup the wall clock may be behind. Stamps never decrease, so their time is a lower bound.
-    const leastMs = peers.isTimeConfirmed ? 0 : wallMsOf(stamp);
-    const latestMs = queue.now.wallMs + peers.behindMs();
-    return Math.max(peers.agreedWallMs(), latestMs, leastMs, session?.expiredMs ?? 0);
+  /** The deadline of a value. The TTL never starts before the latest expiry that the session has seen. */
+  #deadlineOf(ttlMs: number, { session }: Causal, stamp: Stamp): Pick<Version, "expires" | "extra"> {
+    const { wallMs, isCertain } = this.#core.peers.ttlStart();
+    const startMs = Math.max(wallMs, session?.expiredMs ?? 0);
+    if (isCertain) return { expires: startMs + ttlMs };
+    // After startup the wall clock may be behind. Stamps never decrease, so their time improves the guess.
+    return { expires: Math.max(startMs, wallMsOf(stamp)) + ttlMs, extra: ttlField(ttlMs) };
   }
 
   /** Returns a failure if the key has no room for another sibling; otherwise undefined. */

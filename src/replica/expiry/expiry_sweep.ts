@@ -1,6 +1,7 @@
 /**
  * Replaces expired values in eventual keyspaces with tombstones, which are collected like any other
- * tombstone. Each replica sweeps its own copies once its clock can be trusted, and sends no messages.
+ * tombstone, and provisional deadlines with final ones. Each replica sweeps its own copies, and sends no
+ * messages.
  * @module
  */
 import { mark } from "../../base/mark.ts";
@@ -8,8 +9,9 @@ import { recordBytesMax } from "../../config/cluster.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
 import { BATCH_BYTES_MAX, EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
-import { asDelete, hasExpiredValue } from "../../versions/expiry.ts";
+import { asDelete, isDue, isProvisional, withFinalDeadline } from "../../versions/expiry.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
+import type { Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import type { ExpiryIndex } from "./expiry_index.ts";
 
@@ -49,39 +51,44 @@ export class ExpirySweep {
     const { queue, peers, counters } = this.#core;
     if (this.#isRemoving || queue.isDiskFull || queue.isOverloaded) return;
     if (!this.#keyspaces.some(({ name }) => this.#index.mayHave(name))) return;
-    // No value is removed until the time is confirmed. Why: a value that is removed here may also disappear
-    // from the other replicas.
-    if (!peers.isTimeConfirmed) return;
     const nowMs = peers.agreedWallMs();
     const at = this.#keyspaces.findIndex(({ name }) => this.#index.mayHave(name, nowMs));
     if (at < 0) return;
     const [keyspace] = this.#keyspaces.splice(at, 1);
     this.#keyspaces.push(keyspace!);
-    const writes = this.#removals(keyspace!, nowMs);
+    const { writes, expiredCount } = this.#batch(keyspace!, nowMs);
     if (writes.length === 0) return;
     this.#isRemoving = true;
     queue.apply(writes, (result) => {
       this.#isRemoving = false;
-      if (result.kind === "applied") counters.add("values_expired", writes.length);
+      if (result.kind === "applied") counters.add("values_expired", expiredCount);
       else mark("expiry sweep: no room to remove expired values");
     });
   }
 
-  #removals(keyspace: Keyspace, nowMs: number): readonly StoreWrite[] {
+  #batch(keyspace: Keyspace, nowMs: number): { writes: readonly StoreWrite[]; expiredCount: number } {
     const writes: StoreWrite[] = [];
+    let expiredCount = 0;
     let readBytes = 0;
     let bytes = 0;
     for (const { key } of this.#index.due(keyspace.name, nowMs, { countMax: EXPIRED_KEYS_MAX })) {
       const storeKey = keyspace.storeKey(key);
       const record = this.#core.store.get(storeKey);
-      const expired = record && decodeRecord(record).filter((version) => hasExpiredValue(version, nowMs));
-      if (expired === undefined || expired.length === 0) continue;
-      const value = encodeRecord(expired.map(asDelete));
+      const due = record && decodeRecord(record).filter((version) => isDue(version, nowMs));
+      if (due === undefined || due.length === 0) continue;
+      const value = encodeRecord(due.map((version) => this.#afterDeadline(version)));
       readBytes += record!.length;
       bytes += storeKey.length + value.length + WRITE_SLACK_BYTES;
       if (writes.length > 0 && (bytes > this.#batchBytesMax || readBytes > READ_BYTES_MAX)) break;
       writes.push({ key: storeKey, value });
+      if (!due.every(isProvisional)) expiredCount++;
     }
-    return writes;
+    return { writes, expiredCount };
+  }
+
+  #afterDeadline(version: Version): Version {
+    if (!isProvisional(version)) return asDelete(version);
+    // The deadline has passed, so most clocks are known, and the start is certain.
+    return withFinalDeadline(version, this.#core.peers.ttlStart().wallMs);
   }
 }

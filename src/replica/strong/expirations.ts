@@ -7,11 +7,12 @@
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import type { Failure } from "../../protocol/failure.ts";
 import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
-import type { Decision } from "../messages/command.ts";
+import type { Decision, Proposal } from "../messages/command.ts";
 import type { Group } from "./group.ts";
 import type { Groups } from "./groups.ts";
 
@@ -83,12 +84,25 @@ export class Expirations {
     close();
   }
 
+  /**
+   * The failure of a proposal whose deadlines may be too early (HAZARD H34). A leader can lack the clocks of
+   * most members if its group has only some of them. `isOpen` means that another leader may have logged the write.
+   */
+  refusalOf(proposal: Proposal, { isOpen }: { readonly isOpen: boolean }): Failure | undefined {
+    const { peers, selfId } = this.#core;
+    if (!hasDeadline(proposal) || peers.ttlStart().isCertain) return undefined;
+    return {
+      code: "clock_skew",
+      message: `${selfId} needs the clocks of most members to set an expiry time, and has not heard ` +
+        `${peers.unheardClocks().join(" ")} since it started; start them, or write without a TTL`,
+      ...(isOpen && { definite: false }),
+    };
+  }
+
   /** Removes some expired values in each group that this replica leads. */
   tick(): void {
     for (const group of this.#groups.all()) {
-      if (!group.isServing || !this.#index.mayHave(group.keyspace.name)) continue;
-      // The only member of a group can become leader before any other replica has reported its time.
-      if (this.#core.peers.isTimeConfirmed) this.#sweep(group);
+      if (group.isServing && this.#index.mayHave(group.keyspace.name)) this.#sweep(group);
     }
   }
 
@@ -111,6 +125,11 @@ export class Expirations {
       this.#core.counters.add("values_expired", removedCount);
     });
   }
+}
+
+function hasDeadline(proposal: Proposal): boolean {
+  if (proposal.op !== "txn") return proposal.op === "write" && proposal.expires !== undefined;
+  return [...proposal.then, ...proposal.else].some((each) => each.op === "put" && each.expires !== undefined);
 }
 
 /** Divides keys into parts that fit into one entry of the log. */

@@ -328,8 +328,10 @@ export class StrongRequests {
         const proposal = proposalOf(pending.asked, request, {
           once: request.once ?? onceOf(pending),
           valueBytesMax: this.#core.config.settings.valueBytesMax,
-          agreedWallMs: this.#core.peers.agreedWallMs,
+          ttlStartMs: () => this.#core.peers.ttlStart().wallMs,
         });
+        const refusal = this.#expirations.refusalOf(proposal, { isOpen: pending.open.length > 0 });
+        if (refusal !== undefined) return this.#end(pending, fail(refusal));
         if (proposal.op === "txn" && !isWrite(request)) {
           // The stamp of a transaction without writes has no effect.
           return this.#evaluate(pending, group, { ...proposal, stamp: 0 });

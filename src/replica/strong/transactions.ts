@@ -55,11 +55,11 @@ function canonical(keyspace: Keyspace, key: WireKey): WireKey {
 export function proposalOf(
   { keyspace, key }: Pick<StrongAsked, "keyspace" | "key">,
   request: LoggedRequest,
-  { once, valueBytesMax, agreedWallMs }: {
+  { once, valueBytesMax, ttlStartMs }: {
     readonly once: Once | undefined;
     readonly valueBytesMax: number;
     /** Returns the wall-clock time from which `ttl_ms` is measured. */
-    readonly agreedWallMs: () => number;
+    readonly ttlStartMs: () => number;
   },
 ): Exclude<Proposal, RegisterCommand | ExpireCommand> {
   switch (request.op) {
@@ -69,7 +69,7 @@ export function proposalOf(
       const timed = (operation: Operation): Operation => {
         if (operation.op !== "put" || operation.ttl_ms === undefined) return operation;
         const { ttl_ms, ...put } = operation;
-        return { ...put, expires: agreedWallMs() + ttl_ms };
+        return { ...put, expires: ttlStartMs() + ttl_ms };
       };
       // The transaction and its results share one size limit. Why: together they must fit into the space that
       // is allowed for one value.
@@ -90,7 +90,7 @@ export function proposalOf(
     }
     default: {
       const { value, ttl_ms: ttlMs } = request.op === "put" ? request : {};
-      const expires = ttlMs === undefined ? undefined : agreedWallMs() + ttlMs;
+      const expires = ttlMs === undefined ? undefined : ttlStartMs() + ttlMs;
       return { op: "write", key: keyspace.wireKey(key), value, expires, expect: request.expect, once };
     }
   }

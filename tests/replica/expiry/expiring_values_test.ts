@@ -91,8 +91,12 @@ Deno.test("A put without an expiry time makes the value permanent again, and a p
 Deno.test("A session that has found a key expired does not see it on a replica whose clock is late", () => {
   const cluster = three({ settings: { clock_skew_max_ms: 2000 } });
   put(cluster);
+  // For a moment, r2 finds that most clocks are late: the last heartbeat of r3 was delayed.
   cluster.stage("r2").skewMs = -1000;
-  cluster.tick(1000);
+  cluster.tick(500);
+  cluster.isCarried = ({ from, to }) => from !== "r3" || to !== "r2";
+  cluster.stage("r2").meet("r3", { aheadMs: -1000 });
+  cluster.tick(500);
   assertMatch(outcome(cluster, "r2", { op: "get", key: 7, level: "ONE" }), /^found|^value/);
   const stage = cluster.stage("r1");
   const first = stage.request({ op: "get", key: 7, level: "ONE", session: "" });

@@ -84,11 +84,11 @@ Deno.test("A get that finds a key expired makes all later gets find it expired, 
   const cluster = three();
   put(cluster, "a", { ttl_ms: 5000 });
   const leader = leaderOf(cluster);
-  for (const [id, stage] of cluster.stages) if (id !== leader) stage.skewMs = -4000;
-  cluster.tick(3000);
-  cluster.stage(leader).skewMs = 2500;
+  cluster.tick(4900);
+  cluster.stage(leader).nowMs += 100;
   const gone = ask(cluster, leader, { op: "get", key: "a", level: "LINEARIZABLE" });
   assertEquals(!gone.ok && gone.failure.code, "not_found");
+  for (const stage of cluster.stages.values()) stage.skewMs = -8000;
   cluster.crash(leader);
   cluster.tick(3000);
   const other = leader === "r1" ? "r2" : "r1";
