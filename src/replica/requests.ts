@@ -309,11 +309,9 @@ export class Requests {
     }
     const tokens = { session, context, key: keyspace.wireKey(key.value) };
     const aheadMs = 2 * this.#core.config.settings.clockSkewMaxMs;
-    const causal = parseTokens(
-      tokens,
-      name,
-      this.#parts.clock.furthest(this.#core.queue.now.wallMs, aheadMs),
-    );
+    // The local clock alone would reject valid tokens while it is behind.
+    const wallMs = Math.max(this.#core.queue.now.wallMs, this.#core.peers.agreedWallMs());
+    const causal = parseTokens(tokens, name, this.#parts.clock.furthest(wallMs, aheadMs));
     if (!causal.ok) return causal;
     return ok({ keyspace, key: key.value, level, causal: causal.value });
   }

@@ -1,6 +1,8 @@
 /** Tests of expiry while clocks are wrong or unknown, in both kinds of keyspace. @module */
 import { assertEquals, assertMatch } from "@std/assert";
 import type { Request } from "../../../src/protocol/request.ts";
+import { encodeSession } from "../../../src/protocol/tokens.ts";
+import { stampOf } from "../../../src/versions/stamp.ts";
 import { STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -156,6 +158,16 @@ Deno.test("H34: heartbeats that waited during a pause do not shorten a TTL", () 
   const reply = stage.reply(asked);
   const expiresMs = reply?.ok && reply.value.kind === "written" && reply.value.receipt.version!.expires_ms;
   assertEquals(expiresMs, STAGE_WALL_MS + stage.nowMs + TTL_MS);
+});
+
+Deno.test("A replica whose clock is behind accepts a session that a right clock has stamped", () => {
+  const cluster = started(3);
+  cluster.crash("r1");
+  skew(cluster, ["r1"], -HOUR);
+  cluster.start("r1");
+  cluster.tick(1000);
+  const session = encodeSession({ stamp: stampOf(STAGE_WALL_MS + cluster.stage("r2").nowMs), vector: {} });
+  assertMatch(ask(cluster, { op: "get", key: 7, level: "ONE", session }), /^not_found/);
 });
 
 Deno.test("Values expire on time in a cluster of one, and on the last live replica of three", () => {
