@@ -140,9 +140,10 @@ export class Nemesis {
 
   /**
    * Whether a fault may start now. A configuration change may always start, because later requests may depend
-   * on the new configuration.
+   * on the new configuration. So may the correction of a clock, which ends a fault.
    */
-  #mayBegin({ kind }: Fault): boolean {
+  #mayBegin({ kind, skewMs }: Fault): boolean {
+    if (kind === "clock" && skewMs === 0) return true;
     return kind === "reconfigure" || kind === "move" || this.#options.mayStrike();
   }
 

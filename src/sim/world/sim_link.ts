@@ -137,7 +137,9 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
  * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
-  const isTraced = "trace" in request && request.trace === true;
+  // A replica with a wrong clock may take a token for malformed, and refuses it before the trace begins.
+  const isParsed = result.ok || result.failure.code !== "malformed_request";
+  const isTraced = isParsed && "trace" in request && request.trace === true;
   const steps = receiptOf(result).trace;
   const ends = steps?.filter(({ what }) => what === "level_met" || what === "failed");
   const isInOrder = steps?.every(({ at_ms }, index) => index === 0 || at_ms >= steps[index - 1]!.at_ms);
