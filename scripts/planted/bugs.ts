@@ -35,5 +35,6 @@ export function bugOf(name: BugName): Bug {
 export function drawFor(name: BugName): DrawOptions {
   // Anti-entropy and forwarding are off by default. Why: anti-entropy would repair the effect of many bugs,
   // and forwarding would change the coordinator.
-  return { antiEntropy: false, coordination: "asked", sessions: false, siblings: false, ...bugOf(name).draw };
+  const plain = { antiEntropy: false, sessions: false, siblings: false, expiry: false };
+  return { ...plain, coordination: "asked", ...bugOf(name).draw };
 }

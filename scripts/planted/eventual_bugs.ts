@@ -398,4 +398,14 @@ import { decodeRecord } from "../../versions/record.ts";`,
     }],
     draw: { faults: ["partition"], siblings: true, sessions: true },
   },
+  expire_by_fastest_clock: {
+    seed: 0,
+    changes: [{
+      file: "replica/core/clock_readings.ts",
+      find: ".at(-majorityOf(memberCount))",
+      put: ".at(-1)",
+    }],
+    draw: { faults: ["clock"], expiry: true },
+    judge: "expiry",
+  },
 } satisfies Readonly<Record<string, Bug>>;

@@ -260,7 +260,8 @@ class Unreplaced {
   }
 }
 
-function isLostWithDisks(operation: Operation, history: History): boolean {
+/** Whether lost disks may explain that the version of an operation is missing. */
+export function isLostWithDisks(operation: Operation, history: History): boolean {
   const isLost = (replica: string): boolean =>
     history.diskLosses.some((loss) => loss.replica === replica && loss.atMs >= operation.invokedMs);
   // If the history does not name the replicas that acknowledged the operation, any later disk loss may

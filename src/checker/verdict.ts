@@ -13,6 +13,7 @@ export const JUDGES = [
   "causality",
   "convergence",
   "availability",
+  "expiry",
 ] as const;
 
 /** The name of a checker. */

@@ -3,6 +3,7 @@ import { judgeAvailability } from "../checker/availability.ts";
 import { judgeReadValues } from "../checker/causal/read_values.ts";
 import { judgeSessions } from "../checker/causal/sessions.ts";
 import { judgeConvergence } from "../checker/convergence.ts";
+import { judgeExpiry } from "../checker/expiry.ts";
 import { finalStates, type History, type Operation } from "../checker/history/history.ts";
 import { judgeKeptWrites } from "../checker/kept_writes.ts";
 import { judgeLinearizability } from "../checker/register/linearizability.ts";
@@ -62,14 +63,14 @@ export const PROVES_NOTHING = "proves_nothing";
 /**
  * Checks the replicas' data before the final reads. With anti-entropy, all copies must be equal and contain
  * the acknowledged writes. Without anti-entropy, hints must have delivered these writes, unless hints were
- * lost. If both anti-entropy and hinted handoff are off, the check is skipped.
+ * lost. The check is skipped if both anti-entropy and hinted handoff are off, or if values expire.
  */
 export function judgeBeforeReads(run: JudgedRun): Finding[] {
   const hasLostHints = run.nemesis.diskLosses.length > 0 ||
     run.replicas.some((each) => each.hintsDropped > 0);
   return [...run.histories()].flatMap(([keyspace, history]) => {
     const { antiEntropy, hintedHandoff } = run.config.keyspaces.get(keyspace) ?? {};
-    if (!antiEntropy && (!hintedHandoff || hasLostHints)) return [];
+    if (!antiEntropy && (!hintedHandoff || hasLostHints) || ttlsIn(run, keyspace).size > 0) return [];
     const finals = finalStates(history);
     const violations = antiEntropy
       ? [...judgeKeptWrites(history, finals), ...judgeConvergence(finals, history)]
@@ -86,11 +87,12 @@ export function judgeBeforeReads(run: JudgedRun): Finding[] {
 /**
  * Selects the checkers for a keyspace. Copies may differ if read repair and anti-entropy are both off.
  * Without sessions, reads are monotonic only if read repair is blocking and no disk was lost. Causality holds
- * for clients with sessions.
+ * for clients with sessions. Where values expire, most checkers would take them for lost.
  */
 export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[] {
   const { scenario, config } = run;
   const { mode, readRepair, antiEntropy } = config.keyspaces.get(keyspace) ?? {};
+  if (ttlsIn(run, keyspace).size > 0) return ["expiry", "read_values"];
   if (mode === "strong") return ["linearizability", "convergence", "read_values"];
   // The availability checker knows only the final placement.
   const isMoved = scenario.faults.some(({ kind }) => kind === "move");
@@ -123,15 +125,17 @@ export function judgeRun(
       causality: () => [],
       read_values: () => judgeReadValues(history),
       availability: () => judgeAvailability(history).violations,
+      expiry: () =>
+        judgeExpiry(history, { ttls: ttlsIn(run, keyspace), earlyMsMax: run.config.settings.clockSkewMaxMs }),
     };
     for (const judge of judgesOf(run, keyspace)) {
       findings.push(...violationsOf[judge]().map((violation) => findingOf(keyspace, violation)));
     }
   }
   const eventual = new Map(
-    [...histories].filter(([keyspace]) => run.config.keyspaces.get(keyspace)?.mode === "eventual"),
+    [...histories].filter(([keyspace]) => judgesOf(run, keyspace).includes("causality")),
   );
-  if (run.scenario.clients.sessions && eventual.size > 0) {
+  if (eventual.size > 0) {
     const { history, violations } = judgeCarriedSessions(eventual);
     findings.push(...violations.map((violation) => findingOf(history.keyspace, violation, history)));
   }
@@ -143,6 +147,12 @@ export function judgeRun(
     }
   }
   return findings;
+}
+
+/** The TTL of each key that the scenario puts with one. */
+function ttlsIn({ scenario }: JudgedRun, keyspace: string): Map<string, number> {
+  const steps = scenario.steps.filter((step) => step.keyspace === keyspace && step.ttlMs > 0);
+  return new Map(steps.map(({ key, ttlMs }) => [String(key), ttlMs]));
 }
 
 function isMonotonic({ config, nemesis }: JudgedRun, keyspace: string): boolean {

@@ -32,6 +32,7 @@ export function loadSteps(load: Load, { seed, endMs }: { seed: number; endMs: nu
       value: isGet ? "" : `load ${index}`,
       valueChars: 0,
       escaped: false,
+      ttlMs: 0,
       isBlind: true,
       trace: false,
       coordinator: "",

@@ -36,11 +36,12 @@ export interface Asked {
 }
 
 /** Converts a step to a request. */
-export function requestOf({ op, keyspace, key, level, value, valueChars, escaped, trace }: Step): KeyRequest {
+export function requestOf(step: Step): KeyRequest {
+  const { op, keyspace, key, level, value, valueChars, escaped, ttlMs, trace } = step;
   const common = { keyspace, key, level, trace: trace || undefined };
-  return op === "put"
-    ? { op, ...common, value: value.padEnd(valueChars, escaped ? "\u0001" : ".") }
-    : { op, ...common };
+  if (op !== "put") return { op, ...common };
+  const padded = value.padEnd(valueChars, escaped ? "\u0001" : ".");
+  return { op, ...common, value: padded, ...(ttlMs > 0 && { ttl_ms: ttlMs }) };
 }
 
 /** Describes an operation before its answer arrives. */

@@ -76,6 +76,7 @@ export function* drawClientSteps(random: Random, profile: StepProfile): Generato
       // One value in ten is padded with characters that take six bytes in JSON. A higher share would dominate
       // the cost of a run.
       escaped: op === "put" && random.chance(100),
+      ttlMs: 0,
       isBlind: keyspace.siblings && op !== "get" && random.chance(BLIND_PER_MILLE) ||
         keyspace.isStrong && op === "put" && random.chance(BLIND_STRONG_PER_MILLE),
       trace: random.chance(profile.tracePerMille),

@@ -9,6 +9,7 @@ import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts"
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
+import { withExpiry } from "./draw_expiry.ts";
 import { drawMoves } from "./draw_moves.ts";
 import {
   type ClockProfile,
@@ -44,6 +45,8 @@ export interface DrawOptions {
   readonly sessions?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
+  /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
+  readonly expiry?: boolean;
   /** The grace period of tombstones. */
   readonly graceMs?: number;
 }
@@ -66,6 +69,9 @@ const SESSIONS_PER_MILLE = 400;
 
 /** Share of seeds with an additional strong keyspace. */
 const STRONG_PER_MILLE = 400;
+
+/** Share of seeds with values that expire, and with wrong clocks. */
+const EXPIRY_PER_MILLE = 200;
 
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
@@ -101,6 +107,12 @@ interface DrawnKeyspace extends StepKeyspace {
 
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, options: DrawOptions = {}): Scenario {
+  const scenario = drawWithoutExpiry(seed, options);
+  const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
+  return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
+}
+
+function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
   const random = Random.of(seed, "scenario");
   const sessions = options.sessions ?? Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
   const drawn = drawCluster(Random.of(seed, "cluster"), seed, options);

@@ -255,6 +255,8 @@ export interface Step {
    */
   readonly valueChars: number;
   readonly escaped: boolean;
+  /** The time to live of the value of a put; 0 if the value is permanent. */
+  readonly ttlMs: number;
   /**
    * Whether the write ignores earlier reads. Such a write sends no causal context in a keyspace with
    * siblings, and is not a compare-and-set in a strong keyspace.

@@ -47,6 +47,7 @@ Deno.test("A scenario needs few fields, and the others have defaults", () => {
     value: "a",
     valueChars: 0,
     escaped: false,
+    ttlMs: 0,
     isBlind: false,
     trace: false,
     coordinator: "",

@@ -1,0 +1,45 @@
+/**
+ * Checks that no value expires early (HAZARD H34). The check uses real time, and only keys that were written
+ * once, so that nothing but expiry can have removed the value.
+ * @module
+ */
+import type { History, Operation } from "./history/history.ts";
+import { describeOperation } from "./history/operation_text.ts";
+import { isLostWithDisks } from "./kept_writes.ts";
+import type { Violation } from "./verdict.ts";
+
+/** What the store has promised. */
+export interface Lifetimes {
+  /** The TTL of each key whose value expires, in milliseconds. */
+  readonly ttls: ReadonlyMap<string, number>;
+  /** How early a value may expire. */
+  readonly earlyMsMax: number;
+}
+
+/** Reports, for each key, a get that found the value gone too early. */
+export function judgeExpiry(history: History, { ttls, earlyMsMax }: Lifetimes): Violation[] {
+  const violations: Violation[] = [];
+  for (const [key, operations] of Map.groupBy(history.operations, ({ key }) => key)) {
+    const ttlMs = ttls.get(key);
+    const [put, ...others] = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
+    if (ttlMs === undefined || put?.value === undefined || others.length > 0) continue;
+    // The TTL starts at some time during the put, so the value must live at least until then.
+    const deadlineMs = put.invokedMs + ttlMs;
+    const get = operations.find((each) =>
+      each.endedMs < deadlineMs - earlyMsMax && showsRemoval(each, put, history)
+    );
+    if (get === undefined) continue;
+    const sentence = `a value with a TTL of ${ttlMs} ms expired ${Math.floor(deadlineMs - get.endedMs)} ms ` +
+      `early, and at most ${earlyMsMax} ms are allowed: ${describeOperation(put)}; ${describeOperation(get)}`;
+    violations.push({ judge: "expiry", sentence, operations: [put, get] });
+  }
+  return violations;
+}
+
+/** Whether an operation is a get that found a tombstone, or found nothing although it had to see the put. */
+function showsRemoval(get: Operation, put: Operation, history: History): boolean {
+  if (get.op !== "get" || get.outcome !== "ok" || get.value !== undefined) return false;
+  if (get.version !== undefined) return true;
+  return put.endedMs < get.invokedMs && put.required + get.required > history.copies &&
+    !isLostWithDisks(put, history);
+}
