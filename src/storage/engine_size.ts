@@ -8,6 +8,8 @@ export interface EngineSize {
   readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
   /** Bytes of keys and values in all tables, including values that newer tables replace or remove. */
   readonly dataBytes: number;
+  /** Size of the largest entry. */
+  readonly entryBytesMax: number;
   /** Memory used by the current and frozen memtables, the caches, and the old values that snapshots keep. */
   readonly memoryBytes: number;
   /** Approximate number of bytes that pending compactions will write. */
@@ -20,7 +22,7 @@ export interface EngineSize {
 
 /** The current size of a store. `loggedBytes` is the number of bytes written to its WAL. */
 export function sizeOf(
-  { levels, memoryBytes }: Entries,
+  { levels, entryBytesMax, memoryBytes }: Entries,
   { debtBytes, isStalled, counters }: Maintenance,
   loggedBytes: number,
 ): EngineSize {
@@ -30,6 +32,7 @@ export function sizeOf(
       bytes: tables.reduce((sum, { bytes }) => sum + bytes, 0),
     })),
     dataBytes: levels.all.reduce((sum, { footer }) => sum + footer.dataBytes, 0),
+    entryBytesMax,
     memoryBytes,
     debtBytes,
     isStalled,

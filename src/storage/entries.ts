@@ -109,6 +109,12 @@ export class Entries implements StoreView {
     return bytes;
   }
 
+  /** Size of the largest entry. A replaced or removed entry counts until a compaction drops it. */
+  get entryBytesMax(): number {
+    const inTables = this.levels.all.map(({ footer }) => footer.entryBytesMax);
+    return Math.max(this.#memtable.entryBytesMax, this.#frozen?.entryBytesMax ?? 0, ...inTables);
+  }
+
   /** The frozen memtable, which is read until its table replaces it. */
   get frozen(): Pick<Memtable, "count" | "dataBytes"> | undefined {
     return this.#frozen;

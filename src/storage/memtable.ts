@@ -44,6 +44,8 @@ export class Memtable {
   #dataBytes = 0;
   /** Approximate bytes of the values in older memtables and tables that these entries replace or remove. */
   hiddenBytes = 0;
+  /** Size of the largest key and value that the memtable has had. */
+  entryBytesMax = 0;
 
   /** Number of keys. */
   get count(): number {
@@ -78,6 +80,7 @@ export class Memtable {
     const slot: OwnSlot = { key, value, isNew, isRewritten: false, place: "unsorted" };
     this.#slots.set(key, slot);
     this.#dataBytes += key.length + value.length;
+    this.entryBytesMax = Math.max(this.entryBytesMax, key.length + value.length);
     this.#unsorted.push(slot);
     if (this.#unsorted.length >= UNSORTED_MAX) this.#sort();
   }
@@ -85,6 +88,7 @@ export class Memtable {
   /** Replaces a value. Requires: `value` is not changed later. */
   replace(slot: Slot, value: Uint8Array): void {
     this.#dataBytes += value.length - slot.value.length;
+    this.entryBytesMax = Math.max(this.entryBytesMax, slot.key.length + value.length);
     const own = slot as OwnSlot;
     own.value = value;
     own.isRewritten = true;
