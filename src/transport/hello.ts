@@ -64,6 +64,8 @@ export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly auth: boolean;
   /** Limit on the bytes of one line. */
   readonly line_bytes_max: number;
+  /** Limit on the bytes of one line from a peer. If absent, `line_bytes_max` applies. */
+  readonly peer_line_bytes_max?: number;
 }
 
 /** The first line that a replica sends after dialling a peer. */
@@ -155,7 +157,9 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   if (!versions.ok) return versions;
   const claim = parseClaim(fields.value);
   if (!claim.ok) return claim;
-  return ok({ cluster, id, epoch, nonce, auth, line_bytes_max, ...claim.value, ...versions.value });
+  const { peer_line_bytes_max } = fields.value;
+  const limits = { line_bytes_max, ...(isCount(peer_line_bytes_max) && { peer_line_bytes_max }) };
+  return ok({ cluster, id, epoch, nonce, auth, ...limits, ...claim.value, ...versions.value });
 }
 
 /** Parses the hello of a peer or a client from JSON. */
