@@ -7,6 +7,7 @@ import { fail, ok, type Result } from "../base/failure.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import {
   KEYSPACES_MAX,
+  LINE_BYTES_CEILING,
   lineBytesMin,
   MEMBERS_MAX,
   VALUE_BYTES_CEILING,
@@ -56,7 +57,9 @@ export interface Settings {
    * by more than this.
    */
   readonly clockSkewMaxMs: number;
+  /** Limits new values. Stored values may be larger; see `recordBytesMax`. */
   readonly valueBytesMax: number;
+  /** Limits the lines of clients. Peers may send up to `LINE_BYTES_CEILING`. */
   readonly lineBytesMax: number;
   readonly segmentBytes: number;
   /** Limits of the hints stored for one peer. */
@@ -133,7 +136,7 @@ const SETTINGS: Readonly<Record<keyof Settings, Range>> = {
   lineBytesMax: {
     fallback: lineBytesMin(VALUE_BYTES_DEFAULT),
     min: 65_536,
-    max: lineBytesMin(VALUE_BYTES_CEILING),
+    max: LINE_BYTES_CEILING,
   },
   segmentBytes: { fallback: 8 * 1024 * 1024, min: 65_536, max: 1024 * 1024 * 1024 },
   hintCountMax: { fallback: 100_000, min: 0, max: 10_000_000 },
@@ -158,20 +161,37 @@ const MEMORY_BYTES_MIN = 256 * 1024 * 1024;
 /** Space that a segment needs in addition to the largest value. */
 const SEGMENT_SLACK_BYTES = 16 * 1024;
 
-/** Maximum size of all versions of a key in one message. With their metadata they fit into a segment. */
-export function recordBytesMax(settings: Settings): number {
+/** The smallest `segment_bytes` with which a replica can store a value of this size. */
+export function segmentBytesFor(valueBytes: number): number {
+  return valueBytes + SEGMENT_SLACK_BYTES;
+}
+
+/**
+ * Maximum size of all versions of a key that a replica accepts from a peer. With their metadata they fit into
+ * a segment. `value_bytes_max` plays no part: a value that was stored under a higher limit must still reach
+ * every replica of its key.
+ */
+export function recordBytesMax({ segmentBytes }: Pick<Settings, "segmentBytes">): number {
+  return Math.min(segmentBytes - SEGMENT_SLACK_BYTES, VALUE_BYTES_CEILING) + SEGMENT_SLACK_BYTES / 2;
+}
+
+/**
+ * Maximum size of what clients may write to one key now, with its metadata. A batch of this size fits into a
+ * segment and into `line_bytes_max`.
+ */
+export function writeBytesMax(settings: Settings): number {
   return settings.valueBytesMax + SEGMENT_SLACK_BYTES / 2;
 }
 
 /**
  * Maximum size of the siblings of one key that one replica creates, in a keyspace with `copies` copies.
  *
- * Each replica gets only a share of `recordBytesMax`. Why: partitioned replicas may each create siblings, and
+ * Each replica gets only a share of `writeBytesMax`. Why: partitioned replicas may each create siblings, and
  * the merged record must fit everywhere. One more share is for a replica that lost its disk and creates
  * siblings again.
  */
 export function siblingBytesMax(settings: Settings, copies: number): number {
-  return Math.floor(recordBytesMax(settings) / (copies + 1));
+  return Math.floor(writeBytesMax(settings) / (copies + 1));
 }
 
 /** Whether only this machine can reach the address. */
@@ -353,7 +373,7 @@ function parseSettings(table: Table): Settings {
       `${lineBytesMax} is too small for value_bytes_max = ${valueBytesMax}; at least ${lineMin}`,
     );
   }
-  const segmentMin = valueBytesMax + SEGMENT_SLACK_BYTES;
+  const segmentMin = segmentBytesFor(valueBytesMax);
   if (segmentBytes < segmentMin) {
     table.problem(
       "segment_bytes",

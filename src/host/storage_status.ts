@@ -5,7 +5,7 @@ import type { EngineSize } from "../storage/engine_size.ts";
 
 /** The status of a store, from its size and its counters. */
 export function storageStatus(
-  { levels, memoryBytes, debtBytes, isStalled, writtenBytes }: EngineSize,
+  { levels, entryBytesMax, memoryBytes, debtBytes, isStalled, writtenBytes }: EngineSize,
   { flushes, compactions, stalls, loggedBytes }: Pick<
     EngineCounters,
     "flushes" | "compactions" | "stalls" | "loggedBytes"
@@ -15,6 +15,7 @@ export function storageStatus(
   const lastBytes = levels.findLast(({ bytes }, level) => level > 0 && bytes > 0)?.bytes;
   return {
     levels,
+    entry_bytes_max: entryBytesMax,
     memory_bytes: memoryBytes,
     debt_bytes: Math.round(debtBytes),
     stalled: isStalled,

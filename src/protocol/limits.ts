@@ -33,6 +33,12 @@ export function lineBytesMin(valueBytesMax: number): number {
   return 6 * valueBytesMax + 64 * 1024;
 }
 
+/**
+ * Maximum length of a line from a peer. It does not depend on the settings, because a stored value may date
+ * from a time when `value_bytes_max` was higher.
+ */
+export const LINE_BYTES_CEILING = lineBytesMin(VALUE_BYTES_CEILING);
+
 /** Maximum TTL of a value: ten years. */
 export const TTL_MS_MAX = 10 * 365 * 24 * 3600 * 1000;
 
@@ -329,7 +335,7 @@ export const FILES_RESERVED = 48;
 
 // The line size is doubled. Why: an incomplete line is held in a buffer that grows by doubling.
 assert(
-  2 * lineBytesMin(VALUE_BYTES_CEILING) < CLIENTS_HELD_BYTES_MAX,
+  2 * LINE_BYTES_CEILING < CLIENTS_HELD_BYTES_MAX,
   "the longest line exceeds the total client buffer limit",
 );
 assert(
@@ -347,7 +353,7 @@ assert(VALUE_BYTES_CEILING < READ_BYTES_IN_FLIGHT_MAX, "the largest value blocks
 assert(REQUEST_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "puts in flight can overflow a peer queue");
 assert(READ_BYTES_IN_FLIGHT_MAX < PEER_QUEUE_BYTES_MAX, "gets in flight can overflow a peer queue");
 assert(
-  2 * lineBytesMin(VALUE_BYTES_CEILING) < HTTP_HELD_BYTES_MAX,
+  2 * LINE_BYTES_CEILING < HTTP_HELD_BYTES_MAX,
   "the largest request exceeds the total HTTP buffer limit",
 );
 assert(
@@ -375,6 +381,15 @@ export const BATCH_BYTES_MAX = 64 * 1024;
  * gets hints only up to an equal share of it.
  */
 export const BACKLOG_MEMORY_BYTES = 32 * 1024 * 1024;
+
+/**
+ * The part of a replica's memory limit that caps the memory for hints, so that an absent member never makes
+ * the others refuse puts. It is small because the process needs up to five times what is counted for a hint.
+ */
+export const BACKLOG_MEMORY_SHARE = 1 / 64;
+
+/** A replica warns when this many tombstones wait for a member, or this many hints for it were dropped. */
+export const PILE_COUNT_MIN = 10_000;
 
 /** Maximum number of keys in one write to another replica. The byte limit is usually reached first. */
 export const WRITE_ENTRIES_MAX = 1024;

@@ -194,6 +194,8 @@ export interface MachineStatus {
 export interface StorageStatus {
   /** The number of tables in each LSM level, and their total file size. Level 0 has the newest tables. */
   readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
+  /** Size of the largest key with its value, which `segment_bytes` must have room for. */
+  readonly entry_bytes_max?: number;
   /** Memory used by memtables, caches and snapshots. */
   readonly memory_bytes: number;
   /** Estimated number of bytes that pending compactions must write. */

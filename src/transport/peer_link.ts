@@ -7,6 +7,7 @@ import { type Member, placeText, type Settings } from "../config/cluster.ts";
 import { quietMsMax } from "../membership/failure_detector.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
+import { LINE_BYTES_CEILING } from "../protocol/limits.ts";
 import type { Message } from "../replica/core/envelope.ts";
 import { parseJson } from "./codec/fields.ts";
 import { parseMessageLine } from "./codec/message.ts";
@@ -209,6 +210,11 @@ export class PeerLink {
   }
 
   /** The newest protocol version of the replica that answered the last dial. */
+  /** The longest line that the peer accepts; undefined while its hello is unknown. */
+  get lineBytesMax(): number | undefined {
+    return this.#server?.peer_line_bytes_max ?? this.#server?.line_bytes_max;
+  }
+
   get #peerVersion(): number | undefined {
     return this.#server?.replicas;
   }
@@ -292,6 +298,7 @@ export class PeerLink {
     const rest = await this.#shakeHands(channel);
     this.#deadlineMs = Infinity;
     if (typeof rest === "string") return rest;
+    channel.limitInput(LINE_BYTES_CEILING);
     this.#isUp = true;
     this.#lastReason = "";
     this.#failingSinceMs = undefined;

@@ -224,20 +224,16 @@ export class TcpTransport {
   send(envelope: Envelope): void {
     const { message } = envelope;
     const encoded = encodeMessage(message);
-    const { lineBytesMax } = this.#options.config.settings;
-    if (!fitsLine(encoded, lineBytesMax)) {
-      // The usual cause is that `value_bytes_max` was lowered after the value was written. Peers may reject
-      // such a line.
-      this.counters.dropped += envelope.to.length;
-      if (message.type === "forwarded") this.#sendShort(envelope.to, message, "it exceeds line_bytes_max");
-      const text = "a message exceeds line_bytes_max; raise value_bytes_max again";
-      const fields = { type: message.type, line_bytes_max: lineBytesMax };
-      return this.#options.log.write("warn", text, fields);
-    }
+    const isLong = !fitsLine(encoded, this.#options.config.settings.lineBytesMax);
     const targets: ReadonlyMap<ReplicaId, InboundConnection | PeerLink> = isAnswer(message)
       ? this.#inboundPeers
       : this.#links;
     for (const id of envelope.to) {
+      // A peer closes the connection after a line that is too long for it.
+      if (isLong && !fitsLine(encoded, this.#links.get(id)?.lineBytesMax ?? 0)) {
+        this.#dropLong(id, message);
+        continue;
+      }
       const target = targets.get(id);
       if (target?.send(encoded)) {
         this.#unflushed.add(target);
@@ -246,6 +242,16 @@ export class TcpTransport {
       this.counters.dropped++;
       if (message.type === "forwarded") this.#sendShort([id], message, "too much output is queued");
     }
+  }
+
+  #dropLong(peer: ReplicaId, message: Envelope["message"]): void {
+    this.counters.dropped++;
+    if (message.type === "forwarded") this.#sendShort([peer], message, `the line is too long for ${peer}`);
+    const limit = this.#links.get(peer)?.lineBytesMax;
+    if (limit === undefined) return;
+    const text =
+      "a message exceeds the line limit of a peer; upgrade the peer, or raise value_bytes_max again";
+    this.#options.log.write("warn", text, { peer, type: message.type, line_bytes_max: limit });
   }
 
   /**

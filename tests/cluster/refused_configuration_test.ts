@@ -2,7 +2,7 @@
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 
 clusterTest("apply: replicas that cannot listen on a new HTTP address go on", {
   replicas: 3,
@@ -55,7 +55,15 @@ clusterTest("setting: a segment_bytes that is too small for the stored values en
   using client = new ClusterClient(cluster);
   await client.expect("r1", { op: "put", key: "k", value: "x".repeat(200_000) });
   assertEquals((await cluster.client("setting", "value_bytes_max", "16384")).code, 0);
-  await cluster.client("setting", "segment_bytes", "65536", "--timeout", "5s");
+  const { code, stderr } = await cluster.client("setting", "segment_bytes", "65536");
+  assertEquals(code, 2);
+  assertMatch(stderr, /too small for an entry of 200\d{3} bytes that r1 stores; use at least 216\d{3}/);
+  // A client of the wire protocol can propose the change without that check.
+  const found = await client.expect("r1", { op: "config" });
+  assert(found.kind === "config");
+  const { number, content } = found.config;
+  const settings = { ...content.settings as object, segment_bytes: 65_536 };
+  await client.expect("r1", { op: "configure", number, content: { ...content, settings } });
   await eventually(async () => (await cluster.log("r1")).includes("cannot use the new configuration"), {
     withinMs: 30_000,
     what: "r1 has tried the change",

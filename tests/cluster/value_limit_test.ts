@@ -3,7 +3,7 @@ import { assertEquals } from "@std/assert";
 import { connect } from "../../src/client/library/connect.ts";
 import { LocalCluster } from "../harness/processes.ts";
 
-Deno.test("After value_bytes_max was raised, large values go between replicas and over HTTP", async () => {
+Deno.test("Large values go between replicas after value_bytes_max was raised, and after it was lowered again", async () => {
   await using cluster = await LocalCluster.start({
     replicas: 2,
     keyspaces: { main: { keys: "byte", partitioner: "byte-ordered", replication: 1 } },
@@ -25,6 +25,12 @@ Deno.test("After value_bytes_max was raised, large values go between replicas an
     assertEquals(response.status, 200, await response.text());
     await using kv = await connect({ addresses: `${here.host}:${here.port}`, keyspace: "main" });
     assertEquals((await kv.get(key))?.length, value.length);
+  }
+  assertEquals((await cluster.client("setting", "value_bytes_max", "1024")).code, 0);
+  await cluster.waitUp();
+  for (const { host, port } of cluster.places) {
+    await using kv = await connect({ addresses: `${host}:${port}`, keyspace: "main" });
+    for (const key of [7, 200]) assertEquals((await kv.get(key))?.length, value.length);
   }
   assertEquals(cluster.deaths, []);
 });

@@ -140,7 +140,8 @@ export class ReplicaStage {
       send: ({ to, message }) => {
         // An answer to a client may be too long, and is then replaced by an error.
         const fits = message.type === "forwarded" ||
-          fitsLine(encodeMessage(message), config.settings.lineBytesMax);
+          fitsLine(encodeMessage(message), config.settings.lineBytesMax) ||
+          hasTextBeyond(message, Math.max(config.settings.valueBytesMax, 64 * 1024));
         assert(fits, `a message of type ${message.type} does not fit into a line`);
         this.#sent.push(...to.map((each) => ({ to: each, message })));
       },
@@ -390,4 +391,10 @@ function tableOf({ memberCount = 4, main = {}, others = {}, settings = {} }: Sta
     keyspace: { main, ...others },
     settings,
   };
+}
+
+/** Whether a message has a text that is too long for a new value, and so must date from a higher limit. */
+function hasTextBeyond(part: unknown, bytesMax: number): boolean {
+  if (typeof part === "string") return new TextEncoder().encode(part).length > bytesMax;
+  return typeof part === "object" && Object.values(part ?? {}).some((each) => hasTextBeyond(each, bytesMax));
 }

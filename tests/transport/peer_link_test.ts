@@ -105,26 +105,55 @@ Deno.test("A message that takes longer than the failure timeout arrives, and its
   assert(performance.now() - beganMs > 2 * settings.failure_timeout_ms);
 });
 
-Deno.test("A message too long for a line is dropped and counted, and the next one arrives", async () => {
-  const settings = { value_bytes_max: 100, segment_bytes: 65_536 };
-  const config = configOf({ ports: freePorts("r1", "r2"), settings });
+const LONG_WRITE: Message = {
+  ...write,
+  entries: [{
+    keyspace: "main",
+    key: 7,
+    versions: [{ stamp: 9, origin: "r1.9f3a", value: "x".repeat(100_000) }],
+  }],
+};
+
+Deno.test("line_bytes_max limits neither the requests nor the responses of peers", async () => {
+  const config = configOf({ ports: freePorts("r1", "r2"), settings: { value_bytes_max: 100 } });
   await using r1 = new FakeReplica(config, "r1");
   await using r2 = new FakeReplica(config, "r2");
   await r1.until(() => isUp(r1, "r2"));
-  const value = "x".repeat(100_000);
-  r1.transport.send({
-    to: ["r2"],
-    message: {
-      ...write,
-      entries: [{ keyspace: "main", key: 7, versions: [{ stamp: 9, origin: "r1.9f3a", value }] }],
-    },
-  });
+  await r2.until(() => isUp(r2, "r1"));
+  r2.transport.send({ to: ["r1"], message: LONG_WRITE });
+  r2.transport.send({ to: ["r1"], message: forwardedValue(1, "x".repeat(100_000)) });
+  r2.transport.flush();
+  assertEquals(r2.transport.counters.dropped, 0);
+  await r1.until(() => r1.messages.length === 2);
+  assertEquals(told(r1), ["100000"]);
+});
+
+Deno.test("A message too long for an older peer is dropped and counted, and the next one arrives", async () => {
+  const ports = freePorts("r1", "r2");
+  using older = Deno.listen({ hostname: "127.0.0.1", port: ports.r2! });
+  await using r1 = new FakeReplica(configOf({ ports, settings: { value_bytes_max: 100 } }), "r1");
+  using conn = await older.accept();
+  await welcomeAsR2(conn);
+  await r1.until(() => isUp(r1, "r2"));
+  r1.transport.send({ to: ["r2"], message: LONG_WRITE });
   r1.transport.send({ to: ["r2"], message: write });
   r1.transport.flush();
-  await r2.until(() => r2.messages.length === 1);
-  assertEquals(r2.messages[0]!.message, write);
+  const bytes = new Uint8Array(4096);
+  const count = await conn.read(bytes);
+  assertEquals(new TextDecoder().decode(bytes.subarray(0, count!)), `[${encodeMessage(write)}]\n`);
   assertEquals(r1.transport.counters.dropped, 1);
+  assertStringIncludes(r1.logged.join("\n"), "upgrade the peer");
 });
+
+/** Answers the dial of r1 like a replica that accepts lines of at most 70,000 bytes. */
+async function welcomeAsR2(conn: Deno.Conn): Promise<void> {
+  const hello = { protocol: 1, cluster: "lab", id: "r2", epoch: "ab", nonce: "0".repeat(32), auth: false };
+  const versions = { replicas: REPLICA_PROTOCOL_VERSION, line_bytes_max: 70_000 };
+  await conn.write(new TextEncoder().encode(`${JSON.stringify({ hello: { ...hello, ...versions } })}\n`));
+  await conn.read(new Uint8Array(4096));
+  const digest = { members: "r1,r2", "keyspace.main": "keys=byte partitioner=all replication=2" };
+  await conn.write(new TextEncoder().encode(`${JSON.stringify({ welcome: { digest } })}\n`));
+}
 
 /** The reply to a forwarded get. */
 function forwardedValue(round: number, value: string): ForwardedMessage {
@@ -151,17 +180,6 @@ function told({ messages }: FakeReplica): string[] {
 }
 
 Deno.test("A forwarded reply that cannot be sent is replaced with a short failure", async () => {
-  const settings = { value_bytes_max: 100, segment_bytes: 65_536 };
-  const config = configOf({ ports: freePorts("r1", "r2"), settings });
-  await using r1 = new FakeReplica(config, "r1");
-  await using r2 = new FakeReplica(config, "r2");
-  await r1.until(() => isUp(r1, "r2"));
-  r2.transport.send({ to: ["r1"], message: forwardedValue(1, "x".repeat(100_000)) });
-  r2.transport.send({ to: ["r1"], message: forwardedValue(2, "x") });
-  r2.transport.flush();
-  await r1.until(() => told(r1).length === 2);
-  assertEquals(told(r1), ["overloaded", "1"]);
-
   const large = configOf({ ports: freePorts("r1", "r2") });
   await using r3 = new FakeReplica(large, "r1");
   await using r4 = new FakeReplica(large, "r2");
@@ -208,12 +226,7 @@ Deno.test("A link without responses is closed and dialled again", async () => {
   for (let life = 0; life < 2; life++) {
     const conn = await silent.accept();
     served.push(conn);
-    const hello = { protocol: 1, cluster: "lab", id: "r2", epoch: "ab", nonce: "0".repeat(32), auth: false };
-    const versions = { replicas: REPLICA_PROTOCOL_VERSION, line_bytes_max: 70_000 };
-    await conn.write(new TextEncoder().encode(`${JSON.stringify({ hello: { ...hello, ...versions } })}\n`));
-    await conn.read(new Uint8Array(4096));
-    const digest = { members: "r1,r2", "keyspace.main": "keys=byte partitioner=all replication=2" };
-    await conn.write(new TextEncoder().encode(`${JSON.stringify({ welcome: { digest } })}\n`));
+    await welcomeAsR2(conn);
     await r1.until(() => isUp(r1, "r2"));
     r1.transport.send({ to: ["r2"], message: write });
     r1.transport.flush();

@@ -5,6 +5,7 @@
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Agreed, type ClusterTable, configOf, isSameContent } from "../../config/agreed.ts";
+import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
@@ -73,6 +74,8 @@ export async function changeConfiguration(
   const plan = { changes, ...(copies.length > 0 && { copies }) };
   if (!output.isJson) { for (const line of [...changes, ...plannedCopyLines(copies)]) output.line(line); }
   if (refusal !== undefined) return refuse(refusal);
+  const problem = segmentProblem(before!.value.settings, after!.value.settings, statusesIn(views));
+  if (problem !== undefined) return refuse(`nothing has changed: ${problem}`);
   const replicas = after!.value.members.map(({ id }) => id);
   if (isDryRun) {
     if (output.isJson) output.json({ ok: true, number: current.value.number, ...plan, replicas });

@@ -40,6 +40,7 @@ const STORAGE: SchemasOf<StorageStatus> = {
     items: object({ tables: count, bytes: count }),
     description: "level 0 has the newest tables",
   },
+  "entry_bytes_max?": { ...count, description: "size of the largest key with its value" },
   memory_bytes: { ...count, description: "memory of the newest entries and of caches" },
   debt_bytes: { ...count, description: "bytes that compactions have to write until no compaction is due" },
   stalled: { ...boolean, description: "whether writes are waiting for a flush or a compaction" },

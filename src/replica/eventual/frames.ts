@@ -8,7 +8,7 @@
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
-import { recordBytesMax } from "../../config/cluster.ts";
+import { writeBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { StoreChange } from "../../ports.ts";
 import { BATCH_BYTES_MAX } from "../../protocol/limits.ts";
@@ -67,8 +67,8 @@ export class Frames {
     this.#log = options.log;
     this.#positions = options.positions;
     this.#addSeen = options.addSeen;
-    // The record size limit also applies. Why: a batch of that size fits into any WAL segment.
-    this.#bytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
+    // With small limits, a segment or a line has no room for a full batch.
+    this.#bytesMax = Math.min(BATCH_BYTES_MAX, writeBytesMax(options.core.config.settings));
   }
 
   /** The first stamp of the oldest frame that a replica has not fully acknowledged; `Infinity` if none. */

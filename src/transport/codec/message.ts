@@ -58,7 +58,10 @@ export function encodeMessage(message: Message): string {
   return JSON.stringify(message);
 }
 
-/** Joins encoded messages into lines of at most `lineBytesMax` bytes, each followed by a newline. */
+/**
+ * Joins encoded messages into lines of at most `lineBytesMax` bytes, each followed by a newline. A longer
+ * message gets a line of its own.
+ */
 export function joinMessages(encoded: readonly string[], lineBytesMax: number): string {
   const charsMax = Math.min(LINE_CHARS_AIM, Math.floor(lineBytesMax / BYTES_PER_CHAR_MAX));
   let lines = "";
@@ -66,10 +69,6 @@ export function joinMessages(encoded: readonly string[], lineBytesMax: number): 
   let chars = 2;
   for (let i = 0; i < encoded.length; i++) {
     const size = encoded[i]!.length + 1;
-    assert(
-      size + 2 <= charsMax || fitsLine(encoded[i]!, lineBytesMax),
-      () => `a message exceeds line_bytes_max = ${lineBytesMax}: ${encoded[i]!.slice(0, 80)}`,
-    );
     if (i > begin && chars + size > charsMax) {
       lines += `[${encoded.slice(begin, i).join(",")}]\n`;
       begin = i;
@@ -82,10 +81,7 @@ export function joinMessages(encoded: readonly string[], lineBytesMax: number): 
   return begin < encoded.length ? `${lines}[${encoded.slice(begin).join(",")}]\n` : lines;
 }
 
-/**
- * Whether a line with only this message is at most `lineBytesMax` bytes long. Any value of an allowed size
- * fits.
- */
+/** Whether a line with only this message is at most `lineBytesMax` bytes long. */
 export function fitsLine(encoded: string, lineBytesMax: number): boolean {
   return (encoded.length + 2) * BYTES_PER_CHAR_MAX <= lineBytesMax ||
     encodeText(encoded).length + 2 <= lineBytesMax;

@@ -79,7 +79,7 @@ function isStorageStatus(value: unknown): value is StorageStatus {
     value.levels.every((level) => isFields(level) && isCount(level.tables) && isCount(level.bytes)) &&
     isCount(value.memory_bytes) && isCount(value.debt_bytes) && typeof value.stalled === "boolean" &&
     isCount(value.flushes) && isCount(value.compactions) && isCount(value.stalls) &&
-    isCount(value.written_bytes) &&
+    isCount(value.written_bytes) && isOptional(value.entry_bytes_max, isCount) &&
     isOptional(value.write_amplification, isNumber) &&
     isOptional(value.space_amplification, isNumber);
 }

@@ -8,7 +8,7 @@
 import { fail, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { HELLO_BYTES_MAX } from "../../protocol/limits.ts";
+import { HELLO_BYTES_MAX, LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Message } from "../../replica/core/envelope.ts";
@@ -139,6 +139,7 @@ export class InboundConnection {
       nonce: context.drawNonce(),
       auth: hmac !== undefined,
       line_bytes_max: context.lineBytesMax,
+      peer_line_bytes_max: LINE_BYTES_CEILING,
       ...OWN_VERSIONS,
       ...context.self.claim?.(),
     };
@@ -406,7 +407,7 @@ export class InboundConnection {
     // Beyond the limit on connections, a client may only request the status, and keeps its short timeout.
     if (this.#refusal === undefined || hello.value.role === "peer") {
       this.#deadlineMs = Infinity;
-      this.#channel.limitInput(this.#context.lineBytesMax);
+      this.#channel.limitInput(hello.value.role === "peer" ? LINE_BYTES_CEILING : this.#context.lineBytesMax);
     }
     this.#role = hello.value.role;
     this.#account();

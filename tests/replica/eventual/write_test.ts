@@ -323,7 +323,7 @@ Deno.test("A replica with a blocked disk refuses peers' writes when too many byt
   assertEquals(stage.takeSent("refused"), []);
 });
 
-Deno.test("A peer's value that exceeds the local value_bytes_max is refused in every message", () => {
+Deno.test("A peer's value that does not fit into a local segment is refused in every message", () => {
   const stage = ReplicaStage.whole({ settings: { value_bytes_max: 100, segment_bytes: 65_536 } });
   const versions = [{ stamp: 5, origin: "r2.e2", value: "x".repeat(70_000) }];
   for (const cause of ["put", "repair", "hint"] as const) {

@@ -319,13 +319,12 @@ Deno.test("H14: a hint that its reader can never store does not stop the floors 
     op: "put",
     keyspace: "cache",
     key: 1,
-    value: "x".repeat(40_000),
+    value: "x".repeat(70_000),
     level: "ONE",
   });
   before.tick(1000);
-  const cluster = new StagedCluster({ memberCount: 3, others, settings: { value_bytes_max: 1024 } }, {
-    before,
-  });
+  const settings = { value_bytes_max: 1024, segment_bytes: 65_536 };
+  const cluster = new StagedCluster({ memberCount: 3, others, settings }, { before });
   remove(cluster, 7);
   assertEquals([cluster.values(7), cluster.stage("r1").counter("hints_refused")], [NONE, 1]);
 });

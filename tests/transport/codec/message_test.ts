@@ -1,7 +1,6 @@
 /** Tests of `src/transport/codec/message.ts`. @module */
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
-import { InvariantError } from "../../../src/base/assert.ts";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { fail, ok } from "../../../src/base/failure.ts";
 import {
@@ -231,11 +230,8 @@ Deno.test("The value with the longest encoding that a limit allows fits into one
     }],
   };
   assertEquals(roundTripMessages([sent], max), [sent]);
-  assertThrows(
-    () => joinMessages([encodeMessage(sent)], 100_000),
-    InvariantError,
-    "exceeds line_bytes_max = 100000",
-  );
+  const [short, long] = ["{}", encodeMessage(sent)];
+  assertEquals(joinMessages([short, long, short], 100_000), `[{}]\n[${long}]\n[{}]\n`);
 });
 
 Deno.test("No line from a peer makes the parser throw, and no junk becomes a message", () => {
