@@ -161,13 +161,13 @@ export function malformed(message: string): Failure {
 
 /**
  * A peer sent a record that is too large for this replica, usually because the peer has a greater
- * `value_bytes_max`.
+ * `segment_bytes`.
  */
 export function recordTooLarge(selfId: ReplicaId, bytes: number, limit: number): Failure {
   return {
     code: "too_large",
     message: `${selfId} stores at most ${limit} bytes for a key and received ${bytes}; ` +
-      "set the same value_bytes_max on all replicas",
+      "set the same segment_bytes on all replicas",
   };
 }
 

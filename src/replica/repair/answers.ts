@@ -119,7 +119,7 @@ export class RepairAnswers {
       core.counters.add("anti_entropy_keys_received", changedCount);
       if (!isWhole) return this.refuse(from, round, failures.noRoom(core.selfId, core.queue));
       if (refusedCount > 0) {
-        return this.refuse(from, round, failures.malformed("a record is larger than value_bytes_max allows"));
+        return this.refuse(from, round, failures.malformed("a record is larger than segment_bytes allows"));
       }
       if (richer.length > 0) mark("repairs: answering side sends versions back");
       const { entries, count } = this.#repair.readEntries(keyspace, richer);

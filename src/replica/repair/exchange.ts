@@ -212,7 +212,7 @@ export class RepairCore {
     this.#isTooLargeNoted = true;
     mark("repairs: record skipped because of its size");
     const message =
-      "cannot store a value from a peer: it exceeds value_bytes_max; set the same limit as on the peer";
+      "cannot store a value from a peer: it does not fit into segment_bytes; set the same size as on the peer";
     this.#log.write("error", message, { peer, key, bytes, limit });
   }
 }

@@ -501,7 +501,7 @@ export class Filling {
     this.#isTooLargeNoted = true;
     this.#log.write(
       "error",
-      "cannot recover: a value from a peer exceeds value_bytes_max; set the same limit as on the peer",
+      "cannot recover: a value from a peer does not fit into segment_bytes; set the same size as on the peer",
       {
         peer,
         key,

@@ -393,7 +393,7 @@ export class RepairPass {
   }
 
   #onRefused(question: Question, { code, message }: Extract<NoAnswer, { kind: "refused" }>): void {
-    // A peer that is out of disk space or memory, or has a lower value_bytes_max, can still send its own
+    // A peer that is out of disk space or memory, or has a lower segment_bytes, can still send its own
     // versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {
       mark("repairs: peer refused versions that it lacks");

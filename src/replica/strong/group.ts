@@ -8,7 +8,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import { recordBytesMax } from "../../config/cluster.ts";
+import { writeBytesMax } from "../../config/cluster.ts";
 import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
@@ -85,7 +85,7 @@ export class Group {
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
-    const batchBytesMax = recordBytesMax(settings);
+    const batchBytesMax = writeBytesMax(settings);
     this.#options = options;
     this.#core = core;
     this.keyspace = keyspace;

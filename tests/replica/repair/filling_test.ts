@@ -319,7 +319,7 @@ Deno.test("H7: a value that is too large here is not skipped: the replica does n
   stage.deliver("r2", { type: "filled", round: asked!.round, entries, more: false });
   stage.tick();
   assert(stage.status().recovering);
-  assertEquals(stage.said.filter((line) => line.includes("exceeds value_bytes_max")).length, 1);
+  assertEquals(stage.said.filter((line) => line.includes("segment_bytes")).length, 1);
 });
 
 Deno.test("A filled replica gives greater stamps than all that it has received", () => {

@@ -297,24 +297,28 @@ Deno.test("A replica without room starts no passes until there is room", () => {
 });
 
 Deno.test("A record that is too large for one side is logged once and not sent forever; the others are repaired", () => {
-  const cluster = new StagedCluster({ memberCount: 2, main: ALONE, settings: { value_bytes_max: 100 } });
+  const cluster = new StagedCluster({
+    memberCount: 2,
+    main: ALONE,
+    settings: { value_bytes_max: 100, segment_bytes: 65_536 },
+  });
   for (const id of ["r1", "r2"]) {
     const other = id === "r1" ? 10 : 20;
-    cluster.stage(id).plant(other, [version(1, "x".repeat(20_000))]);
+    cluster.stage(id).plant(other, [version(1, "x".repeat(70_000))]);
     cluster.stage(id).plant(other + 1, [version(1, "small")]);
   }
   cluster.tick(3000);
   assertEquals(cluster.values(11), ["r1=small", "r2=small"]);
   assertEquals(cluster.values(21), ["r1=small", "r2=small"]);
   for (const id of ["r1", "r2"]) {
-    const said = cluster.stage(id).said.filter((line) => line.includes("exceeds value_bytes_max"));
+    const said = cluster.stage(id).said.filter((line) => line.includes("segment_bytes"));
     assertEquals(said.length, 1, id);
   }
   const wire = new Wire(cluster);
   cluster.tick(120_000);
   const passes = wire.sent.filter((text) => text.endsWith(" passed")).length;
   assert(passes < 12, `${passes} passes in two minutes`);
-  assertEquals(cluster.values(10).join(), `r1=${"x".repeat(20_000)},r2=`);
+  assertEquals(cluster.values(10).join(), `r1=${"x".repeat(70_000)},r2=`);
 });
 
 Deno.test("Large values are split over several messages, and long keys fit into a line", () => {

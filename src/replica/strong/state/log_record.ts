@@ -13,8 +13,7 @@
 import { BYTES_PER_UNIT_MAX, decodeText, putText } from "../../../base/bytes.ts";
 import { smallCopy } from "../../../base/small_copy.ts";
 import type { Entry } from "../../../consensus/messages.ts";
-import type { Settings } from "../../../config/cluster.ts";
-import { TEXT_KEY_BYTES_MAX } from "../../../protocol/limits.ts";
+import { recordBytesMax, type Settings } from "../../../config/cluster.ts";
 import type { Transaction } from "../../../protocol/request.ts";
 import type { Command, Proposal, TransactionCommand, WriteCommand } from "../../messages/command.ts";
 import type { GroupBody } from "../../messages/group.ts";
@@ -141,22 +140,16 @@ function headOf(entry: Entry<Command>): string {
   return `${text}}}`;
 }
 
-/**
- * Whether any entry is larger than this replica would accept from a client. The sender may have a different
- * `value_bytes_max`.
- */
+/** Whether a value or a transaction does not fit into a segment. The sender may have larger segments. */
 export function isTooLarge(
-  { valueBytesMax }: Pick<Settings, "valueBytesMax">,
+  settings: Pick<Settings, "segmentBytes">,
   entries: readonly Entry<Command>[],
 ): boolean {
-  // The limit is at least the maximum key size. Why: an increment has no value, so the length of its key is
-  // compared instead.
-  return hasValueBeyond(Math.max(valueBytesMax, TEXT_KEY_BYTES_MAX), entries);
-}
-
-/** Whether `commandChars` exceeds `charsMax` for any entry. */
-function hasValueBeyond(charsMax: number, entries: readonly Entry<Command>[]): boolean {
-  return entries.some(({ command }) => commandChars(command) > charsMax);
+  const limit = recordBytesMax(settings);
+  return entries.some((entry) =>
+    entryBytes(entry) > limit && commandChars(entry.command) > 0 &&
+    encodeLogRecord({ previousTerm: 0, entries: [entry] }).length > limit
+  );
 }
 
 /** The length of the value of a write, or of all keys and values of a transaction; 0 for other commands. */
@@ -168,6 +161,6 @@ export function commandChars(command: Proposal | undefined): number {
 /** Whether a message carries values or transactions, and so needs memory. */
 export function bringsValues(body: GroupBody): boolean {
   return body.kind === "append"
-    ? hasValueBeyond(0, body.entries)
+    ? body.entries.some(({ command }) => commandChars(command) > 0)
     : body.kind === "snapshot" && body.values.length > 0;
 }
