@@ -7,7 +7,8 @@
  * heap alone, and ends the process when the heap reaches that limit.
  * @module
  */
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type { MachineStatus } from "../protocol/reply.ts";
 import type { MemoryUse } from "../replica/core/memory_guard.ts";
 import { memoryLimit } from "./memory_limits.ts";
@@ -60,7 +61,16 @@ const GROWTH_MAX = 1.3;
 const GARBAGE_BYTES = 16 * MIB;
 
 /** V8 has this function only with the flag `--expose-gc`. */
-const V8_GC = (globalThis as { readonly gc?: () => void }).gc;
+let v8Gc = (globalThis as { readonly gc?: () => void }).gc;
+
+/** Collects all garbage at once. Without the flag at startup, only a new context gets the function. */
+function collectAll(): void {
+  if (v8Gc === undefined) {
+    setFlagsFromString("--expose-gc");
+    v8Gc = runInNewContext("globalThis.gc") as typeof v8Gc ?? (() => {});
+  }
+  v8Gc();
+}
 
 /** Measures the memory use of this process. */
 export class MemoryGauge {
@@ -79,10 +89,10 @@ export class MemoryGauge {
   /** The smallest combined size of the heap and the typed arrays since `tick` last collected garbage. */
   #leastBytes = Infinity;
 
-  readonly #collectGarbage: (() => void) | undefined;
+  readonly #collectGarbage: () => void;
 
   /** `bytesMax` is the configured limit; 0 for no limit. `collectGarbage` collects all garbage at once. */
-  constructor(bytesMax: number, collectGarbage: (() => void) | undefined = V8_GC) {
+  constructor(bytesMax: number, collectGarbage = collectAll) {
     this.#bytesMax = bytesMax === 0 ? Infinity : bytesMax;
     this.#collectGarbage = collectGarbage;
     const { rss } = Deno.memoryUsage();
@@ -93,7 +103,7 @@ export class MemoryGauge {
 
   /** Collects garbage if the limit is low and the heap has grown. */
   tick(): void {
-    if (!this.#isLow || this.#collectGarbage === undefined) return;
+    if (!this.#isLow) return;
     const bytes = heapBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     if (bytes < GROWTH_MAX * this.#leastBytes + GARBAGE_BYTES) return;

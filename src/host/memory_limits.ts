@@ -3,6 +3,7 @@
  * Linux reports all three; on other systems only the machine's memory is known.
  * @module
  */
+import type { ClusterConfig } from "../config/cluster.ts";
 
 /** Reads a system file; undefined if the file does not exist or is not readable. */
 export type ReadText = (path: string) => string | undefined;
@@ -22,6 +23,26 @@ const NO_LIMIT_BYTES = 2 ** 60;
  */
 export function memoryLimit(usedBytes: number, read: ReadText = readFile): number {
   return Math.min(usedBytes + machineRoom(read), groupLimit(usedBytes, read), processLimit(usedBytes, read));
+}
+
+/** The part of the memory limit that the store may take by default. */
+const STORE_SHARE = 1 / 8;
+
+/** Less memory would make the store slow, and save little beside the 100 MiB that a replica needs anyway. */
+const STORE_BYTES_MIN = 16 * 2 ** 20;
+
+/**
+ * The memory for the newest entries and the caches. They fill up with whatever is written, even with
+ * tombstones, so with a low limit the default of `store_memory_bytes` would leave no room for puts. A value
+ * in the configuration applies as it is.
+ */
+export function storeMemoryBytes(
+  { settings, content }: Pick<ClusterConfig, "settings" | "content">,
+  machineBytes = memoryLimit(Deno.memoryUsage().rss),
+): number {
+  if (Object.hasOwn(content.settings ?? {}, "store_memory_bytes")) return settings.storeMemoryBytes;
+  const limitBytes = Math.min(settings.memoryBytesMax || Infinity, machineBytes);
+  return Math.min(settings.storeMemoryBytes, Math.max(STORE_BYTES_MIN, STORE_SHARE * limitBytes));
 }
 
 function machineRoom(read: ReadText): number {

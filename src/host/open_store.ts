@@ -14,6 +14,7 @@ import { openLockedDisk, warnOfLooseMode } from "./data_directory.ts";
 import { DenoEntropy } from "./deno_clock.ts";
 import type { DenoDisk } from "./deno_disk.ts";
 import type { HostOptions } from "./host_options.ts";
+import { storeMemoryBytes } from "./memory_limits.ts";
 
 /** Interval at which the host calls `Engine.tick`. */
 export const TICK_MS = 20;
@@ -55,7 +56,7 @@ export class OpenStore {
         merge: mergeOf(config),
         derive: leaves,
         segmentBytes: settings.segmentBytes,
-        memoryBytes: settings.storeMemoryBytes,
+        memoryBytes: storeMemoryBytes(config),
         bitsPerKey: settings.bloomBitsPerKey,
         isRewritten: true,
         scrubTicks: settings.scrubIntervalMs / TICK_MS,

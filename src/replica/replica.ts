@@ -159,7 +159,7 @@ export class Replica {
     const isAlive = (peer: ReplicaId): boolean => peers.isAlive(peer);
     const onObserved = (): void => this.#onObserved();
     const floors = new Floors({ ...shared, positions, kept, spaces, layout, isAlive, onObserved });
-    this.#collecting = new Collecting({ ...shared, kept, floors, spaces, log, isAlive });
+    this.#collecting = new Collecting({ ...shared, kept, floors, spaces, log, warnings, isAlive });
     const core = {
       selfId: id,
       epoch,

@@ -1,7 +1,8 @@
 /** Tests of `src/host/memory_limits.ts` and `src/host/memory_gauge.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { MemoryGauge } from "../../src/host/memory_gauge.ts";
-import { memoryLimit } from "../../src/host/memory_limits.ts";
+import { memoryLimit, storeMemoryBytes } from "../../src/host/memory_limits.ts";
+import { configOf } from "../harness/replica_stage.ts";
 
 const MIB = 2 ** 20;
 
@@ -76,6 +77,14 @@ Deno.test("ulimit applies to used memory, without reserved address space", () =>
     `Max address space         ${18_000 * MIB}          unlimited            bytes\n`;
   const status = `VmSize:\t${17_600 * 1024} kB\nVmData:\t${500 * 1024} kB\n`;
   assertEquals(limitMib({ ...MACHINE, "/proc/self/limits": limits, "/proc/self/status": status }), 500);
+});
+
+Deno.test("by default the store takes at most an eighth of the memory limit", () => {
+  const storeMib = (settings: Record<string, number>, machineMib: number): number =>
+    storeMemoryBytes(configOf({ settings }), machineMib * MIB) / MIB;
+  assertEquals([Infinity, 768, 256, 64].map((machineMib) => storeMib({}, machineMib)), [96, 96, 32, 16]);
+  assertEquals(storeMib({ memory_bytes_max: 256 * MIB }, 4096), 32);
+  assertEquals(storeMib({ store_memory_bytes: 96 * MIB }, 256), 96);
 });
 
 Deno.test("the gauge reports the memory use and the closest limit", () => {

@@ -10,7 +10,7 @@ import { attempt } from "./os_process.ts";
  * several times the live data, which costs a replica with a million small values an extra 50 MB and saves no
  * CPU time.
  *
- * If the memory limit is low, `host/memory_gauge.ts` triggers garbage collection earlier, which requires
+ * If the memory limit is low, `host/memory_gauge.ts` triggers garbage collection earlier, for which it uses
  * `--expose-gc`.
  */
 export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8,--heap-growing-percent=150,--expose-gc";

@@ -105,6 +105,11 @@ export class MemoryGuard {
     return (this.#use?.usedBytes ?? 0) + this.#takenBytes;
   }
 
+  /** The last reported limit; `Infinity` if there is none. */
+  get limitBytes(): number {
+    return this.#use?.limitBytes ?? Infinity;
+  }
+
   /** Explains why writes are refused, and names the remedy. */
   text(selfId: string): string {
     const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);

@@ -15,6 +15,7 @@ import { resolve } from "../../versions/resolve.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
+import { noteDroppedHints } from "../core/piles.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import type { NamedEntry, WrittenMessage } from "../messages/copies.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
@@ -77,10 +78,16 @@ export class CatchUp {
     );
   }
 
-  /** Sends the batches that are due. */
+  /** Sends the batches that are due, and warns if many hints were dropped. */
   tick(): void {
+    const { peers, warnings } = this.#core;
     for (const id of this.#log.readerIds) {
-      if (this.#log.backlogOf(id).size > 0 && this.#core.peers.isAlive(id)) this.#deliver(id);
+      const droppedCount = this.#log.droppedCountOf(id);
+      if (peers.isAlive(id)) {
+        if (this.#log.backlogOf(id).size > 0) this.#deliver(id);
+        else this.#log.onCaughtUp(id);
+      }
+      if (droppedCount > 0) noteDroppedHints(warnings, id, this.#log.droppedCountOf(id));
     }
   }
 

@@ -24,7 +24,7 @@ import {
 } from "../../placement/store_keys.ts";
 import { entriesOf } from "../../placement/store_pages.ts";
 import type { StoreReader, StoreWrite } from "../../ports.ts";
-import { BACKLOG_MEMORY_BYTES } from "../../protocol/limits.ts";
+import { BACKLOG_MEMORY_BYTES, BACKLOG_MEMORY_SHARE } from "../../protocol/limits.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Counters } from "../core/counters.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
@@ -72,6 +72,8 @@ interface Reader {
   readonly backlog: Map<ByteString, LogRecord>;
   /** Invariant: the total length of the store keys in the backlog. */
   keyBytes: number;
+  /** The number of keys that were dropped since the reader last caught up. */
+  droppedCount: number;
 }
 
 /** The log and the backlogs of one replica. */
@@ -104,7 +106,9 @@ export class FeedLog {
     this.#settings = options.settings;
     this.#counters = options.counters;
     this.#onGap = options.onGap;
-    this.#readers = new Map(options.peerIds.map((id) => [id, { backlog: new Map(), keyBytes: 0 }]));
+    this.#readers = new Map(
+      options.peerIds.map((id) => [id, { backlog: new Map(), keyBytes: 0, droppedCount: 0 }]),
+    );
   }
 
   /** Rebuilds the backlogs from the log. `cursorOf` returns the stored cursor of a reader. */
@@ -150,6 +154,16 @@ export class FeedLog {
   waiting(id: ReplicaId): { readonly count: number; readonly bytes: number } {
     const reader = this.#readers.get(id);
     return { count: reader?.backlog.size ?? 0, bytes: reader === undefined ? 0 : diskBytesOf(reader) };
+  }
+
+  /** The number of keys that were dropped since the last call of `onCaughtUp`. */
+  droppedCountOf(id: ReplicaId): number {
+    return this.#readers.get(id)!.droppedCount;
+  }
+
+  /** Records that a reader is alive and has no backlog. */
+  onCaughtUp(id: ReplicaId): void {
+    this.#readers.get(id)!.droppedCount = 0;
   }
 
   /** Whether any reader has a backlog. */
@@ -275,7 +289,10 @@ export class FeedLog {
     // These versions may exist nowhere else.
     if (hasVersions) return true;
     const { hintCountMax, hintBytesMax } = this.#settings;
-    const memoryMax = Math.max(BACKLOG_MEMORY_BYTES, hintBytesMax / 2);
+    const memoryMax = Math.min(
+      Math.max(BACKLOG_MEMORY_BYTES, hintBytesMax / 2),
+      BACKLOG_MEMORY_SHARE * this.#queue.memory.limitBytes,
+    );
     // Each reader gets at least its share. Why: one dead member must not take the hints of all others.
     if (this.#memoryBytes >= memoryMax && memoryBytesOf(reader) >= memoryMax / this.#readers.size) {
       return false;
@@ -296,6 +313,7 @@ export class FeedLog {
   #noteDropped(id: ReplicaId): void {
     mark("feed log: key dropped");
     this.#counters.add("hints_dropped", 1);
+    this.#readers.get(id)!.droppedCount++;
     this.#onGap(id);
   }
 

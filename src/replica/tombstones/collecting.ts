@@ -13,6 +13,7 @@
  * @module
  */
 import { mark } from "../../base/mark.ts";
+import type { Warnings } from "../../base/warnings.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -25,6 +26,7 @@ import type { Core } from "../core/core.ts";
 import type { Counters } from "../core/counters.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import * as failures from "../core/failures.ts";
+import { noteTombstones } from "../core/piles.ts";
 import type { Floors } from "../feed/floors.ts";
 import type { Begun, KeptFloors } from "../feed/kept_floors.ts";
 import type { CollectedSpace } from "./collected_space.ts";
@@ -55,6 +57,7 @@ interface CollectingOptions {
   readonly floors: Floors;
   readonly spaces: readonly CollectedSpace[];
   readonly log: Log;
+  readonly warnings: Warnings;
   readonly selfId: ReplicaId;
   readonly epoch: string;
   readonly peerIds: readonly ReplicaId[];
@@ -147,9 +150,9 @@ export class Collecting {
     this.#adopt(done);
   }
 
-  /** Raises the floors and removes tombstones. */
+  /** Raises the floors, removes tombstones, and warns if many of them wait for a member. */
   tick(): void {
-    const { queue, counters, kept, floors, spaces } = this.#options;
+    const { queue, counters, kept, floors, spaces, warnings } = this.#options;
     floors.tick();
     kept.tick();
     for (const space of spaces) {
@@ -159,13 +162,21 @@ export class Collecting {
         (count) => counters.add("tombstones_collected", count),
       );
     }
+    const count = spaces.reduce((sum, { tombstoneCount }) => sum + tombstoneCount, 0);
+    noteTombstones(warnings, count, () => this.#absent());
+  }
+
+  /** The peers that are down or have missed a collection. */
+  #absent(): ReplicaId[] {
+    const { peerIds, isAlive } = this.#options;
+    return peerIds.filter((id) => !isAlive(id) || this.isPeerLeftOut(id));
   }
 
   /** The tombstones on this replica, by keyspace, and the replicas that prevent their collection. */
   status(): { readonly tombstones?: readonly TombstoneStatus[] } {
-    const { spaces, kept, floors, peerIds, isAlive } = this.#options;
+    const { spaces, kept, floors } = this.#options;
     if (spaces.length === 0) return {};
-    const absent = peerIds.filter((id) => !isAlive(id) || this.isPeerLeftOut(id));
+    const absent = this.#absent();
     const tombstones = spaces.filter(({ isHeld }) => isHeld).map(
       ({ name, tombstoneCount, collectedCount }) => {
         const { proven } = kept.of(name);

@@ -201,6 +201,15 @@ Deno.test("Hints beyond the limit for memory are dropped, but each reader gets i
   assertEquals(stage.status().peers.find(({ id }) => id === "r2")!.hints, 1);
 });
 
+Deno.test("With a low memory limit, hints take only a small part of it", () => {
+  const stage = ReplicaStage.whole({ memberCount: 2, main: { keys: "text" } });
+  stage.memory = { kind: "memory", usedBytes: 0, limitBytes: 64 * 100 * 1088 };
+  stage.tick();
+  stage.lose("r2");
+  for (let i = 0; i < 150; i++) stage.put(`${i}`.padStart(1018, "0"), "x");
+  assertEquals([stage.hints(), stage.counter("hints_dropped")], [[100], 50]);
+});
+
 /** Writes keys in one frame, which all peers except `missing` acknowledge. */
 function putAll(stage: ReplicaStage, keys: readonly string[], missing: string): void {
   stage.disk.isHeld = true;

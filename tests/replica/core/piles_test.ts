@@ -1,0 +1,28 @@
+/** Tests of the warnings while a member is away: `src/replica/core/piles.ts`. @module */
+import { assertEquals, assertMatch } from "@std/assert";
+import { PILE_COUNT_MIN } from "../../../src/protocol/limits.ts";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
+
+Deno.test("Status names the absent member while tombstones and dropped hints pile up, until it is back", () => {
+  const settings = { hint_count_max: 100 };
+  const cluster = new StagedCluster({ memberCount: 2, main: { keys: "text" }, settings });
+  const stage = cluster.stage("r1");
+  const names = (): string[] => stage.status().warnings?.map(({ name }) => name) ?? [];
+  let count = 0;
+  const deleteUntil = (end: number): string[] => {
+    while (count < end) stage.delete(`key ${count++}`, "ONE");
+    cluster.tick(100);
+    return names();
+  };
+  cluster.tick(1000);
+  cluster.crash("r2");
+  assertEquals(deleteUntil(PILE_COUNT_MIN - 1), []);
+  assertEquals(deleteUntil(PILE_COUNT_MIN), ["tombstones"]);
+  assertEquals(deleteUntil(PILE_COUNT_MIN + 150), ["tombstones", "hints_dropped:r2"]);
+  const [tombstones, hints] = stage.status().warnings!;
+  assertMatch(tombstones!.text, /^at least 10000 tombstones .* wait for r2;/);
+  assertMatch(hints!.text, /^at least 10000 hints for r2 were dropped/);
+  cluster.start("r2");
+  cluster.tick(500);
+  assertEquals(names(), []);
+});
