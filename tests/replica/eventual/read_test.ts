@@ -271,7 +271,7 @@ Deno.test("read_repair blocking: the get fails at once if the coordinator cannot
     const stage = ReplicaStage.whole({
       memberCount: 3,
       main: { read_repair: "blocking" },
-      settings: { value_bytes_max: 1000 },
+      settings: { value_bytes_max: 1000, segment_bytes: 65_536 },
     });
     stage.plant(7, [OLD]);
     stage.memory = { kind: "memory", usedBytes, limitBytes: 100 };
