@@ -43,6 +43,8 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /** Makes creations, removals and renames durable. */
   syncDirectory(): Promise<void>;
+  /** The bytes that can still be written to the file system; `Infinity` if it does not tell. */
+  freeBytes(): number;
   /**
    * Locks the directory for this process, using the lock file `name`. False if another process holds the
    * lock.
@@ -185,12 +187,31 @@ export interface KeyRange {
   readonly end: ByteString;
 }
 
+/** The disk space of a store, without the reserve that its own work needs (`storage/space.ts`). */
+export interface DiskSpace {
+  /** The bytes by which the data may still grow. Negative if the data has taken part of the margin. */
+  readonly spareBytes: number;
+  /** The room beyond `spareBytes`, for writes that must succeed on a full disk. */
+  readonly marginBytes: number;
+}
+
+/** The result of `Store.compact`. */
+export interface CompactResult {
+  /** The size of the tables and the log, before and after. */
+  readonly beforeBytes: number;
+  readonly afterBytes: number;
+  /** False if the disk had no room to write some table. */
+  readonly isComplete: boolean;
+}
+
 /** The write interface of the storage engine. */
 export interface Store {
   /** Queues writes that are stored atomically. Writes apply in the order of the calls. */
   apply(writes: readonly StoreWrite[], done: (result: StoreResult) => void): void;
   /** Starts a group commit of the queued writes. If a commit is running, the next commit starts after it. */
   flush(): void;
+  /** Gives back the disk space of the values that finished writes have replaced or removed. */
+  compact(done: (result: CompactResult) => void): void;
   /** Whether a commit is running, so that queued writes wait for it. False while `done` callbacks run. */
   readonly isCommitting: boolean;
   /** Called periodically to seal an idle WAL, retry after a full disk, and check tables for corruption. */

@@ -9,6 +9,7 @@ import { assert } from "../base/assert.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
 import { CorruptionError } from "../storage/corruption.ts";
 import { codeOf, DiskError, isDiskFull, reasonOf } from "./disk_error.ts";
+import { diskRoom } from "./machine_gauge.ts";
 import { SyncPace } from "./sync_pace.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
@@ -70,6 +71,12 @@ export class DenoDisk implements Disk {
 
   syncDirectory(): Promise<void> {
     return this.#run(() => syncDirectory(this.directory).catch((cause) => this.failSync(cause)));
+  }
+
+  freeBytes(): number {
+    const room = diskRoom(this.directory);
+    // Some network and FUSE file systems report a size of 0.
+    return room === undefined || room.bytes === 0 ? Infinity : room.freeBytes;
   }
 
   lock(name: string): Promise<boolean> {

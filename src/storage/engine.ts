@@ -22,8 +22,8 @@
  *   the log to a table before returning. A failed sync is never retried. Instead, the engine stops.
  * - Derived data must match the entries. So the entries and the derived data change together, here and in
  *   replay, and a table contains both as of the same moment.
- * - A full disk usually does not stop the engine: writes get `disk_full`, and `tick` checks whether there is
- *   room again.
+ * - Freeing space needs space. So the engine tells its caller when to stop adding data (`space.ts`). If the
+ *   disk fills up anyway, writes get `disk_full`, and `tick` checks whether there is room again.
  *
  * **References.** Gray and Reuter, "Transaction Processing", 9.4 (group commit); O'Neil et al., "The
  * Log-Structured Merge-Tree" (1996); LevelDB's `log_format.md`; Rebello et al., "Can Applications Recover
@@ -33,7 +33,9 @@
 import { assert } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
 import {
+  type CompactResult,
   DiskFullError,
+  type DiskSpace,
   type Store,
   type StoreChange,
   type StoreResult,
@@ -151,6 +153,11 @@ export class Engine implements Store {
     return sizeOf(this.#entries, this.#maintenance, this.#counters.loggedBytes);
   }
 
+  /** The room for more data. The engine itself accepts every write that fits on the disk. */
+  get space(): DiskSpace {
+    return this.#maintenance.space;
+  }
+
   /** Counters since `open`. */
   get counters(): EngineCounters {
     return { ...this.#counters, ...this.#maintenance.counters, ...this.#entries.counters };
@@ -182,6 +189,11 @@ export class Engine implements Store {
   /** See `Store`. */
   flush(): void {
     if (this.#state === "open" && this.#queue.length > 0) this.#start();
+  }
+
+  /** See `Store`. After a halt or `close` there may be no answer. */
+  compact(done: (result: CompactResult) => void): void {
+    if (this.#state === "open") this.#maintenance.reclaim(done);
   }
 
   /** See `Store`. Each call usually checks only a small part of the tables. */

@@ -97,6 +97,16 @@ export class Entries implements StoreView {
     return this.#memtable.hiddenBytes;
   }
 
+  /** Approximate size of the tables that the current and the frozen memtable will become. */
+  get unflushedBytes(): number {
+    return this.#memtable.tableBytes + (this.#frozen?.tableBytes ?? 0);
+  }
+
+  /** Approximate size of the larger of these two tables. */
+  get unflushedBytesMax(): number {
+    return Math.max(this.#memtable.tableBytes, this.#frozen?.tableBytes ?? 0);
+  }
+
   /** Whether the memtable should be written to a table. */
   get isFull(): boolean {
     return this.#memtable.bytes >= this.memtableBytesMax;
@@ -116,7 +126,7 @@ export class Entries implements StoreView {
   }
 
   /** The frozen memtable, which is read until its table replaces it. */
-  get frozen(): Pick<Memtable, "count" | "dataBytes"> | undefined {
+  get frozen(): Pick<Memtable, "count" | "dataBytes" | "tableBytes"> | undefined {
     return this.#frozen;
   }
 

@@ -1,18 +1,29 @@
 /**
- * Writes memtables to tables, merges tables, and owns the manifest. At most one flush and one compaction run
- * at a time; both jobs are retried later if the disk is full.
+ * Writes memtables to tables, merges and rewrites tables, and owns the manifest. At most one flush runs at a
+ * time, and beside it one compaction or rewrite. All of them are retried later if the disk is full.
  * @module
  */
 import type { ByteString } from "../base/bytes.ts";
 import { mark } from "../base/mark.ts";
-import { type Disk, DiskFullError, type Log } from "../ports.ts";
+import { type CompactResult, type Disk, DiskFullError, type Log } from "../ports.ts";
 import { MergeCursor } from "./cursor.ts";
 import type { Entries } from "./entries.ts";
+import { Garbage } from "./levels/garbage.ts";
 import { LevelCursor, type Levels, type LevelsChange } from "./levels/levels.ts";
-import { debtOf, hiddenBytesMax, type Job, NEWEST_TABLES_MAX, pickJob } from "./levels/picker.ts";
+import {
+  debtOf,
+  fitJob,
+  hiddenBytesMax,
+  type Job,
+  NEWEST_TABLES_MAX,
+  pickJob,
+  sizeOf,
+} from "./levels/picker.ts";
 import { Scrub } from "./levels/scrub.ts";
 import { type NextStep, type WriteOptions, writeTables } from "./levels/write_tables.ts";
 import { type Manifest, writeManifest } from "./manifest.ts";
+import { type Pass, Reclaimer } from "./reclaimer.ts";
+import { Space } from "./space.ts";
 import type { Table } from "./table/table.ts";
 import type { Wal } from "./log/wal.ts";
 
@@ -36,8 +47,11 @@ const SLOW_MS = 4;
 /** Size limit of the base level (`picker.ts`), as a multiple of the size of a full memtable. */
 const BASE_MEMTABLES = 16;
 
-/** Approximate limit on the number of tables outside level 0. Why: each table is an open file. */
-const TABLES_MAX = 128;
+/** The free space of the disk is measured at this interval. */
+const MEASURE_TICKS = 5;
+
+/** An idle log keeps this many free segments. A start can use their space if the disk has filled up. */
+const FREE_SEGMENTS_KEPT = 1;
 
 /**
  * The bytes that a compaction step processes for each byte written to the WAL in the preceding pause.
@@ -103,7 +117,13 @@ export class Maintenance {
     compactedBytes: 0,
     stalls: 0,
   };
+  readonly space: Space;
   readonly #scrub: Scrub;
+  readonly #reclaimer: Reclaimer;
+  /** The tables contain all frames up to this sequence number. */
+  #flushedUntil: number;
+  /** The size of the tables that the running compaction or rewrite reads. */
+  #inputBytes = 0;
   #manifest: Manifest;
   #nextTable: number;
   /** Resolves when the last change to the manifest has ended. */
@@ -136,6 +156,9 @@ export class Maintenance {
     this.#scrub = new Scrub(() => options.entries.levels.all, options.scrubTicks ?? Infinity);
     this.#manifest = options.manifest;
     this.#nextTable = options.nextTable;
+    this.#flushedUntil = options.manifest.applied;
+    this.space = new Space(options);
+    this.#reclaimer = new Reclaimer({ ...options, space: this.space, flushed: () => this.#flushedUntil });
   }
 
   /** Whether background work is paused because the disk was full. */
@@ -202,23 +225,48 @@ export class Maintenance {
   /** Starts the work that is due, unless the disk was full recently. */
   work(): void {
     if (this.#isStopped || this.isDiskFull) return;
-    const { entries, wal } = this.#options;
-    const isDue = this.#isFlushDue || entries.memtableBytes >= entries.memtableBytesMax ||
-      wal.oldCount >= OLD_SEGMENTS_MAX ||
-      entries.hiddenBytes > this.#lookAhead().hiddenBytesMax;
-    if (this.#frozen === undefined && isDue && this.#mayFreeze) this.#freeze();
+    if (this.#mayFreeze && this.#needsFlush) this.#freeze();
     if (this.#frozen !== undefined) {
       this.#flushing ??= this.#run(() => this.#flush()).then(() => {
         this.#flushing = undefined;
         this.work();
       });
     }
-    if (this.#compacting === undefined && this.#lookAhead().isJobDue) {
-      this.#compacting = this.#run(() => this.#compact()).then(() => {
+    if (this.#compacting === undefined && (this.#readyPass !== undefined || this.#lookAhead().isJobDue)) {
+      this.#compacting = this.#run(() => this.#reclaimAndCompact()).then(() => {
         this.#compacting = undefined;
+        this.#inputBytes = this.space.doubledBytes = 0;
         this.work();
       });
     }
+  }
+
+  /** See `Store.compact`. */
+  reclaim(done: (result: CompactResult) => void): void {
+    const beforeBytes = this.#fileBytes;
+    this.#reclaimer.request(({ isComplete }) =>
+      done({ beforeBytes, afterBytes: this.#fileBytes, isComplete })
+    );
+    this.work();
+  }
+
+  get #fileBytes(): number {
+    const { entries, wal } = this.#options;
+    return entries.levels.bytes + sizeOf(this.#obsolete) + (wal.usedCount + wal.freeCount) * wal.segmentBytes;
+  }
+
+  get #needsFlush(): boolean {
+    const { entries, wal } = this.#options;
+    return this.#isFlushDue || entries.memtableBytes >= this.space.flushBytes ||
+      wal.oldCount >= OLD_SEGMENTS_MAX || wal.oldCount > 0 && this.space.isTight ||
+      entries.hiddenBytes > this.#lookAhead().hiddenBytesMax ||
+      this.#reclaimer.pass !== undefined && this.#readyPass === undefined;
+  }
+
+  /** The running pass, unless it waits for a flush. */
+  get #readyPass(): Pass | undefined {
+    const { pass } = this.#reclaimer;
+    return pass !== undefined && pass.sequence <= this.#flushedUntil ? pass : undefined;
   }
 
   #lookAhead(): Outlook {
@@ -246,8 +294,18 @@ export class Maintenance {
       mark("maintenance: flush due, to free log segments on a full disk");
       this.#isFlushDue = true;
     }
+    if (this.#tickCount % MEASURE_TICKS === 0) this.#measure();
+    this.#reclaimer.tick();
     this.work();
     if (this.#obsolete.length + this.#left.length > 0 && !this.#isStopped) this.#discard([]);
+  }
+
+  #measure(): void {
+    const { entries } = this.#options;
+    const flushBytes = this.#flushing === undefined ? 0 : entries.frozen?.tableBytes ?? 0;
+    // A snapshot may keep its tables for long, so their space is not counted on.
+    const removable = this.#obsolete.filter((table) => !entries.isInSnapshot(table));
+    this.space.measure(flushBytes + this.#inputBytes + sizeOf(removable));
   }
 
   /** Cancels running tasks and prevents new ones. */
@@ -298,6 +356,7 @@ export class Maintenance {
     this.#isFlushDue = false;
     // Old segments need a flush even if the memtable is empty. Why: their writes may have left no entries.
     if (entries.freeze() || wal.oldCount > 0) this.#frozen = { applied: applied(), position: wal.position };
+    else this.#flushedUntil = applied();
   }
 
   async #run(action: () => Promise<void>): Promise<void> {
@@ -334,40 +393,129 @@ export class Maintenance {
     const log = position === undefined ? {} : { segment: position.segment, sequence: position.firstSequence };
     await this.#change(change, { ...log, applied });
     this.#frozen = undefined;
+    this.#flushedUntil = applied;
     this.counters.flushes += change.added.length;
     for (const { bytes } of change.added) this.counters.flushedBytes += bytes;
     if (position !== undefined) await wal.release(position.segment);
   }
 
+  /** Visits one table of the running pass, and carries out one compaction, so that neither starves. */
+  async #reclaimAndCompact(): Promise<void> {
+    const pass = this.#readyPass;
+    if (pass !== undefined) await this.#reclaimNext(pass);
+    // On a full disk the pass goes first, because it makes room for the compaction.
+    const isPostponed = pass !== undefined && this.space.isFull && this.delayMs === 0;
+    if (!isPostponed && !this.#isStopped) await this.#compact();
+  }
+
+  /** Rewrites the next table of a pass if the table has enough garbage, or ends the pass. */
+  async #reclaimNext(pass: Pass): Promise<void> {
+    const { entries, wal, disk } = this.#options;
+    const table = this.#reclaimer.next();
+    if (table === undefined) {
+      await disk.pause();
+      await wal.trim(FREE_SEGMENTS_KEPT);
+      return this.#reclaimer.end();
+    }
+    const garbage = new Garbage(table, entries.levels);
+    const { samples, tableShare, ignoredShare } = pass.effort;
+    const share = await garbage.share(samples, this.#steps(COMPACTION_PACE.usual)) ?? 0;
+    if (share <= tableShare || share * table.bytes < ignoredShare * this.space.flushBytes) return;
+    if ((1 - share) * table.bytes > this.space.freeBytes) {
+      pass.isComplete = false;
+      return mark("maintenance: no room to rewrite a table");
+    }
+    try {
+      for (const added of await this.#rewrite(table, garbage)) pass.visited.add(added);
+    } catch (error) {
+      // The table gets another attempt if the free segments can make room for it.
+      if (wal.freeCount > 0 && error instanceof DiskFullError && await wal.dropFree()) {
+        return void pass.visited.delete(table);
+      }
+      pass.isComplete = false;
+      throw error;
+    }
+  }
+
+  /** Replaces a table with a copy that lacks its garbage. Returns the copy, unless nothing is left. */
+  async #rewrite(table: Table, garbage: Garbage): Promise<readonly Table[]> {
+    const { disk, entries } = this.#options;
+    mark("maintenance: table rewritten without its garbage");
+    this.#inputBytes = table.bytes;
+    const numbers = await writeTables(disk, table.from("" as ByteString, { isOnce: true }), {
+      ...this.#writing,
+      sequence: table.footer.sequence,
+      tableBytes: Infinity,
+      isOldest: false,
+      isGarbage: (key, value) => garbage.has(key, value),
+    }, this.#steps(COMPACTION_PACE.usual));
+    if (numbers === undefined) return [];
+    const added = await entries.open(disk, numbers);
+    for (const copy of added) copy.hiddenBytes = table.hiddenBytes;
+    const level = entries.levels.levels.findIndex((tables) => tables.includes(table));
+    await this.#replace({ removed: [table], added, level });
+    this.counters.compactions++;
+    return added;
+  }
+
   /** Carries out the most urgent compaction. */
   async #compact(): Promise<void> {
-    const { disk, entries } = this.#options;
-    const job = pickJob(entries.levels.levels, this.#sizes);
-    if (job === undefined) return;
-    const { upper, lower, level } = job;
-    const removed = [...upper, ...lower];
+    const { levels } = this.#options.entries.levels;
+    const due = pickJob(levels, this.#sizes);
+    if (due === undefined) return;
     // Tables whose key ranges do not overlap need no merge. Small ones are merged anyway, to limit the number
     // of files.
-    const isLarge = upper.every(({ bytes }) => bytes >= this.#totalBytes / TABLES_MAX);
-    if (lower.length === 0 && isLarge && areDisjoint(upper)) {
+    const isLarge = due.upper.every(({ bytes }) => bytes >= this.space.tableBytesMin);
+    if (due.lower.length === 0 && isLarge && areDisjoint(due.upper)) {
       mark("maintenance: tables moved down as they are");
-      return await this.#change({ removed, added: removed, level });
+      return await this.#change({ removed: due.upper, added: due.upper, level: due.level });
     }
-    const tableBytes = Math.max(entries.memtableBytesMax, this.#totalBytes / TABLES_MAX);
-    const isUrgent = entries.levels.levels[0]!.length >= 2 * NEWEST_TABLES_MAX;
-    const numbers = await writeTables(disk, cursorOf(job), {
-      ...this.#writing,
-      sequence: Math.max(...removed.map(({ footer }) => footer.sequence)),
-      tableBytes,
-      isOldest: !entries.levels.levels.slice(level + 1).some((tables) => tables.length > 0),
-    }, this.#steps(isUrgent ? COMPACTION_PACE.urgent : COMPACTION_PACE.usual));
-    if (numbers === undefined) return;
-    const added = await entries.open(disk, numbers);
-    spreadHidden(removed, added);
-    await this.#change({ removed, added, level });
+    const { upper, lower, level, parts } = fitJob(due, levels, this.space.compactionBytes);
+    if (parts.length > 1) mark("maintenance: compaction divided to fit on the disk");
+    const merged: Table[] = [];
+    let begin = "" as ByteString;
+    for (const part of parts) {
+      // The upper tables stay until the last part is merged. Until then they hide the copies of their entries,
+      // so the compaction can stop after any part.
+      const last = part === parts.at(-1) ? undefined : part.at(-1)!.last;
+      const added = await this.#merge({ upper, lower: part, level }, { begin, last });
+      if (added === undefined) return;
+      merged.push(...added);
+      if (last === undefined) spreadHidden([...upper, ...lower], merged);
+      await this.#replace({ removed: last === undefined ? [...upper, ...part] : part, added, level });
+      begin = `${last}\0` as ByteString;
+    }
     this.counters.compactions++;
-    for (const { bytes } of added) this.counters.compactedBytes += bytes;
-    await this.#discard(removed);
+  }
+
+  /** Writes the entries of a job from `begin` to `last` to new tables. Returns undefined if cancelled. */
+  async #merge(
+    job: Job<Table>,
+    { begin, last }: { readonly begin: ByteString; readonly last: ByteString | undefined },
+  ): Promise<Table[] | undefined> {
+    const { disk, entries } = this.#options;
+    const inputs = [...job.upper, ...job.lower];
+    const isUrgent = entries.levels.levels[0]!.length >= 2 * NEWEST_TABLES_MAX;
+    this.#inputBytes = sizeOf(inputs);
+    const numbers = await writeTables(disk, cursorOf(job, begin), {
+      ...this.#writing,
+      sequence: Math.max(...inputs.map(({ footer }) => footer.sequence)),
+      tableBytes: this.space.tableBytes,
+      isOldest: !entries.levels.levels.slice(job.level + 1).some((tables) => tables.length > 0),
+      last,
+    }, this.#steps(isUrgent ? COMPACTION_PACE.urgent : COMPACTION_PACE.usual));
+    return numbers && await entries.open(disk, numbers);
+  }
+
+  /** Puts new tables in the place of old ones, and removes the old files. */
+  async #replace(change: LevelsChange): Promise<void> {
+    await this.#change(change);
+    this.space.doubledBytes = Math.max(
+      0,
+      this.space.doubledBytes + sizeOf(change.added) - sizeOf(change.removed),
+    );
+    this.counters.compactedBytes += sizeOf(change.added);
+    await this.#discard(change.removed);
   }
 
   /**
@@ -398,10 +546,6 @@ export class Maintenance {
     if (this.#obsolete.length > 0) mark("maintenance: obsolete table kept for a snapshot");
   }
 
-  get #totalBytes(): number {
-    return this.#options.entries.levels.all.reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
   /**
    * Yields to the event loop before each step. Within limits, a step processes `pace` bytes for each byte
    * written to the WAL during the pause, so that background work keeps up with writes.
@@ -422,6 +566,7 @@ export class Maintenance {
     if (await wal.dropFree()) return mark("maintenance: free segments removed to make room");
     mark("maintenance: disk full");
     this.#retryTick = this.#tickCount + RETRY_TICKS;
+    this.#reclaimer.skipFlush();
     log.write("warn", "the disk is too full for another table: it will be written when there is room", {
       bytes: entries.memtableBytes,
       segments: wal.oldCount + 1,
@@ -437,7 +582,7 @@ export class Maintenance {
         return { ...held, ...log, tables: levels.levels.map((tables) => tables.map(({ number }) => number)) };
       }, () => {
         const levels = entries.levels.with(change);
-        if (change.level === 0) entries.thaw(levels);
+        if (change.level === 0 && change.removed.length === 0) entries.thaw(levels);
         else entries.levels = levels;
       });
     } catch (error) {
@@ -486,9 +631,8 @@ function areDisjoint(tables: readonly Table[]): boolean {
   return sorted.every((table, index) => index === 0 || sorted[index - 1]!.last < table.first);
 }
 
-/** A cursor over all input tables of a compaction. */
-function cursorOf({ upper, lower }: Job<Table>): MergeCursor {
-  const begin = "" as ByteString;
+/** A cursor over the input tables of a compaction, from `begin` on. */
+function cursorOf({ upper, lower }: Omit<Job<Table>, "level">, begin: ByteString): MergeCursor {
   // The blocks are not cached. Why: these tables are replaced soon, and their blocks would displace useful
   // blocks.
   const isOnce = { isOnce: true };

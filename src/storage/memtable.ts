@@ -10,6 +10,9 @@ import { type KeyCursor, SortedKeys } from "./sorted_keys.ts";
  */
 export const ENTRY_MEMORY_BYTES = 300;
 
+/** Approximate overhead of an entry in a table: its lengths, and its share of the index and the filter. */
+const ENTRY_TABLE_BYTES = 12;
+
 /** Keys are sorted when this many new keys are waiting, or when the keys are read in order. */
 const UNSORTED_MAX = 1024;
 
@@ -60,6 +63,11 @@ export class Memtable {
   /** Approximate memory of all entries. */
   get bytes(): number {
     return this.#dataBytes + this.#slots.size * ENTRY_MEMORY_BYTES;
+  }
+
+  /** Approximate size of a table with these entries. */
+  get tableBytes(): number {
+    return this.#dataBytes + this.#slots.size * ENTRY_TABLE_BYTES;
   }
 
   /** The entry of a key, if the memtable has it. */

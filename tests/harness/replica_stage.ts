@@ -164,6 +164,7 @@ export class ReplicaStage {
           this.#runner.flush();
         }),
       flush: () => {},
+      compact: (done) => disk.compact(done),
       isCommitting: false,
       tick: () => {},
     };

@@ -7,6 +7,7 @@ import { assert } from "@std/assert";
 import type { ByteString } from "../../src/base/bytes.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import type {
+  CompactResult,
   Derivation,
   EntryPage,
   EntryRange,
@@ -76,6 +77,10 @@ export class StageDisk implements Store {
   flush(): void {}
 
   tick(): void {}
+
+  compact(done: (result: CompactResult) => void): void {
+    done({ beforeBytes: 0, afterBytes: 0, isComplete: true });
+  }
 
   /** Writes the waiting batches to the disk, in order; with `countMax` only the first ones. */
   sync(countMax = Infinity): void {

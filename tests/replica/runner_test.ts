@@ -25,6 +25,7 @@ function runnerWith(
     },
     flush: () => void lines.push("store flush"),
     tick: () => {},
+    compact: () => {},
   };
   const runner = new Runner(machine, store, {
     now: () => NOW,

@@ -86,7 +86,8 @@ async function check(seed: number, Store: typeof StoreUnderTest = StoreUnderTest
       }
       model.add(writes, store.submit(...writes));
     } else if (roll < 75) await store.time.run(random.below(6));
-    else if (roll < 85) store.engine.tick();
+    else if (roll < 82) store.engine.tick();
+    else if (roll < 85) store.engine.compact(() => {});
     else if (roll < 88) {
       store.disk.bytesMax = store.disk.usedBytes() + random.below(segmentBytes);
       if (random.chance(300)) store.disk.writableBytes = random.below(2000);

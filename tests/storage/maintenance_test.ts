@@ -53,17 +53,15 @@ Deno.test("the disk space of removed and of replaced values is freed soon after 
   }
 });
 
-Deno.test("without room for a compaction, small writes are accepted until the disk is full", async () => {
+Deno.test("without room for a whole compaction, writes that shrink the data are accepted", async () => {
   const store = await StoreUnderTest.opened({ segmentBytes: 8192, memoryBytes: 480 * 1024 });
-  for (let i = 0; i < 1500; i++) await store.put(`k${i * 7 % 1500}`, "x".repeat(2000));
-  const room = 200_000;
-  store.disk.bytesMax = store.disk.usedBytes() + room;
-  for (let i = 0; (await store.apply(write(`k${i * 13 % 1500}`, "y".repeat(200))))?.kind === "applied"; i++) {
+  for (let i = 0; i < 600; i++) await store.put(`k${i * 7 % 600}`, "x".repeat(2000));
+  store.disk.bytesMax = store.disk.usedBytes() + 200_000;
+  for (let i = 0; i < 600; i++) {
     for (let tick = 0; tick < 5; tick++) store.engine.tick();
-    await store.time.run();
+    await store.put(`k${i * 13 % 600}`, "y".repeat(200));
   }
-  const left = store.disk.bytesMax - store.disk.usedBytes();
-  assert(left < room / 10, `${left} of ${room} bytes are left`);
+  assert(store.disk.usedBytes() < store.disk.bytesMax / 2);
 });
 
 Deno.test("a free segment that cannot be removed from a full disk halts the engine", async () => {

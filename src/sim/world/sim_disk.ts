@@ -96,6 +96,7 @@ export class SimDisk implements Disk {
       remove: (name) => ifAlive(() => this.remove(name)),
       rename: (from, to) => ifAlive(() => this.rename(from, to)),
       syncDirectory: () => ifAlive(() => this.syncDirectory()),
+      freeBytes: () => this.freeBytes(),
       lock: (name) => ifAlive(() => this.lock(name)),
       pause: (ms) => ifAlive(() => this.pause(ms)),
     };
@@ -145,6 +146,11 @@ export class SimDisk implements Disk {
         resolve();
       });
     });
+  }
+
+  /** See `Disk`. */
+  freeBytes(): number {
+    return this.bytesMax === Infinity ? Infinity : Math.max(0, this.bytesMax - this.usedBytes());
   }
 
   /** See `Disk`. The lock is held until the process dies. */
@@ -280,7 +286,7 @@ export class SimDisk implements Disk {
    */
   #take(inode: SimInode, bytes: number, offset: number): number {
     const growth = Math.max(0, offset + bytes - inode.size);
-    const excess = growth === 0 ? 0 : Math.max(0, growth - Math.max(0, this.bytesMax - this.usedBytes()));
+    const excess = growth === 0 ? 0 : Math.max(0, growth - this.freeBytes());
     const isPaid = inode.isDirty(offset, offset + bytes);
     const room = Math.min(bytes - excess, isPaid ? bytes : this.writableBytes);
     if (room <= 0) throw new DiskFullError("the simulated disk is full");

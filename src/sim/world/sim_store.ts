@@ -1,6 +1,6 @@
 /** Wraps the store in simulations, and reports any key that reverts to an older version. @module */
 import type { ByteString } from "../../base/bytes.ts";
-import type { EntryRange, Store, StoreResult, StoreView, StoreWrite } from "../../ports.ts";
+import type { CompactResult, EntryRange, Store, StoreResult, StoreView, StoreWrite } from "../../ports.ts";
 import { isDrop } from "../../replica/repair/surplus.ts";
 import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import { firstDot } from "../../versions/record.ts";
@@ -94,6 +94,12 @@ export class SimStore implements Store {
     this.#hasApplies = false;
     this.#queue.needsSettling = true;
     this.#store.flush();
+  }
+
+  compact(done: (result: CompactResult) => void): void {
+    this.#store.compact((result) => {
+      if (this.#isAlive()) done(result);
+    });
   }
 
   get isCommitting(): boolean {

@@ -28,12 +28,17 @@ export interface LevelsChange {
 /** The immutable set of all tables at one point in time. */
 export class Levels {
   readonly levels: readonly (readonly Table[])[];
-  /** The tables of all levels. */
+  /** The tables of all levels. Of two tables with the same key, the newer one comes first. */
   readonly all: readonly Table[];
+  /** The size of all tables, and of the largest one. */
+  readonly bytes: number;
+  readonly tableBytesMax: number;
 
   constructor(levels: readonly (readonly Table[])[]) {
     this.levels = Array.from({ length: LEVEL_COUNT }, (_, level) => levels[level] ?? []);
     this.all = this.levels.flat();
+    this.bytes = this.all.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.tableBytesMax = this.all.reduce((most, { bytes }) => Math.max(most, bytes), 0);
   }
 
   /** The value of a key, `DELETED` for a removed key, or undefined. Throws `CorruptionError`. */
@@ -77,10 +82,11 @@ export class Levels {
     return cursors;
   }
 
-  /** The tables after a change. New tables of level 0 are the newest. */
+  /** The tables after a change. New tables of level 0 are the newest, unless they replace a table there. */
   with({ removed, added, level }: LevelsChange): Levels {
     const levels = this.levels.map((tables) => tables.filter((table) => !removed.includes(table)));
-    levels[level] = [...added, ...levels[level]!];
+    const replaced = this.levels[level]!.findIndex((table) => removed.includes(table));
+    levels[level]!.splice(Math.max(0, replaced), 0, ...added);
     if (level > 0) levels[level]!.sort((a, b) => a.first < b.first ? -1 : 1);
     return new Levels(levels);
   }

@@ -31,7 +31,7 @@ export interface TableSpan {
 
 /** Tables to merge into `level`. */
 export interface Job<T extends TableSpan> {
-  /** The newer input tables: all of level 0, newest first, or one table of another level. */
+  /** The newer input tables: the oldest tables of level 0 (usually all), newest first, or one table of another level. */
   readonly upper: readonly T[];
   /**
    * The tables of `level` whose key ranges overlap with the range from the first to the last key of `upper`.
@@ -62,6 +62,33 @@ export function pickJob<T extends TableSpan>(
   if (urgent === 0) return jobOf(levels[0]!, levels, used < 0 ? base : Math.min(used, base));
   const jobs = levels[urgent]!.map((table) => jobOf([table], levels, urgent + 1));
   return jobs.reduce((best, job) => costOf(job) < costOf(best) ? job : best);
+}
+
+/**
+ * Fits a job into `bytesMax` of free space. Returns the job, perhaps with fewer upper tables, and its lower
+ * tables in parts. Each part is merged and replaced before the next one, so a step needs room only for the
+ * upper tables and one part. Each of the two gets half of the space, but at least one table.
+ */
+export function fitJob<T extends TableSpan>(
+  job: Job<T>,
+  levels: readonly (readonly T[])[],
+  bytesMax: number,
+): Job<T> & { readonly parts: readonly (readonly T[])[] } {
+  if (sizeOf(job.upper) + sizeOf(job.lower) <= bytesMax) return { ...job, parts: [job.lower] };
+  const oldest = partsOf(job.upper.toReversed(), bytesMax / 2)[0]!;
+  const smaller = jobOf(oldest.toReversed(), levels, job.level);
+  return { ...smaller, parts: partsOf(smaller.lower, bytesMax / 2) };
+}
+
+/** Divides tables into at least one run. A run with several tables has at most `bytesMax`. */
+function partsOf<T extends TableSpan>(tables: readonly T[], bytesMax: number): T[][] {
+  const parts: T[][] = [[]];
+  for (const table of tables) {
+    const part = parts.at(-1)!;
+    if (part.length > 0 && sizeOf(part) + table.bytes > bytesMax) parts.push([table]);
+    else part.push(table);
+  }
+  return parts;
 }
 
 /** Level 0 is compacted when its entries replace or remove more than this many bytes of older tables. */
@@ -137,7 +164,8 @@ function hiddenBy(tables: readonly TableSpan[]): number {
   return bytes;
 }
 
-function sizeOf(tables: readonly TableSpan[]): number {
+/** The total size of the tables. */
+export function sizeOf(tables: readonly TableSpan[]): number {
   let bytes = 0;
   for (const table of tables) bytes += table.bytes;
   return bytes;

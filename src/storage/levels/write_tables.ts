@@ -24,6 +24,10 @@ export interface WriteOptions {
   readonly tableBytes: number;
   /** Whether no older table has these keys, so that removed keys need not be stored. */
   readonly isOldest: boolean;
+  /** The last key to write. By default, the cursor is read to its end. */
+  readonly last?: ByteString | undefined;
+  /** Whether an entry is left out. */
+  isGarbage?(key: ByteString, value: Uint8Array): boolean;
   nextNumber(): number;
   onEntry?(key: ByteString, value: Uint8Array): void;
   /** Called with the name of an unfinished table that cannot be removed because the disk is full. */
@@ -45,10 +49,10 @@ export async function writeTables(
   let isDone = false;
   try {
     let left = await nextStep();
-    while (cursor.key !== undefined) {
+    while (cursor.key !== undefined && (options.last === undefined || cursor.key <= options.last)) {
       if (left === undefined) return undefined;
       const { key, value } = cursor;
-      if (value !== DELETED || !options.isOldest) {
+      if ((value !== DELETED || !options.isOldest) && !options.isGarbage?.(key, value)) {
         if (writer !== undefined && writer.bytes >= options.tableBytes) {
           await writer.finish(nextStep);
           writer = undefined;

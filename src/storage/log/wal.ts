@@ -96,6 +96,7 @@ export class Wal {
   #current: { readonly position: Position; readonly file: DiskFile; end: number } | undefined;
   #next: { readonly number: number; readonly file: DiskFile } | undefined;
   #preparing: Promise<void> | undefined;
+  #removingCount = 0;
   /** The number of ticks until `prepare` may fill a new segment, if the last attempt found the disk full. */
   #restTicks = 0;
 
@@ -125,6 +126,20 @@ export class Wal {
   /** Number of old segments, which are kept until all of their writes are in tables. */
   get oldCount(): number {
     return this.#old.length;
+  }
+
+  /** Number of old, current and next segments. */
+  get usedCount(): number {
+    return this.#old.length + (this.#current ? 1 : 0) + (this.#next ? 1 : 0);
+  }
+
+  get freeCount(): number {
+    return this.#free.length;
+  }
+
+  /** Number of further segments that are being created or removed. */
+  get transientCount(): number {
+    return this.#removingCount + (this.#preparing ? 1 : 0);
   }
 
   /** Room for a frame in the current segment. The last bytes are reserved for a frame without writes. */
@@ -204,7 +219,12 @@ export class Wal {
   async release(segment: number): Promise<void> {
     this.#free.push(...this.#old.filter((old) => old < segment));
     this.#old = this.#old.filter((old) => old >= segment);
-    while (this.#free.length > FREE_MAX && await this.#removeFree()) mark("wal: free segment removed");
+    await this.trim(FREE_MAX);
+  }
+
+  /** Removes all but `count` of the free segments. */
+  async trim(count: number): Promise<void> {
+    while (this.#free.length > count && await this.#removeFree()) mark("wal: free segment removed");
   }
 
   /** Removes the free segments to make room on the disk. Returns false if no segment was removed. */
@@ -236,6 +256,7 @@ export class Wal {
   async #removeFree(): Promise<boolean> {
     const free = this.#free.pop();
     if (free === undefined) return false;
+    this.#removingCount++;
     try {
       await this.#disk.remove(logName(free));
       return true;
@@ -244,6 +265,8 @@ export class Wal {
       mark("wal: free segment not removed from a full disk");
       this.#free.push(free);
       return false;
+    } finally {
+      this.#removingCount--;
     }
   }
 

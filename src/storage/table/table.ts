@@ -119,6 +119,20 @@ export class Table {
       : value.slice();
   }
 
+  /** Whether the table has a value or a marker for a key. Throws `CorruptionError`. */
+  has(key: ByteString, hash: KeyHash): boolean {
+    if (!this.mayContain(hash)) return false;
+    const place = this.#cached(this.footer.index).from(key);
+    if (place.key === undefined) return false;
+    // A large value is the last entry of its block, so the index answers without reading the value.
+    return place.key === key || this.#cached(decodePlace(place.value)).find(key) !== undefined;
+  }
+
+  /** A cursor over the entries of one data block, which bypasses the cache. Throws `CorruptionError`. */
+  blockAt(place: Place): BlockCursor {
+    return this.#read(place).from("" as ByteString);
+  }
+
   /** A cursor at the first key that is not less than `begin`. With `isOnce`, data blocks bypass the cache. */
   from(begin: ByteString, { isOnce = false } = {}): TableCursor {
     const read = isOnce ? (place: Place) => this.#read(place) : (place: Place) => this.#cached(place);

@@ -14,7 +14,7 @@ import { encodeFooter } from "./footer.ts";
 const TABLE_PREFIX = "table-";
 
 /** Approximate size limit of a data block. A larger entry gets a block of its own. */
-const BLOCK_BYTES = 4 * 1024;
+export const BLOCK_BYTES = 4 * 1024;
 
 /** Number of bytes after which a sync is due. Why: a commit's sync must not wait for the whole table. */
 const SYNC_BYTES = 4 * 1024 * 1024;

@@ -21,6 +21,10 @@ export class ReadOnlyDisk implements Disk {
     return entries.filter(({ isFile }) => isFile).map(({ name }) => name);
   }
 
+  freeBytes(): number {
+    return 0;
+  }
+
   pause(): Promise<void> {
     return Promise.resolve();
   }
