@@ -3,6 +3,7 @@ import { type Arguments, type Flags, nearestOf, UsageError } from "./text/argume
 import { cut } from "./text/table.ts";
 import type { CommandShape, Verb } from "./text/verb.ts";
 import { APPLY } from "./verbs/apply.ts";
+import { COMPACT } from "./verbs/compact.ts";
 import { CONFIG } from "./verbs/config.ts";
 import { KEYSPACE } from "./verbs/keyspace.ts";
 import { MEMBER } from "./verbs/member.ts";
@@ -43,6 +44,7 @@ export const VERBS: readonly Verb[] = [
   INSPECT,
   LOCATE,
   REPAIR,
+  COMPACT,
   WAIT,
   WATCH_LEADER,
   TRANSFER_LEADER,
@@ -79,6 +81,7 @@ const SUGGESTIONS: ReadonlyMap<string, string> = new Map([
   ...["ping", "info", "health", "members", "endpoint"].map((name) => [name, "status"] as const),
   ...["exists", "ttl", "mget"].map((name) => [name, "get"] as const),
   ...["multi", "mset", "begin"].map((name) => [name, "txn"] as const),
+  ...["defrag", "vacuum"].map((name) => [name, "compact"] as const),
   ["decr", "increment"],
   ["persist", "expire"],
   ["subscribe", "watch"],

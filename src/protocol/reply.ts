@@ -422,6 +422,13 @@ export type Reply =
     readonly dry_run: boolean;
     readonly peers: readonly RepairedPeer[];
   }
+  /** The result of `compact` on one replica: the size of its tables and its log, before and after. */
+  | {
+    readonly kind: "compacted";
+    readonly replica: string;
+    readonly before_bytes: number;
+    readonly after_bytes: number;
+  }
   /** The client is registered and can use `once`. */
   | { readonly kind: "registered"; readonly client: string }
   /** The leader of a strong keyspace after a transfer. */

@@ -139,6 +139,8 @@ export type Request =
     /** With `dry_run`: stop once the reply's list of keys is full, and do not wait for busy peers. */
     readonly brief?: true;
   }
+  /** The receiving replica frees the disk space of deleted, expired and replaced values. */
+  | { readonly op: "compact" }
   | ConfigRequest
   | FaultRequest;
 

@@ -3,7 +3,7 @@ import type { Warnings } from "../base/warnings.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { RaftWitness } from "../consensus/raft_options.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import type { Entropy, Log, StoreView } from "../ports.ts";
+import type { DiskSpace, Entropy, Log, StoreView } from "../ports.ts";
 import type { Status } from "../protocol/reply.ts";
 import type { MemoryUse } from "./core/memory_guard.ts";
 import type { Leaves } from "./merkle/leaves.ts";
@@ -21,6 +21,8 @@ export interface ReplicaOptions {
   readonly leaves: Leaves;
   /** Read access to this replica's store. */
   readonly store: StoreView;
+  /** The disk space of the store; undefined if there is no limit. */
+  readonly space?: DiskSpace;
   /** The program's version, for `status`. */
   readonly version: string;
   /** Counters of the disk and the network, for `status`. */

@@ -28,6 +28,7 @@ import {
   type WatchRequest,
   type WireKey,
 } from "../protocol/request.ts";
+import { Compactions } from "./compactions.ts";
 import type { Clock } from "./core/clock.ts";
 import type { Core } from "./core/core.ts";
 import type { RequestId } from "./core/event.ts";
@@ -96,12 +97,14 @@ export interface RequestsOptions {
 export class Requests {
   readonly #core: Core;
   readonly #parts: RequestsOptions;
+  readonly #compactions: Compactions;
   /** The reason why a peer rejected this process; undefined if no peer did. */
   #rejection: string | undefined;
 
   constructor(parts: RequestsOptions) {
     this.#core = parts.core;
     this.#parts = parts;
+    this.#compactions = new Compactions(parts.core);
   }
 
   /**
@@ -139,6 +142,7 @@ export class Requests {
     if (request.op === "fault") return this.#core.queue.refuse(id, failures.faultsOff(this.#core.selfId));
     if (isAboutConfig(request)) return this.#core.queue.refuse(id, failures.noAgreement(this.#core.selfId));
     if (request.op === "repair") return this.#repair(id, request);
+    if (request.op === "compact") return this.#compact(id);
     if (request.op === "watch") return this.#watch(id, request);
     const target = this.#parse(request);
     if (!target.ok) return this.#core.queue.refuse(id, target.failure);
@@ -262,7 +266,10 @@ export class Requests {
   }
 
   #parse(
-    request: Exclude<Request, ConfigRequest | { op: "put_many" | "status" | "fault" | "repair" | "watch" }>,
+    request: Exclude<
+      Request,
+      ConfigRequest | { op: "put_many" | "status" | "fault" | "repair" | "compact" | "watch" }
+    >,
   ): Result<Target, Failure> {
     const name = request.keyspace ?? this.#core.config.defaultKeyspace;
     const keyspace = this.#parts.keyspaces.get(name);
@@ -348,6 +355,12 @@ export class Requests {
       isDryRun: dry_run === true,
       isBrief: dry_run === true && brief === true,
     });
+  }
+
+  #compact(id: RequestId): void {
+    if (this.refusal !== undefined) return this.#core.queue.refuse(id, this.refusal);
+    const { keyspaces, groups } = this.#parts;
+    this.#compactions.start(id, [...keyspaces.keys()].flatMap((name) => groups.get(name) ?? []));
   }
 
   #checkValue(value: string, expect: Expectation | undefined): Failure | undefined {

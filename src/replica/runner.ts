@@ -128,6 +128,10 @@ export class Runner {
         return this.#store.apply(effect.writes, (result: StoreResult) => {
           this.feed({ kind: "stored", ticket: effect.ticket, result });
         });
+      case "compact":
+        return this.#store.compact((result) =>
+          this.feed({ kind: "compacted", ticket: effect.ticket, result })
+        );
     }
   }
 }

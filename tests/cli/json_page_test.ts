@@ -15,6 +15,7 @@ import { type Finding, findingsObject } from "../../src/cli/replica/finding.ts";
 import { printable } from "../../src/cli/text/output.ts";
 import { failureObject, replyObject } from "../../src/cli/text/receipt.ts";
 import { type FaultAnswer, faultsObject } from "../../src/cli/verbs/fault.ts";
+import { compactObject } from "../../src/cli/verbs/compact.ts";
 import { holdingsObject } from "../../src/cli/verbs/inspect.ts";
 import { watchObjects } from "../../src/cli/verbs/data/watch.ts";
 import { changeObject } from "../../src/cli/verbs/leader.ts";
@@ -62,6 +63,7 @@ Deno.test("JSON.md: every block has a mark that is checked", () => {
     "status",
     "fault",
     "repair",
+    "compact",
     "inspect",
     "locate",
     "transfer-leader",
@@ -244,6 +246,16 @@ Deno.test("JSON.md: the examples for repairs match the output", () => {
     });
     const isDryRun = example["dry_run"] as boolean;
     assertEquals(repairObject(answers, { isDryRun, isOk: example["ok"] as boolean }), example);
+  }
+});
+
+Deno.test("JSON.md: the examples for compact match the output", () => {
+  for (const example of examples("compact")) {
+    const answers = (example["replicas"] as Fields[]).map(({ id, before_bytes, after_bytes }) => ({
+      id: String(id),
+      result: ok({ before_bytes: Number(before_bytes), after_bytes: Number(after_bytes) }),
+    }));
+    assertEquals(compactObject(answers), example);
   }
 });
 

@@ -40,6 +40,7 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     }
   }
   assertEquals([...ops].sort(), [
+    "compact",
     "config",
     "configure",
     "delete",
@@ -71,6 +72,7 @@ Deno.test("The replies of the protocol page are exactly those of a replica", () 
   assertEquals([...kinds].sort(), [
     "answers",
     "changes",
+    "compacted",
     "config",
     "failure",
     "faults",

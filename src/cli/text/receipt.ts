@@ -161,6 +161,13 @@ export function replyObject(reply: Reply): Record<string, unknown> {
       return { ok: true, status: reply.status };
     case "repaired":
       return { ok: true, replica: reply.replica, dry_run: reply.dry_run, peers: reply.peers };
+    case "compacted":
+      return {
+        ok: true,
+        replica: reply.replica,
+        before_bytes: reply.before_bytes,
+        after_bytes: reply.after_bytes,
+      };
     case "registered":
       return { ok: true, registered: reply.client };
     case "led":

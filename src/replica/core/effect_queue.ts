@@ -8,11 +8,12 @@ import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { PROBE_KEY } from "../../placement/store_keys.ts";
-import type { Now, StoreChange, StoreResult, StoreWrite } from "../../ports.ts";
+import type { CompactResult, Now, StoreChange, StoreResult, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { STORE_BYTES_WAITING_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { hasValue } from "../../versions/record.ts";
+import { DiskGuard } from "./disk_guard.ts";
 import type { Message } from "./envelope.ts";
 import type { Effect, RequestId, Ticket } from "./event.ts";
 import { MemoryGuard } from "./memory_guard.ts";
@@ -28,6 +29,8 @@ export class EffectQueue {
   now: Now = { monotonicMs: 0, wallMs: 0 };
   /** Decides whether there is memory for new writes. */
   readonly memory = new MemoryGuard();
+  /** Decides whether there is disk space for new writes. */
+  readonly disk = new DiskGuard(() => this.#waitingBytes);
   readonly meter = new RequestMeter();
   /** The open traces. The answer to a traced request passes through its trace. */
   readonly traces = new Traces({
@@ -56,6 +59,9 @@ export class EffectQueue {
   #turnTicket: Ticket = 1;
   /** The callbacks passed to `apply`. Invariant: one entry for each unfinished call, in order. */
   readonly #waiting = new PassingMap<Ticket, (result: StoreResult) => void>();
+  /** The callbacks passed to `compact`. These calls have their own tickets. */
+  readonly #compactions = new Map<Ticket, (result: CompactResult) => void>();
+  #compactionCount = 0;
 
   /** Sends one message to each of `to`. */
   send(to: readonly ReplicaId[], message: Message): void {
@@ -95,11 +101,28 @@ export class EffectQueue {
     this.#effects.push({ kind: "store", ticket, writes });
   }
 
-  /** Stores records from other replicas. Fails at once with `disk_full` if there is no memory for them. */
+  /** Stores records from other replicas. Fails at once with `disk_full` if there is no room for them. */
   applyCopies(writes: readonly StoreWrite[], then: (result: StoreResult) => void): void {
     const need = writes.some(({ value }) => hasValue(value)) ? "copy" : "delete";
-    if (this.memory.refuses(need)) then({ kind: "disk_full" });
+    const lacksSpace = need === "copy"
+      ? this.disk.refusesCopy(sizeOf(writes))
+      : this.disk.refusesDeletes(writes.map(({ key }) => key));
+    if (lacksSpace || this.memory.refuses(need)) then({ kind: "disk_full" });
     else this.apply(writes, then);
+  }
+
+  /** Makes the store give back the space of replaced and removed values; `then` runs when it has finished. */
+  compact(then: (result: CompactResult) => void): void {
+    const ticket = ++this.#compactionCount;
+    this.#compactions.set(ticket, then);
+    this.#effects.push({ kind: "compact", ticket });
+  }
+
+  /** Passes the result of `compact` to its callback. */
+  onCompacted(ticket: Ticket, result: CompactResult): void {
+    const then = this.#compactions.get(ticket);
+    this.#compactions.delete(ticket);
+    then?.(result);
   }
 
   /** The number of calls of `apply`. */
@@ -131,9 +154,17 @@ export class EffectQueue {
     return this.#waitingBytes > STORE_BYTES_WAITING_MAX;
   }
 
-  /** Whether the disk is full, so that client writes to eventual keyspaces are refused. */
+  /**
+   * Whether the disk has refused a write, so that not even the reserve is left (see `disk`). All client writes
+   * to eventual keyspaces are refused then.
+   */
   get isDiskFull(): boolean {
     return this.#refusedBytes !== undefined;
+  }
+
+  /** Whether puts are refused for lack of disk space. This replica may then miss writes that others have. */
+  get lacksSpace(): boolean {
+    return this.isDiskFull || this.disk.isFull;
   }
 
   /** Tests whether a full disk has space again, with a write as large as the largest rejected write. */

@@ -1,7 +1,7 @@
 /** The events that a replica receives, and the effects that the replica requests. @module */
 import type { Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { StoreResult, StoreWrite } from "../../ports.ts";
+import type { CompactResult, StoreResult, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -10,7 +10,7 @@ import type { Envelope, Message } from "./envelope.ts";
 /** Identifies a request in flight. The host chooses the ids of client requests, `EffectQueue` all others. */
 export type RequestId = number;
 
-/** Identifies a pending batch of writes to the store. */
+/** Identifies a pending call of the store. */
 export type Ticket = number;
 
 /** One event for a replica. */
@@ -32,6 +32,7 @@ export type Event =
   | { readonly kind: "messages"; readonly from: ReplicaId; readonly messages: readonly Message[] }
   | { readonly kind: "request"; readonly id: RequestId; readonly request: Request }
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
+  | { readonly kind: "compacted"; readonly ticket: Ticket; readonly result: CompactResult }
   /**
    * The outgoing connection to `peer` went up or down, or data arrived on any connection with `peer`
    * (`heard`). With `up`, `version` is the newest protocol version that the peer supports. If `version` is
@@ -51,4 +52,6 @@ export type Effect =
   /** The answer to a client request. Each request gets one answer, unless the replica stops first. */
   | { readonly kind: "reply"; readonly id: RequestId; readonly result: Result<Reply, Failure> }
   /** Writes for the store. Their result arrives as a `stored` event with the same ticket. */
-  | { readonly kind: "store"; readonly ticket: Ticket; readonly writes: readonly StoreWrite[] };
+  | { readonly kind: "store"; readonly ticket: Ticket; readonly writes: readonly StoreWrite[] }
+  /** A call of `Store.compact`. Its result arrives as a `compacted` event with the same ticket. */
+  | { readonly kind: "compact"; readonly ticket: Ticket };

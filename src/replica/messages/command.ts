@@ -146,6 +146,8 @@ export type Decision =
   | { readonly kind: "full" }
   /** The leader has too little memory for the command. */
   | { readonly kind: "short" }
+  /** The leader, or too many other members, have too little disk space for the command. */
+  | { readonly kind: "no_space" }
   | { readonly kind: "unknown" };
 
 /** A command without the stamp, which the leader adds to writes and transactions. */

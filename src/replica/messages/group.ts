@@ -122,6 +122,8 @@ export interface GroupMessage {
   readonly copy?: CopyMark;
   /** The sender's copy is wrong or lacks acknowledged entries (HAZARD H29). */
   readonly damaged?: true;
+  /** The bytes of puts that the sender's disk still takes, sent with answers to a leader if they are few. */
+  readonly room?: number;
 }
 
 /** Whether the message is a response to another message. */

@@ -76,6 +76,10 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
       const { replica, dry_run, peers } = reply;
       return head + JSON.stringify({ replica, dry_run, peers }).slice(1);
     }
+    case "compacted": {
+      const { replica, before_bytes, after_bytes } = reply;
+      return head + JSON.stringify({ replica, before_bytes, after_bytes }).slice(1);
+    }
     case "registered":
       return `${head}"registered":${JSON.stringify(reply.client)}}`;
     case "led": {
@@ -325,6 +329,11 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
     const { replica, dry_run, peers } = input;
     if (!isPlain(replica) || typeof dry_run !== "boolean" || !isRepairedList(peers)) return undefined;
     return ok({ kind: "repaired", replica, dry_run, peers });
+  }
+  if (input.after_bytes !== undefined) {
+    const { replica, before_bytes, after_bytes } = input;
+    if (!isPlain(replica) || !isCount(before_bytes) || !isCount(after_bytes)) return undefined;
+    return ok({ kind: "compacted", replica, before_bytes, after_bytes });
   }
   if (input.registered !== undefined) {
     return isName(input.registered) ? ok({ kind: "registered", client: input.registered }) : undefined;

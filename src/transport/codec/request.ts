@@ -67,7 +67,7 @@ export type ParsedRequest =
 
 const ID_ALLOWED = "a safe integer, or a string of 1 to 64 characters";
 const OPS_ALLOWED = "put, get, delete, put_many, increment, txn, inspect, scan, watch, register, transfer, " +
-  "status, repair, config, configure, vote, fault";
+  "status, repair, compact, config, configure, vote, fault";
 const EXPECT_ALLOWED = '{"value": TEXT}, {"version": STAMP} or {"absent": true}';
 const ONCE_ALLOWED =
   '{"client": NAME, "sequence": NUMBER, "acked_below": NUMBER}, with acked_below at most sequence';
@@ -169,6 +169,8 @@ function parseOperation(input: Fields): Result<Request, Failure> {
       return ok({ op: "status" });
     case "repair":
       return parseRepair(input);
+    case "compact":
+      return ok({ op: "compact" });
     case "config":
       return ok(present({ op: "config", from: askerIn(input) }));
     case "configure":

@@ -139,6 +139,7 @@ const message: fc.Arbitrary<GroupMessage> = fc.record({
   body,
   copy: fc.record({ index: count, hash: count }),
   damaged: flag,
+  room: fc.nat(),
 }, { requiredKeys: ["type", "keyspace", "group", "from", "to", "body"], noNullPrototype: true });
 
 /** A copy with the prototypes of parsed JSON. */

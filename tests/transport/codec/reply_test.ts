@@ -167,6 +167,12 @@ const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.record({ kind: fc.constant("page" as const), page }),
   fc.record({ kind: fc.constant("written" as const), receipt }),
   fc.record({
+    kind: fc.constant("compacted" as const),
+    replica: id,
+    before_bytes: count,
+    after_bytes: count,
+  }),
+  fc.record({
     kind: fc.constant("value" as const),
     value: fc.string({ unit: "grapheme" }),
     siblings,

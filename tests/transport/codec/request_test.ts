@@ -43,7 +43,7 @@ const request: fc.Arbitrary<Request> = fc.oneof(
     level,
     keys_only: fc.constant(true as const),
   }, { requiredKeys: ["op"] }),
-  fc.record({ op: fc.constant("status" as const) }),
+  fc.record({ op: fc.constantFrom("status" as const, "compact" as const) }),
   fc.record({
     op: fc.constant("repair" as const),
     keyspace: name,

@@ -1,0 +1,79 @@
+/**
+ * Decides whether a replica has disk space for new writes. Puts stop first, so that the reserve of the store
+ * is left for deletes and for the work that frees their space.
+ *
+ * The replica's own records, such as votes and floors, are never refused here. They are small, and without
+ * them no delete could finish.
+ * @module
+ */
+import type { ByteString } from "../../base/bytes.ts";
+import type { DiskSpace, StoreReader } from "../../ports.ts";
+
+/**
+ * The fraction of the margin that each kind of write may take.
+ *
+ * Puts stop when the margin is reached, so only the last few of them extend into it. Replicated writes (`copy`)
+ * go further, because a put that one replica accepts must fit on the others, which fill up at the same time.
+ */
+const SHARES = { put: 0.25, copy: 0.6, tombstone: 1 } as const;
+
+/** An upper bound for the size of a tombstone and its index entry, without their keys. */
+const TOMBSTONE_BYTES = 128;
+
+/** Checks writes against the disk space of one replica. */
+export class DiskGuard {
+  #space: DiskSpace = { spareBytes: Infinity, marginBytes: 0 };
+  #store: StoreReader | undefined;
+  readonly #waitingBytes: () => number;
+
+  /** `waitingBytes` returns the size of the writes that the store has not finished. */
+  constructor(waitingBytes: () => number) {
+    this.#waitingBytes = waitingBytes;
+  }
+
+  /** Starts to guard a store. Until then, no write is refused. */
+  attach(space: DiskSpace, store: StoreReader): void {
+    this.#space = space;
+    this.#store = store;
+  }
+
+  /** See `DiskSpace`. */
+  get marginBytes(): number {
+    return this.#space.marginBytes;
+  }
+
+  /** Whether all puts are refused. */
+  get isFull(): boolean {
+    return this.#space.spareBytes <= 0;
+  }
+
+  /** The size up to which puts are accepted; 0 if the disk is full. */
+  get putBytes(): number {
+    return this.isFull ? 0 : Math.max(0, this.#roomFor("put"));
+  }
+
+  /** Whether there is no room for a put. `bytes` includes earlier puts that have not reached the store. */
+  refusesPut(bytes: number): boolean {
+    return bytes >= this.putBytes;
+  }
+
+  /** Whether there is no room for values that another replica has accepted. */
+  refusesCopy(bytes: number): boolean {
+    return bytes >= this.#roomFor("copy");
+  }
+
+  /**
+   * Whether there is no room for tombstones under these store keys. A tombstone can be larger than the value
+   * that it replaces, so beyond the margin only deletes that free space are accepted.
+   */
+  refusesDeletes(keys: readonly ByteString[]): boolean {
+    if (this.#roomFor("tombstone") > 0) return false;
+    const gainOf = (key: ByteString): number =>
+      (this.#store?.get(key)?.length ?? 0) - TOMBSTONE_BYTES - 2 * key.length;
+    return keys.reduce((sum, key) => sum + gainOf(key), 0) < 0;
+  }
+
+  #roomFor(need: keyof typeof SHARES): number {
+    return this.#space.spareBytes + SHARES[need] * this.marginBytes - this.#waitingBytes();
+  }
+}
