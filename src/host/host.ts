@@ -184,6 +184,7 @@ export class Host {
       log,
       leaves,
       store: engine.reader,
+      space: engine.space,
       version: QUARTET_VERSION,
       acceptLoss,
       isRestored,

@@ -97,6 +97,7 @@ export class Replica {
     this.#options = options;
     const queue = this.#queue;
     const { store } = options;
+    if (options.space !== undefined) queue.disk.attach(options.space, store);
     const counters = this.#counters;
     // Round numbers start at a random value. Why: a late answer to a request from before a restart must not
     // match a new request.
@@ -293,6 +294,9 @@ export class Replica {
         // The next commit includes the writes that arrived during the previous commit.
         this.#frames.close();
         break;
+      case "compacted":
+        this.#queue.onCompacted(event.ticket, event.result);
+        break;
       case "turn":
         if (!this.#queue.isStoring) this.#frames.close();
         this.#groups.endTurn();
@@ -476,7 +480,7 @@ export class Replica {
       ready: this.#requests.refusal === undefined,
       recovering: this.#filling.isRecovering || this.#collecting.isLeftOut,
       ...this.#reason(),
-      disk_full: this.#queue.isDiskFull,
+      disk_full: this.#queue.lacksSpace,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,
       ...this.#options.hostStatus?.(),

@@ -139,6 +139,12 @@ export function diskFull(selfId: ReplicaId): Failure {
   };
 }
 
+/** A replica refuses a write because only its reserve of disk space is left. */
+export function reserveReached(selfId: ReplicaId): Failure {
+  const { code, message } = diskFull(selfId);
+  return { code, message: `${message}, or delete keys: deletes that free space are still accepted` };
+}
+
 /** A replica has no memory for the write. */
 export function memoryFull(selfId: ReplicaId, memory: MemoryGuard): Failure {
   return { code: "memory_full", message: memory.text(selfId) };
@@ -149,7 +155,8 @@ export function noRoom(
   selfId: ReplicaId,
   { isDiskFull, memory }: { readonly isDiskFull: boolean; readonly memory: MemoryGuard },
 ): Failure {
-  return isDiskFull ? diskFull(selfId) : memoryFull(selfId, memory);
+  if (isDiskFull) return diskFull(selfId);
+  return memory.refuses("copy") ? memoryFull(selfId, memory) : reserveReached(selfId);
 }
 
 /**
@@ -290,14 +297,20 @@ function logFull(selfId: ReplicaId): Failure {
  * another replica earlier and may have been logged there.
  */
 export function notLogged(
-  kind: "full" | "short",
+  kind: "full" | "short" | "no_space",
   { selfId, queue: { memory } }: {
     readonly selfId: ReplicaId;
     readonly queue: { readonly memory: MemoryGuard };
   },
   isOpen: boolean,
 ): Failure {
-  const failure = kind === "full" ? logFull(selfId) : memoryFull(selfId, memory);
+  const noSpace: Failure = {
+    code: "disk_full",
+    message:
+      `the disk of the leader ${selfId}, or of too many other members, is full; reads and deletes still ` +
+      "work; status shows the full disks; free disk space there, or delete keys",
+  };
+  const failure = kind === "full" ? logFull(selfId) : kind === "short" ? memoryFull(selfId, memory) : noSpace;
   return isOpen ? { ...failure, definite: false } : failure;
 }
 

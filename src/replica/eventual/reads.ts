@@ -421,8 +421,8 @@ export class Reads {
       return this.#noteRefused(pending, failures.recordTooLarge(selfId, record.length, limit));
     }
     if (queue.isOverloaded) return this.#noteRefused(pending, failures.diskSlow(selfId));
-    if (queue.memory.refuses("copy")) {
-      return this.#noteRefused(pending, failures.memoryFull(selfId, queue.memory));
+    if (queue.memory.refuses("copy") || queue.disk.refusesCopy(record.length)) {
+      return this.#noteRefused(pending, failures.noRoom(selfId, queue));
     }
     mark("reads: local copy is stale");
     trace?.hold();

@@ -85,6 +85,10 @@ export class Writes {
       mark("writes: refused for a full disk");
       return queue.refuse(request.id, failures.diskFull(selfId));
     }
+    if (this.#lacksSpace(request)) {
+      mark("writes: refused to keep the disk reserve");
+      return queue.refuse(request.id, failures.reserveReached(selfId));
+    }
     if (queue.memory.refuses(request.value === undefined ? "delete" : "put")) {
       return queue.refuse(request.id, failures.memoryFull(selfId, queue.memory));
     }
@@ -140,6 +144,12 @@ export class Writes {
       supersededBy: undefined,
       refusedBy: [],
     }, replicas);
+  }
+
+  #lacksSpace({ keyspace, key, value }: WriteRequest): boolean {
+    const { disk } = this.#core.queue;
+    if (value !== undefined) return disk.refusesPut(this.#frames.load.bytes + value.length);
+    return disk.isFull && disk.refusesDeletes([keyspace.storeKey(key)]);
   }
 
   /** The reason why this replica's clock must not stamp writes, if there is one. */

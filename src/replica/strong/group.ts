@@ -39,6 +39,7 @@ import {
   type WantedReplica,
   wantedReplicas,
 } from "./members.ts";
+import { MemberSpace } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
@@ -82,6 +83,7 @@ export class Group {
   readonly #waits = new GroupWaits();
   readonly #catchUp: CatchUpCheck;
   readonly #logger: GroupLogger;
+  readonly #space: MemberSpace;
 
   constructor(options: GroupOptions) {
     const { core, core: { config: { settings } }, keyspace, clock, history } = options;
@@ -92,6 +94,7 @@ export class Group {
     this.#identity = new MemberIdentity(keyspace.name, directoryOf(options, core.selfId)!, history);
     this.#catchUp = new CatchUpCheck(settings.electionTimeoutMs);
     this.#logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.#identity });
+    this.#space = new MemberSpace(core);
     this.#replicas = keyspace.replicasOfCell(0);
     this.#others = replicasToAsk(keyspace, core.selfId);
     this.#store = new GroupStore(core, keyspace, batchBytesMax);
@@ -227,6 +230,10 @@ export class Group {
     const { commit, savedIndex: saved, leading } = this.#raft;
     const isHanging = this.#catchUp.tick(now.monotonicMs, { commit, saved });
     this.#changeMembers(this.#raft);
+    const successor = leading!.mayHandOver ? this.#space.successor(this.#raft) : undefined;
+    if (successor !== undefined && this.transfer(successor)) {
+      return mark("group: a leader that has reached its disk reserve hands over");
+    }
     // A full disk alone causes no leadership transfer. Why: the disk of the next leader may be full too.
     const isStuck = isDiskFull && saved < commit || this.#applied.isStuckBefore(commit, leading!.lastedMs);
     const isLeftBehind = isHanging || isStuck || memory.isLeadOver(leading!.lastedMs);
@@ -274,8 +281,10 @@ export class Group {
     // The higher memory limit for deletes applies here. Why: a delete can be stored only after the puts that
     // precede it. Messages without values, such as heartbeats, need hardly any memory.
     if (this.#core.queue.memory.refuses("delete") && bringsValues(body)) return;
+    if (this.#space.refusesMessage(body)) return mark("group: values ignored to keep the disk reserve");
     switch (body.kind) {
       case "appended":
+        this.#space.onReport(body.term, message);
         if (this.#raft!.role === "leader" && !this.#copies.onReport(this.#raft!, message)) return;
         break;
       case "snapshot":
@@ -313,6 +322,7 @@ export class Group {
     if (this.#proposals.isFull) return then({ kind: "full" });
     const need = commandChars(proposal) > 0 ? "put" : "delete";
     if (this.#core.queue.memory.refuses(need)) return then({ kind: "short" });
+    if (this.#space.refusesProposal(raft, proposal, this.#proposals.chars)) return then({ kind: "no_space" });
     const { term, log } = raft;
     const about = { term, applied: this.#applied, after, wallMs: trustedWallMs(this.#core) };
     const index = raft.propose(
@@ -612,8 +622,9 @@ export class Group {
     if (to.length === 0) return;
     this.#hasReported ||= body.kind === "appended" && this.#identity.isDamaged;
     const copy = body.kind === "appended" ? this.#copies.report() : undefined;
+    const room = body.kind === "appended" ? this.#space.report : undefined;
     for (const part of partsFor(this.#core, to, body)) {
-      this.#core.queue.send(part.to.map(replicaOf), this.#identity.message(part.to, part.body, copy));
+      this.#core.queue.send(part.to.map(replicaOf), this.#identity.message(part.to, part.body, copy, room));
     }
   }
 }

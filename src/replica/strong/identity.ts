@@ -111,7 +111,7 @@ export class MemberIdentity {
     };
   }
 
-  message(to: readonly MemberName[], body: GroupBody, copy?: CopyMark): GroupMessage {
+  message(to: readonly MemberName[], body: GroupBody, copy?: CopyMark, room?: number): GroupMessage {
     return {
       type: "group",
       keyspace: this.#keyspace,
@@ -121,6 +121,7 @@ export class MemberIdentity {
       to,
       body,
       copy,
+      room,
       damaged: this.isDamaged || undefined,
     };
   }

@@ -37,6 +37,11 @@ export class Proposals {
     return this.#byIndex.size >= REQUESTS_IN_FLIGHT_MAX || this.#chars >= REQUEST_BYTES_IN_FLIGHT_MAX;
   }
 
+  /** The total of `commandChars` for the pending proposals. */
+  get chars(): number {
+    return this.#chars;
+  }
+
   /** Adds the proposal at `index`; `then` gets its decision. */
   add(index: number, term: number, proposal: Proposal, then: Listener): void {
     // An earlier proposal at this index was truncated from the local log, but may still be committed.

@@ -145,7 +145,7 @@ export class StrongRequests {
     // With a full disk, the read does not wait for unapplied entries. Why: the disk may have no room to apply
     // the entries that the client has seen.
     if (
-      seen !== undefined && group?.hasState && (seen <= group.appliedIndex || !this.#core.queue.isDiskFull)
+      seen !== undefined && group?.hasState && (seen <= group.appliedIndex || !this.#core.queue.lacksSpace)
     ) {
       return this.#answerLocally(pending, group, seen);
     }
@@ -380,6 +380,7 @@ export class StrongRequests {
         return this.#giveUp(pending, { isUnknown: true });
       case "full":
       case "short":
+      case "no_space":
         return this.#end(pending, fail(failures.notLogged(kind, this.#core, pending.open.length > 0)));
     }
   }

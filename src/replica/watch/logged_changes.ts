@@ -26,14 +26,14 @@ export class LoggedChanges implements ChangeSource {
   readonly history: History;
   readonly problem = undefined;
   readonly #group: WatchedGroup;
-  readonly #queue: Pick<EffectQueue, "isDiskFull">;
+  readonly #queue: Pick<EffectQueue, "lacksSpace">;
   /**
    * The last time at which this replica knew a leader and had disk space for new entries. The initial value
    * is the time of the first check.
    */
   #ledMs: number | undefined;
 
-  constructor(group: WatchedGroup, history: History, queue: Pick<EffectQueue, "isDiskFull">) {
+  constructor(group: WatchedGroup, history: History, queue: Pick<EffectQueue, "lacksSpace">) {
     this.#group = group;
     this.history = history;
     this.#queue = queue;
@@ -46,7 +46,7 @@ export class LoggedChanges implements ChangeSource {
 
   /** See `ChangeSource`. */
   isStale(nowMs: number): boolean {
-    if (this.#group.leaderId !== undefined && !this.#queue.isDiskFull) this.#ledMs = nowMs;
+    if (this.#group.leaderId !== undefined && !this.#queue.lacksSpace) this.#ledMs = nowMs;
     return nowMs - (this.#ledMs ??= nowMs) > LEADERLESS_MS;
   }
 

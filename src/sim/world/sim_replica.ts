@@ -470,6 +470,7 @@ export class SimReplica implements SimEndpoint {
       log,
       leaves,
       store: store.reader,
+      space: engine.space,
       version: "sim",
       isRestored,
       witness: (keyspace) => this.#witnessOf(keyspace),
