@@ -3,7 +3,14 @@ import { assertEquals } from "@std/assert";
 import { storageStatus } from "../../src/host/storage_status.ts";
 import type { StorageStatus } from "../../src/protocol/reply.ts";
 
-const NEW = { memoryBytes: 0, debtBytes: 0, isStalled: false, dataBytes: 0, writtenBytes: 0 };
+const NEW = {
+  memoryBytes: 0,
+  debtBytes: 0,
+  isStalled: false,
+  dataBytes: 0,
+  writtenBytes: 0,
+  entryBytesMax: 0,
+};
 const COUNTERS = { flushes: 2, compactions: 1, stalls: 0, loggedBytes: 0 };
 
 function levelsOf(...sizes: number[]): StorageStatus["levels"] {

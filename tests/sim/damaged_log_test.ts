@@ -139,6 +139,7 @@ function readOnlyDisk(files: ReadonlyMap<string, Uint8Array>): Disk {
     list: () => Promise.resolve([...files.keys()]),
     remove: refuse,
     rename: refuse,
+    freeBytes: () => Infinity,
     syncDirectory: refuse,
     lock: refuse,
     pause: refuse,
