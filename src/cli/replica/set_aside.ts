@@ -38,8 +38,8 @@ export async function emptyOut(directory: string, kept: readonly string[] = []):
 
 /** Moves the other files too if a process ended within `emptyOut`: a replica cannot start with a part of them. */
 export async function finishEmptying(directory: string, kept: readonly string[] = []): Promise<void> {
-  const isBegun = await Deno.stat(join(directory, INCOMPLETE)).then(() => true, () => false);
-  if (isBegun) await emptyOut(directory, kept);
+  const moved = await Array.fromAsync(Deno.readDir(join(directory, INCOMPLETE))).catch(() => []);
+  if (moved.length > 0) await emptyOut(directory, kept);
 }
 
 function timeText(): string {

@@ -114,7 +114,7 @@ Deno.test("a shell's command line is completed from its first word on, with the 
   assertEquals(shell("client", "--fail"), ["--failover"]);
   assertEquals(shell("client", "get", "--fail"), []);
   assertEquals(shell("client", "completion", ""), ["bash", "zsh", "fish"]);
-  assertEquals(shell("client", "help", "comp"), ["completion"]);
+  assertEquals(shell("client", "help", "comp"), ["compact", "completion"]);
   assertEquals(shell("replica", "--id", "r1"), ["r1", "r10"]);
   assertEquals(shell("replica", "")[0], "--config");
   assertEquals(shell("replica", "--data", ""), "files");

@@ -9,7 +9,7 @@ import { freePorts } from "../../transport/fake_replica.ts";
 Deno.test("H17: a vote on a change is on disk before it is answered, and is refused if it cannot be stored", async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "quartet-vote-" });
   // Creates a file first. Why: in a new directory the replica would ask other members for the configuration.
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   const config = configOf({ memberCount: 3 });
   const opened = await AgreedConfiguration.open({ id: "r1", dataDirectory, config }, {
     path: "cluster.toml",
@@ -32,7 +32,7 @@ Deno.test("H17: a vote on a change is on disk before it is answered, and is refu
 
 Deno.test("A malformed configuration in a question is refused, and ends no replica", async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "quartet-vote-" });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   const config = configOf({ memberCount: 3 });
   const opened = await AgreedConfiguration.open({ id: "r1", dataDirectory, config }, {
     path: "cluster.toml",
@@ -63,7 +63,7 @@ const LEAKS = { sanitizeOps: false, sanitizeResources: false };
 
 Deno.test("A change without a majority names the replicas that voted", LEAKS, async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "quartet-vote-" });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   const replica = Object.entries(freePorts("r1", "r2", "r3")).map(([id, port]) => ({
     id,
     address: `127.0.0.1:${port}`,

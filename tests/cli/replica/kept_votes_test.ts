@@ -80,26 +80,26 @@ const LEAKS = { sanitizeOps: false, sanitizeResources: false };
 
 Deno.test("H17: a wiped voter still abstains after another restart", LEAKS, async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "hunt-vote-" });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   assertEquals(await change(7, "r2", await r1(dataDirectory), NEW()), 7);
   await Deno.remove(dataDirectory, { recursive: true });
   assertEquals(await change(9, "r3", await r1(dataDirectory), NEW()), "no majority");
   // The store of r1 creates its files. Then the process is killed, and started again.
   await Deno.mkdir(dataDirectory, { recursive: true });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   assertEquals(await change(9, "r3", await r1(dataDirectory), NEW()), "no majority");
 });
 
 Deno.test("H17: a voter keeps its vote when it restarts with an edited cluster file", LEAKS, async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "hunt-vote-" });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   assertEquals(await change(7, "r2", await r1(dataDirectory), NEW()), 7);
   assertEquals(await change(9, "r3", await r1(dataDirectory, 8), NEW()), 7);
 });
 
 Deno.test("H17: a voter keeps its vote when its edited cluster file does not contain it", LEAKS, async () => {
   const dataDirectory = await Deno.makeTempDir({ prefix: "hunt-vote-" });
-  await Deno.writeTextFile(`${dataDirectory}/LOCK`, "");
+  await Deno.writeTextFile(`${dataDirectory}/notes`, "");
   const file = localConfigOf({ ports: freePorts("r1", "r2") });
   const { content } = file;
   const chosen = { number: 1, value: { content } };
