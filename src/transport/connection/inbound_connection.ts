@@ -367,7 +367,8 @@ export class InboundConnection {
   }
 
   #onFirstLine(line: Line): Failure | undefined | Promise<Failure | undefined> {
-    const input = line === null || isTooDeep(line) ? undefined : parseJson(line);
+    const isDeep = line !== null && isTooDeep(line);
+    const input = line === null || isDeep ? undefined : parseJson(line);
     if (isHello(input)) return this.#onHello(input);
     if (this.#refusal !== undefined && !asksOnlyFor("status", line)) return this.#refusal;
     if (this.#hello.auth) {
@@ -379,8 +380,9 @@ export class InboundConnection {
     }
     const requests = parseRequestLine(line);
     // A malformed first line closes the connection. Why: a web page can make a browser send arbitrary lines
-    // to this port, but the first line of an HTTP request is never JSON.
-    if (!requests.ok) return requests.failure;
+    // to this port, but the first line of an HTTP request is never JSON. An object that is too deep to
+    // parse counts as an invalid request, like any other object.
+    if (!requests.ok && !(isDeep && line.startsWith("{"))) return requests.failure;
     this.#role = "client";
     this.#onRequestLine(line);
     return undefined;
