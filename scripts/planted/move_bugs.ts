@@ -19,7 +19,7 @@ const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 export const MOVE_BUGS = {
   /** The new replicas of a key count towards consistency levels before copying the key. */
   counted_at_once: {
-    seed: 180,
+    seed: 233,
     changes: [{
       file: "placement/layout.ts",
       find: `fetches = "first";\n      needed.add(from);`,
