@@ -33,16 +33,18 @@ export async function lastCopyProblem(
       keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
     )
   );
-  const others = needed.length === 0
+  return refusal(names, needed);
+}
+
+/** `needed` are the peers that share these keyspaces, and have shown no copy. */
+function refusal(keyspaces: readonly string[], needed: readonly string[]): string {
+  const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
+  const why = needed.length === 0
     ? "no other replica stores these keys"
-    : `${
-      needed.join(" ")
-    } did not answer or lack data; start them and wait until they are up. If all replicas were ` +
-      "restored from copies, start each with --restore instead";
-  return `--rebuild would give up what may be the last copy of keys of ${
-    names.join(", ")
-  }, and has changed nothing: ` +
-    `${others}. To give up this copy anyway, add --accept-loss ${names.join(",")}`;
+    : `${peers} did not answer or lack data; start them and wait until they are up. ` +
+      "If all replicas were restored from copies, start each with --restore instead";
+  return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
+    `${why}. To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
 }
 
 /** Whether each key of this replica is also on a replica that has its copy. */
