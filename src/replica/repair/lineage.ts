@@ -42,6 +42,9 @@ const STARTS_MAX = 32;
 /** The shortest time between two writes of the peers' ceilings, or two attempts on a full disk. */
 const STORE_INTERVAL_MS = 500;
 
+/** The interval at which a new directory repeats its first heartbeat, since Raft groups wait for the answers. */
+const GREETING_INTERVAL_MS = 150;
+
 /** The content of `LINEAGE_KEY`. Disk format: only append. */
 export interface LineageRecord {
   /** The last starts, oldest first, each with the ceiling that it found. Earlier numbers are not checked. */
@@ -80,6 +83,7 @@ export class Lineage {
   /** Whether this is the first start of the directory, which then has forgotten nothing. */
   #isFirst = true;
   #startedMs = 0;
+  #greetedMs = 0;
   /** The peers whose heartbeat has arrived, and whether they have checked their own past. */
   readonly #met = new Map<ReplicaId, { readonly hasChecked: boolean }>();
   /** By peer: the token of the last `known_start`, which this replica has checked. */
@@ -103,7 +107,7 @@ export class Lineage {
       ? { starts: [], peers: {} }
       : JSON.parse(decodeText(bytes));
     this.#isFirst = bytes === undefined && store.get(FILLED_KEY) === undefined;
-    this.#startedMs = queue.now.monotonicMs;
+    this.#startedMs = this.#greetedMs = queue.now.monotonicMs;
     this.#stored = record.starts.at(-1);
     this.#peers = { ...record.peers };
     this.#doubted = record.doubted;
@@ -157,6 +161,10 @@ export class Lineage {
   tick(): void {
     const { queue, peers } = this.#options.core;
     if (this.#isChanged && queue.now.monotonicMs - this.#storedMs >= STORE_INTERVAL_MS) this.#store();
+    if (!this.hasListened && queue.now.monotonicMs - this.#greetedMs >= GREETING_INTERVAL_MS) {
+      this.#greetedMs = queue.now.monotonicMs;
+      for (const peer of peers.ids()) if (!this.#met.has(peer)) this.#due.add(peer);
+    }
     for (const peer of this.#due) if (peers.isAlive(peer)) peers.ping(peer);
     this.#due.clear();
   }
