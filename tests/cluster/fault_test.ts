@@ -83,9 +83,13 @@ clusterTest(
     await untilAlive(client, "r2", ["r1", "r3", "r4", "r5"]);
     const reachedBy = async (): Promise<readonly string[] | undefined> =>
       (await client.status("r1")).peers.find(({ id }) => id === "r3")!.reached_by;
-    assertEquals(await reachedBy(), ["r2", "r4", "r5"]);
-    const { stdout } = await expectOk(cluster.client("status"));
-    assertMatch(stdout, /\nr1 cannot reach r3, but r2 r4 r5 can: check the network between r1 and r3\n/);
+    // A status leaves out the peers that do not answer at once.
+    let stdout = "";
+    await eventually(async () => {
+      if ((await reachedBy())?.join() !== "r2,r4,r5") return false;
+      ({ stdout } = await expectOk(cluster.client("status")));
+      return stdout.includes("\nr1 cannot reach r3, but r2 r4 r5 can: check the network between r1 and r3\n");
+    }, { withinMs: 20_000, what: "status says who reaches r3" });
     assertMatch(stdout, /\nr1 +- +up \d+s +CUT \d+s/);
     await expectOk(cluster.client("fault", "isolate", "r3", ...FOR_LONG));
     await untilAlive(client, "r2", ["r1", "r4", "r5"]);
