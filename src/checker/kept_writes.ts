@@ -14,6 +14,7 @@ import { Touches } from "./causal/touches.ts";
 import { Deletions } from "./deletions.ts";
 import {
   compareVersions,
+  type DiskLoss,
   type FinalState,
   finalStates,
   heldVersions,
@@ -133,7 +134,12 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
     // Each origin has one clock, which never goes backwards, even after a restart.
     const own = byOrigin.get(version!.origin)!.endedBefore(invokedMs);
     const any = byAll.endedBefore(invokedMs - spreadMs);
-    const [earlier, clocks] = own && compareVersions(own.version!, version!) >= 0
+    // The exception is a directory that went back to a copy, which does not know the later stamps.
+    const isForgotten = own !== undefined && isLostWithDisks(own, history) &&
+      history.diskLosses.some(({ copiedMs, atMs }) =>
+        copiedMs !== undefined && own.invokedMs <= atMs && atMs <= invokedMs
+      );
+    const [earlier, clocks] = own && !isForgotten && compareVersions(own.version!, version!) >= 0
       ? [own, "both have the same clock"]
       : [any, `clocks were at most ${spreadMs} ms apart`];
     if (!earlier || compareVersions(earlier.version!, version!) < 0) continue;
@@ -262,8 +268,14 @@ class Unreplaced {
 
 /** Whether lost disks may explain that the version of an operation is missing. */
 export function isLostWithDisks(operation: Operation, history: History): boolean {
+  // A later copy may lack a collected tombstone, so that an earlier copy brings back any version of its key.
+  const isCopied = ({ copiedMs = -Infinity }: DiskLoss): boolean =>
+    operation.endedMs < copiedMs &&
+    !history.operations.some(({ op, key }) => op === "delete" && key === operation.key);
   const isLost = (replica: string): boolean =>
-    history.diskLosses.some((loss) => loss.replica === replica && loss.atMs >= operation.invokedMs);
+    history.diskLosses.some((loss) =>
+      loss.replica === replica && loss.atMs >= operation.invokedMs && !isCopied(loss)
+    );
   // If the history does not name the replicas that acknowledged the operation, any later disk loss may
   // explain why the version is missing.
   if (operation.acked.length === 0) return history.diskLosses.some(({ replica }) => isLost(replica));

@@ -90,6 +90,7 @@ export class SimRun {
         onSent: (message) => meter?.onSent(message),
         onSync: (replica) => this.nemesis.onSync(replica),
         onCorrupt: (replica) => this.nemesis.onCorrupt(replica),
+        onLeftOut: (replica) => this.nemesis.onLeftOut(replica),
         onLost: (replica) => this.nemesis.onLost(replica),
       })
     );
@@ -190,7 +191,7 @@ export class SimRun {
       }));
       histories.set(keyspace, {
         keyspace,
-        operations: operations.map((operation) => this.#withLive(operation, placed)),
+        operations: this.#withoutRolledBack(operations, placed).map((each) => this.#withLive(each, placed)),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
         // expect an overlap between read and write quorums that did not overlap.
         copies: this.#copies.get(keyspace)!,
@@ -204,6 +205,23 @@ export class SimRun {
       });
     }
     return histories;
+  }
+
+  /**
+   * If most replicas of a strong keyspace went back together, the writes since the oldest copy may be gone. Their
+   * outcome becomes unknown, and the gets of that time are left out.
+   */
+  #withoutRolledBack(operations: readonly Operation[], placed: Keyspace): readonly Operation[] {
+    if (placed.config.mode !== "strong") return operations;
+    const rollbacks = this.nemesis.rollbacks.filter(({ replicas }) =>
+      2 * replicas.filter((id) => placed.isHeldBy(id)).length > placed.copies
+    );
+    return operations.flatMap((operation): Operation[] => {
+      const { op, outcome, invokedMs, endedMs } = operation;
+      const isInside = rollbacks.some(({ copiedMs, atMs }) => endedMs >= copiedMs && invokedMs <= atMs);
+      if (outcome !== "ok" || !isInside) return [operation];
+      return op === "get" ? [] : [{ ...operation, outcome: "info", endedMs: Infinity, gaveUpMs: endedMs }];
+    });
   }
 
   /** Adds the number of replicas that could have served the operation, if the number is known. */
@@ -292,9 +310,14 @@ export class SimRun {
     workload.stop();
     let calmEndMs = faultsMs + calmMs;
     await world.runUntil(calmEndMs);
-    // A late configuration change restarts the replicas, and so extends the fault-free phase.
-    while (this.#moves.problem === undefined && calmEndMs < this.#moves.changedMs + SETTLE_MS) {
-      calmEndMs = this.#moves.changedMs + SETTLE_MS;
+    // A late configuration change or an operator restarts the replicas, and so extends the fault-free phase.
+    const settledMs = (): number =>
+      Math.min(
+        Math.max(this.#moves.changedMs, nemesis.operatedMs) + SETTLE_MS,
+        faultsMs + 4 * calmMs + SETTLE_MS,
+      );
+    while (this.#moves.problem === undefined && calmEndMs < settledMs()) {
+      calmEndMs = settledMs();
       await world.runUntil(calmEndMs);
     }
     this.#expectAllReady(calmMs);

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { Level } from "../../src/protocol/level.ts";
 import type { Status } from "../../src/protocol/reply.ts";
+import { drawScenario } from "../../src/sim/scenario/draw.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { sized } from "../harness/sized.ts";
 
@@ -88,7 +89,7 @@ Deno.test("H32: a majority of old copies does not replace the strong copy that h
   await putBoth(cluster, "k", "new");
   await cluster.advance(1000);
   cluster.partition(["r3"]);
-  cluster.fault({ kind: "restore", replicas: ["r1", "r2"], forMs: 100 });
+  cluster.fault({ kind: "restore", replicas: ["r1", "r2"], forMs: 100, count: 0 });
   // The old copies cannot know, and elect a leader.
   await cluster.until(async () => await read(cluster, "ledger", "k", "r1") === "old");
   cluster.heal();
@@ -145,4 +146,14 @@ Deno.test("H32: after --restore on all replicas, every key of the copies is ther
     await putBoth(cluster, "again", "v");
     await cluster.assertConverged();
   }
+});
+
+Deno.test("H32: seeds put back one directory, several and all", () => {
+  const kinds = new Set<string>();
+  for (let seed = 0; seed < 30; seed++) {
+    const { faults, cluster } = drawScenario(seed);
+    const count = faults.find(({ kind }) => kind === "restore")?.replicas.length;
+    if (count !== undefined) kinds.add(count === 1 ? "one" : count < cluster.replicas ? "several" : "all");
+  }
+  assertEquals([...kinds].sort(), ["all", "one", "several"]);
 });

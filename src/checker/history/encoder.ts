@@ -59,8 +59,8 @@ export function encodeFault({ atMs, untilMs, replicas, text }: HistoryFault): st
 }
 
 /** Encodes the loss of a disk. */
-export function encodeDiskLoss({ replica, atMs }: History["diskLosses"][number]): string {
-  return line({ type: "disk_loss", time_ms: atMs, replica });
+export function encodeDiskLoss({ replica, atMs, copiedMs }: History["diskLosses"][number]): string {
+  return line({ type: "disk_loss", time_ms: atMs, replica, copied_ms: copiedMs });
 }
 
 /** Encodes the greatest difference between clocks, as measured during a run. */

@@ -82,6 +82,8 @@ export interface Operation {
 export interface DiskLoss {
   readonly replica: string;
   readonly atMs: number;
+  /** If a copy took the place of the disk, the time at which the copy was made. */
+  readonly copiedMs?: number;
 }
 
 /** A fault during the run. Checkers use only the end of the last fault. The timeline shows all faults. */

@@ -182,9 +182,12 @@ class HistoryParser {
         return this.#onCompletion(line, type);
       case "fault":
         return this.#onFault(line);
-      case "disk_loss":
-        this.#diskLosses.push({ replica: line.required("replica", NAME), atMs: time(line) });
+      case "disk_loss": {
+        const loss = { replica: line.required("replica", NAME), atMs: time(line) };
+        const copiedMs = line.optional("copied_ms", MILLISECONDS);
+        this.#diskLosses.push(copiedMs === undefined ? loss : { ...loss, copiedMs });
         return line.finish();
+      }
       case "clocks":
         this.#clockSpreadMs = Math.max(
           this.#clockSpreadMs ?? 0,

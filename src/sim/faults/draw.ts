@@ -93,30 +93,33 @@ export function drawFaults(seed: number, plan: FaultPlan): Fault[] {
 }
 
 /**
- * Copies one directory, and puts it back some seconds later. There are several attempts, because a fault may be in the
- * way. Often a peer is killed then, so that a quorum needs the old copy.
+ * Copies one directory, several or all, and puts them back some seconds later. There are several attempts, because a
+ * fault may be in the way. Often a peer is killed then, so that a quorum needs an old copy.
  */
 export function drawRestore(
   seed: number,
   { replicas, endMs }: Pick<FaultPlan, "replicas" | "endMs">,
 ): Fault[] {
   const random = Random.of(seed, "restore");
-  const [victim, other] = random.shuffle(replicas);
+  const shuffled = random.shuffle(replicas);
+  const count = Random.of(seed, "restored").pick([1, 1, 2, replicas.length - 1, replicas.length]);
+  const [victims, other] = [shuffled.slice(0, count), shuffled[count]];
   const copyMs = FIRST_MS + random.below(endMs / 2);
   const copy: Fault = {
     ...NO_FAULT,
     kind: "copy",
-    replicas: [victim!],
+    replicas: victims,
     atMs: copyMs,
+    delayMs: Random.of(seed, "copies").pick([0, 100, 1000]),
     count: random.below(2),
   };
-  let atMs = copyMs;
+  let atMs = copyMs + (count - 1) * copy.delayMs;
   return [
     copy,
     ...[1, 2, 3].flatMap((): Fault[] => {
       atMs += 2000 + random.below(2500);
       const forMs = 100 + random.below(500);
-      const restore: Fault = { ...NO_FAULT, kind: "restore", replicas: [victim!], atMs, forMs };
+      const restore: Fault = { ...NO_FAULT, kind: "restore", replicas: victims, atMs, forMs };
       const kill: Fault = {
         ...NO_FAULT,
         kind: "kill",

@@ -8,6 +8,7 @@ import type { SimNetwork } from "../world/sim_network.ts";
 import type { Death, SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import type { Disturbances } from "./disturbances.ts";
+import { Operator } from "./operator.ts";
 import { isRole, resolveRoles } from "./roles.ts";
 
 /** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
@@ -33,15 +34,23 @@ export interface NemesisOptions {
   readonly isJoining: (id: string) => boolean;
   /** Whether a fault other than a configuration change may start now. */
   readonly mayStrike: () => boolean;
-  /** Called when a majority goes back in time, so that strong keyspaces may begin another history. */
+  /** Called when several members go back in time, so that strong keyspaces may begin another history. */
   readonly onForked: () => void;
   /** Returns the leader of the first strong keyspace; undefined if there is none. */
   readonly leader: () => string | undefined;
 }
 
+/** Several directories that were put back at `atMs`. The oldest copy was made at `copiedMs`. */
+export interface Rollback {
+  readonly replicas: readonly string[];
+  readonly copiedMs: number;
+  readonly atMs: number;
+}
+
 /** The faults of one run. */
 export class Nemesis {
   readonly diskLosses: DiskLoss[] = [];
+  readonly rollbacks: Rollback[] = [];
   /** The faults injected so far, for the timeline. */
   readonly struck: HistoryFault[] = [];
   /** The number of faults by kind. Crashes and disk faults count once for each replica. */
@@ -53,6 +62,9 @@ export class Nemesis {
   #awaitingSync: { readonly fault: Fault; count: number }[] = [];
   /** Incremented by `heal`, which thereby cancels the scheduled starts and ends of faults. */
   #era = 0;
+  /** The time of each replica's copy. */
+  readonly #copiedMs = new Map<SimReplica, number>();
+  #operator: Operator | undefined;
 
   constructor(options: NemesisOptions) {
     this.#options = options;
@@ -69,6 +81,11 @@ export class Nemesis {
     const restartCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 0);
     return Math.max(...bounds.map(({ greatestMs }) => greatestMs)) -
       Math.min(...bounds.map(({ leastMs }) => leastMs)) + RESTART_SPREAD_MS * (restartCount + 1);
+  }
+
+  /** The last time at which an operator had to restart replicas. */
+  get operatedMs(): number {
+    return this.#operator?.busyMs ?? -Infinity;
   }
 
   /** Schedules all faults. */
@@ -114,6 +131,11 @@ export class Nemesis {
     this.#lose(replica);
     replica.crash("wipe");
     this.#startAfter(replica, REBUILD_MS);
+  }
+
+  /** Rebuilds an old copy that has missed deletes, unless other directories are copies too. */
+  onLeftOut(replica: SimReplica): void {
+    if (this.#operator === undefined) this.onCorrupt(replica);
   }
 
   /** Called when a replica has lost the data in a damaged table, but keeps running. */
@@ -257,6 +279,7 @@ export class Nemesis {
   #copy(replica: SimReplica, fault: Fault): void {
     if (!replica.isUp) return;
     if (!replica.copy()) return this.#later(LOOK_MS, () => this.#copy(replica, fault));
+    this.#copiedMs.set(replica, this.#options.world.queue.nowMs);
     if (fault.count > 0) return this.#note({ ...fault, replicas: [replica.id] }, "copied while it runs");
     this.#crash(replica, "kill", { ...fault, forMs: REBUILD_MS });
   }
@@ -266,10 +289,23 @@ export class Nemesis {
     const mayBegin = this.#mayLose(victims) && others.every(({ isUp }) => isUp);
     if (!mayBegin || !victims.every((replica) => replica.hasOldCopy(others))) return;
     this.#note(fault, "put back from an older copy");
-    if (victims.length > 1) this.#options.onForked();
+    const { world, replicas, onForked } = this.#options;
+    const ids = victims.map(({ id }) => id);
+    const copiedMs = Math.min(...victims.map((replica) => this.#copiedMs.get(replica)!));
+    if (victims.length > 1) {
+      onForked();
+      this.rollbacks.push({ replicas: ids, copiedMs, atMs: world.queue.nowMs });
+    }
+    if (victims.length > 1 && fault.count > 0) {
+      this.#operator ??= new Operator(world, replicas, () => {
+        onForked();
+        // Keys that were deleted after the copies may return.
+        for (const replica of others) this.#lose(replica, copiedMs);
+      });
+    }
     for (const replica of victims) {
-      this.#lose(replica);
-      replica.restore({ isRestored: others.length === 0 });
+      this.#lose(replica, copiedMs);
+      replica.restore({ isRestored: others.length === 0, alsoOld: fault.count > 0 ? ids : [] });
       if (fault.forMs > 0) this.#startAfter(replica, fault.forMs);
     }
   }
@@ -328,8 +364,12 @@ export class Nemesis {
     this.#end(fault, () => ways.forEach(([from, to]) => network.slow(from, to, -fault.delayMs)));
   }
 
-  #lose({ id }: SimReplica): void {
-    this.diskLosses.push({ replica: id, atMs: this.#options.world.queue.nowMs });
+  #lose({ id }: SimReplica, copiedMs?: number): void {
+    this.diskLosses.push({
+      replica: id,
+      atMs: this.#options.world.queue.nowMs,
+      ...(copiedMs && { copiedMs }),
+    });
   }
 
   /** Starts a replica after a delay, unless the replica was started or stopped in the meantime. */

@@ -149,7 +149,8 @@ export const FAULT_KINDS = [
   "copy",
   /**
    * `replicas` die, and get their copies back. If these are all members, they start with `--restore`. Happens only
-   * under the conditions of `wipe`, and once every other member has heard of a time after the copies.
+   * under the conditions of `wipe`, and once every other member has heard of a time after the copies. Unless `count`
+   * is 0, an operator keeps clients away until another member has been heard, and follows the advice in `status`.
    */
   "restore",
   "pause",

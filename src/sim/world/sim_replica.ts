@@ -25,6 +25,7 @@ import type { Event, RequestId } from "../../replica/core/event.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { type Leaves, leavesOf } from "../../replica/merkle/leaves.ts";
 import type { Command } from "../../replica/messages/command.ts";
+import type { ReplicaOptions } from "../../replica/options.ts";
 import { Replica } from "../../replica/replica.ts";
 import { Runner } from "../../replica/runner.ts";
 import { Engine } from "../../storage/engine.ts";
@@ -66,6 +67,8 @@ export interface SimReplicaOptions {
    * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
    */
   readonly onCorrupt: (replica: SimReplica) => void;
+  /** Called when an old copy reports that it has missed deletes, and waits for an operator. */
+  readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
 }
@@ -75,6 +78,9 @@ export interface SimReplicaOptions {
  * data. `wipe` loses the whole disk.
  */
 export type Death = "kill" | "power" | "wipe";
+
+/** The flags that an operator gives to one start. */
+type StartFlags = Pick<ReplicaOptions, "isRestored" | "acceptLoss">;
 
 /** The sender of a request. */
 export interface Asker {
@@ -103,10 +109,13 @@ export class SimReplica implements SimEndpoint {
   #damage = new SimDamage();
   #shown: Shown = new Map();
   #backup: SimBackup | undefined;
-  /** The copy that the next start writes to an empty disk, and whether it starts with `--restore`. */
-  #restoring: { readonly backup: SimBackup; readonly isRestored: boolean } | undefined;
+  /** The copy that the next start writes to an empty disk. */
+  #restoring: SimBackup | undefined;
+  #flags: StartFlags = {};
   #isOldCopy = false;
-  /** Whether an old copy has started and has heard no peer. It then gets no requests, because nobody can know. */
+  /** The replicas that went back together with this one, and so cannot tell it. */
+  #alsoOld: readonly ReplicaId[] = [];
+  /** Whether an old copy has heard no peer that knows better. It then gets no requests, because nobody can know. */
   #isUnaware = false;
   #missed: (() => void)[] = [];
   #engine: Engine | undefined;
@@ -208,6 +217,13 @@ export class SimReplica implements SimEndpoint {
     this.#end(death);
   }
 
+  /** Kills the process, and starts it with flags. */
+  restart(flags: StartFlags): void {
+    this.crash("kill");
+    this.#flags = flags;
+    this.start();
+  }
+
   /** Stops the process gracefully. */
   async stop(): Promise<void> {
     this.#world.trace(`stop ${this.id}`);
@@ -245,11 +261,13 @@ export class SimReplica implements SimEndpoint {
   }
 
   /** Ends the process, and puts the copy back. `isRestored` is the flag `--restore` of the next start. */
-  restore({ isRestored }: { readonly isRestored: boolean }): void {
+  restore({ isRestored, alsoOld }: { readonly isRestored: boolean; readonly alsoOld: ReplicaId[] }): void {
     this.#world.trace(`${this.id} gets its copy back`);
     const backup = this.#backup!;
     this.#end("wipe");
-    this.#restoring = { backup, isRestored };
+    this.#restoring = backup;
+    this.#flags = { isRestored };
+    this.#alsoOld = isRestored ? [] : alsoOld;
     this.#isOldCopy = true;
   }
 
@@ -260,9 +278,8 @@ export class SimReplica implements SimEndpoint {
       this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
     }
     if (!text.includes("has missed deletes") || !this.#isOldCopy) return;
-    // The operator follows the advice, and uses --rebuild.
     const { life } = this;
-    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onCorrupt(this));
+    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));
   }
 
   /** The observer of a Raft group. An old copy lacks entries that it has acknowledged, which is no bug. */
@@ -373,7 +390,8 @@ export class SimReplica implements SimEndpoint {
 
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void {
     this.#world.trace(`${from}>${this.id} `, line);
-    this.#isUnaware &&= !messages.some(({ type }) => type === "heartbeat" || type === "heartbeat_ack");
+    this.#isUnaware &&= this.#alsoOld.includes(from) ||
+      !messages.some(({ type }) => type === "heartbeat" || type === "heartbeat_ack");
     this.#feed({ kind: "link", peer: from, state: "heard" });
     this.#feed({ kind: "messages", from, messages });
   }
@@ -415,8 +433,7 @@ export class SimReplica implements SimEndpoint {
     const log: Log = { write: (_level, text) => this.#onLogged(text) };
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
     const disk = this.#disk.mount();
-    const { backup, isRestored = false } = this.#restoring ?? {};
-    if (backup !== undefined) await backup.writeTo(disk);
+    if (this.#restoring !== undefined) await this.#restoring.writeTo(disk);
     if (isAlive()) this.#restoring = undefined;
     this.#isUnaware = this.#isOldCopy;
     const leaves = leavesOf(config, log);
@@ -472,7 +489,7 @@ export class SimReplica implements SimEndpoint {
       store: store.reader,
       space: engine.space,
       version: "sim",
-      isRestored,
+      ...this.#flags,
       witness: (keyspace) => this.#witnessOf(keyspace),
     });
     const runner = new Runner(haltingMachine(machine, halt), store, {
@@ -493,6 +510,7 @@ export class SimReplica implements SimEndpoint {
     this.#runner = runner;
     this.#isUp = true;
     this.#isStarting = false;
+    this.#flags = {};
     this.#damage.onStarted();
     store.judgeAll();
     const tick = (): void => {

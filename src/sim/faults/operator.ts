@@ -1,0 +1,48 @@
+/** An operator who has put back several directories, and then follows the advice in `status`. @module */
+import type { Status } from "../../protocol/reply.ts";
+import type { SimReplica } from "../world/sim_replica.ts";
+import type { SimWorld } from "../world/sim_world.ts";
+
+const POLL_MS = 500;
+
+/** How long an advice must have stood, with all members running, before the operator follows it. */
+const PATIENCE_MS = 3000;
+
+export class Operator {
+  readonly #world: SimWorld;
+  readonly #replicas: readonly SimReplica[];
+  readonly #onRestoreAll: () => void;
+  #advisedMs = 0;
+  #actedMs = -Infinity;
+
+  constructor(world: SimWorld, replicas: readonly SimReplica[], onRestoreAll: () => void) {
+    this.#world = world;
+    this.#replicas = replicas;
+    this.#onRestoreAll = onRestoreAll;
+    this.#poll();
+  }
+
+  /** The last time at which the operator restarted a replica, or was about to. */
+  get busyMs(): number {
+    return this.#advisedMs > 0 ? this.#world.queue.nowMs : this.#actedMs;
+  }
+
+  #poll(): void {
+    this.#world.queue.after(POLL_MS, () => this.#poll());
+    const members = this.#replicas.filter(({ isMember }) => isMember);
+    const statuses = members.flatMap(({ status }) => status ?? []);
+    const advice = statuses.map(({ reason }) => reason).join(". ");
+    const isAdvised = statuses.length === members.length && /--restore|--accept-loss/.test(advice);
+    this.#advisedMs = isAdvised ? this.#advisedMs + POLL_MS : 0;
+    if (this.#advisedMs < PATIENCE_MS) return;
+    this.#advisedMs = 0;
+    this.#actedMs = this.#world.queue.nowMs;
+    this.#onRestoreAll();
+    const keyspace = /restored copies of (\S+) contradict/.exec(advice)?.[1];
+    if (keyspace === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
+    const lastOf = (status: Status): number =>
+      status.groups?.find((group) => group.keyspace === keyspace)?.last ?? -1;
+    const best = statuses.reduce((one, other) => lastOf(other) > lastOf(one) ? other : one);
+    members.find(({ id }) => id === best.id)!.restart({ acceptLoss: [keyspace] });
+  }
+}
