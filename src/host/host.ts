@@ -368,6 +368,11 @@ export class Host {
     return this.#parts.replica.status();
   }
 
+  /** See `Replica`. */
+  get isRestoring(): boolean {
+    return this.#parts.replica.isRestoring;
+  }
+
   /** Changes settings without a restart. Requires: `isLiveChange`. */
   configure(config: ClusterConfig): void {
     changeLive(this.#options.config, config);

@@ -100,9 +100,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   let store: OpenStore | undefined;
   const front = new HttpFront(changesView);
   const turns = new AnswerTurns((wake) => void setTimeout(wake));
-  /**
-   * Only the first start uses these options: a restart must not force a recovery again.
-   */
+  /** A restart must not force a recovery again, but goes on with an unfinished restore. */
   let { acceptLoss, isRestored } = options;
   const isMendable = (cause: unknown): cause is CorruptionError =>
     cause instanceof CorruptionError && isTable(cause.file) && !damaged.includes(cause.file);
@@ -173,7 +171,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
           halt,
           onLost,
         }, kept);
-        acceptLoss = isRestored = undefined;
+        acceptLoss = undefined;
         faults = [];
         if (early === undefined) {
           started.ready.then(ready.resolve);
@@ -195,6 +193,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     log.write("error", "a table is damaged: the replica restarts to replace it", { file, offset });
     damaged.push(file);
     const abandoned = host!;
+    isRestored = abandoned.isRestoring;
     host = undefined;
     wire = undefined;
     isAbandoning = true;
@@ -244,6 +243,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
       // The replica may have found a damaged table meanwhile.
       await mended;
       const replaced = host!;
+      isRestored = replaced.isRestoring;
       faults = continuedIn(next.config, replaced.status.faults ?? []);
       host = undefined;
       // The store is not kept open if `between` is given. Why: that callback may change the directory.

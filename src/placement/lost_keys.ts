@@ -71,7 +71,7 @@ function damagedMember(keyspace: string, store: StoreReader): StoreWrite[] {
   const stored = store.get(key);
   if (stored === undefined) return [];
   const member = JSON.parse(decodeText(stored));
-  return [{ key, value: encodeText(JSON.stringify({ ...member, isDamaged: true })) }];
+  return [{ key, value: encodeText(JSON.stringify({ ...member, isDamaged: true, isOld: undefined })) }];
 }
 
 /**

@@ -276,6 +276,11 @@ export class Replica {
     return this.#groups.isLeading;
   }
 
+  /** Whether a restart within the process needs `isRestored` again. */
+  get isRestoring(): boolean {
+    return [...this.#groups.all()].some(({ isRestoring }) => isRestoring);
+  }
+
   /** Handles one event and returns its effects. */
   step(now: Now, event: Event): readonly Effect[] {
     this.#queue.now = now;

@@ -95,7 +95,10 @@ Deno.test("H32: a majority of old copies does not replace the strong copy that h
   cluster.heal();
   await cluster.advance(5000);
   assertEquals(cluster.held("r3", "ledger").get("k")?.value, "new");
-  assertMatch(await read(cluster, "ledger", "k", "r1"), /^no_leader: .*--accept-loss ledger/);
+  assertMatch(
+    await read(cluster, "ledger", "k", "r1"),
+    /^no_leader: .*start all replicas once with --restore/,
+  );
   assertEquals(await read(cluster, "main", "k", "r1"), "new");
 });
 

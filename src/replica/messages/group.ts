@@ -21,12 +21,13 @@ export interface FoundAnswer {
   readonly doubted?: true;
 }
 
-/** The end of the sender's log, and its last applied entry. Only members that were restored send this. */
+/** The end of the sender's log. Only members that were restored send this. */
 export interface RestoredCopy {
   readonly kind: "restored";
   readonly term: number;
   readonly index: number;
-  readonly applied: number;
+  /** The copy has lost keys, or is wrong. */
+  readonly damaged?: true;
 }
 
 /** One value of a snapshot. `expires` is present only if the value expires. */

@@ -112,6 +112,7 @@ export class CopyWatch {
    */
   onWrongHash(): void {
     const { identity: { self, isDamaged }, logger, group: { witness } } = this.#options;
+    this.#options.identity.isOld = false;
     if (isDamaged) return;
     logger.onWrongHash();
     witness?.onContradiction(self, self, "the stored values do not match their hash");
@@ -120,6 +121,7 @@ export class CopyWatch {
   /** Excludes this member, because its log has lost entries that the member had acknowledged. */
   onEntriesLost(raft: Raft<Command>, lost: { readonly index: number; readonly last: number }): void {
     if (this.#options.identity.isDamaged) return;
+    this.#options.identity.isOld = true;
     this.#options.logger.onEntriesLost(lost);
     this.#exclude(raft);
   }

@@ -158,6 +158,11 @@ export class Group {
     return this.#raft?.isServing === true && !this.#identity.isDamaged && !this.#isReplacing;
   }
 
+  /** Whether a start with `--restore` has not had its effect yet. */
+  get isRestoring(): boolean {
+    return this.#restoring !== undefined || this.#isRecoveryDue && !this.#options.acceptsLoss;
+  }
+
   get leaderId(): ReplicaId | undefined {
     return this.#raft?.leader && replicaOf(this.#raft.leader);
   }
@@ -180,6 +185,7 @@ export class Group {
     const raft = this.#raft;
     // With --accept-loss an operator has chosen this copy, whatever its age.
     if (raft === undefined || this.#options.acceptsLoss || this.#isReplacing) return [];
+    this.#identity.isOld ||= !this.#identity.isDamaged;
     this.#identity.isDamaged = true;
     this.#hasReported = false;
     raft.isComplete = false;
@@ -200,19 +206,20 @@ export class Group {
         `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
     }
     if (!this.#identity.isDamaged) return undefined;
-    const choice =
-      `start the replica with the greatest "last" in status --json once with --accept-loss ${name}`;
     const missing = this.#restoring?.missing;
     if (missing === undefined) {
       return `${selfId} has no vote in ${name}, because its copy is older or wrong; a majority of the others replaces it. ` +
-        `If there is none, start all replicas once with --restore, or ${choice}`;
+        "If there is none, start all replicas once with --restore";
     }
     if (missing.length > 0) {
       return `${name} goes on when ${missing.join(" ")} too has been started with --restore`;
     }
-    return this.#restoring!.chosen === undefined
-      ? `the restored copies of ${name} contradict each other: ${choice}`
+    const objection = this.#restoring!.best === selfId
+      ? this.#restoring!.objection(this.#raft.log)
       : undefined;
+    return objection &&
+      `the restored copies of ${name} contradict each other: that of ${selfId} is the most recent, but ${objection}. ` +
+        `Start the replica whose copy you want to keep once with --accept-loss ${name}`;
   }
 
   tick(): void {
@@ -420,7 +427,7 @@ export class Group {
       generation: this.#identity.generation,
       term: log.lastTerm,
       index: log.lastIndex,
-      applied: this.#applied.index,
+      ...(this.#identity.isDamaged && !this.#identity.isOld && { damaged: true }),
     };
     restoring.onCopy(selfId, { generation, ...copy });
     if (restoring.takeReport(queue.now.monotonicMs)) {
@@ -428,7 +435,7 @@ export class Group {
       this.#send(names, { kind: "restored", ...copy });
       this.#send(names, { kind: "found" });
     }
-    if (restoring.chosen !== selfId) return;
+    if (restoring.best !== selfId || restoring.objection(log) !== undefined) return;
     mark("group: the most recent of the restored copies continues");
     this.#restoring = undefined;
     this.#identity.isDamaged = false;

@@ -25,6 +25,8 @@ export class MemberIdentity {
   #self: MemberName;
   /** Whether the copy is wrong or lacks acknowledged entries, so that this member is excluded. */
   isDamaged = false;
+  /** Whether the only fault of an excluded copy is its age. */
+  isOld = false;
 
   /** `set` gives `history` a name that is the same on all members of the group. */
   constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
@@ -63,13 +65,14 @@ export class MemberIdentity {
   }
 
   /** Sets the member and its group. */
-  set({ group, generation = 0, life = 0, isDamaged }: Omit<MemberRecord, keyof HardState>): void {
+  set({ group, generation = 0, life = 0, isDamaged, isOld }: Omit<MemberRecord, keyof HardState>): void {
     this.#group = group;
     this.#generation = generation;
     this.#history.name = hexOf(hash64(utf8ByteString(`${this.#keyspace} ${group} ${generation}`)));
     this.#life = life;
     this.#self = memberName(this.#directory, life);
     this.isDamaged = isDamaged === true;
+    this.isOld = isOld === true;
   }
 
   /** Whether a message belongs to this group. */
@@ -108,6 +111,7 @@ export class MemberIdentity {
       generation: generation || undefined,
       life: this.#life || undefined,
       isDamaged: this.isDamaged || undefined,
+      isOld: this.isDamaged && this.isOld || undefined,
     };
   }
 

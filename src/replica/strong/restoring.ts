@@ -2,9 +2,10 @@
  * Chooses the copy from which a strong keyspace continues after all its replicas were started with `--restore`.
  *
  * An election would not do: a majority of older copies could outvote the newest one. So the members wait for each
- * other, and the one with the most recent log continues alone, as with `--accept-loss`.
+ * other, and the intact one with the most recent log continues alone, as with `--accept-loss`.
  * @module
  */
+import type { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { RestoredCopy } from "../messages/group.ts";
 
@@ -15,7 +16,7 @@ const REPORT_MS = 200;
 export type Ranked = Omit<RestoredCopy, "kind"> & { readonly generation: number };
 
 /** The copy of a replica that belongs to no group, or has only a part of a snapshot. */
-export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0, applied: 0 };
+export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0 };
 
 /** The copies that one restored member has heard of. */
 export class Restoring {
@@ -43,16 +44,30 @@ export class Restoring {
     return this.#replicas.filter((id) => !this.#copies.has(id));
   }
 
-  /**
-   * The replica that continues. Undefined while reports are missing, and if another copy has applied more than the
-   * most recent log has: older copies then went on by themselves, and only an operator can choose.
-   */
-  get chosen(): ReplicaId | undefined {
+  /** The replica with the most recent log, among the intact ones if there are any. Undefined while reports are missing. */
+  get best(): ReplicaId | undefined {
     if (this.missing.length > 0) return undefined;
-    const [id, best] = [...this.#copies].reduce((one, other) => isAfter(other, one) ? other : one);
-    const isCovered = ({ generation, applied }: Ranked): boolean =>
-      generation < best.generation || applied <= best.index;
-    return [...this.#copies.values()].every(isCovered) ? id : undefined;
+    const intact = [...this.#copies].filter(([, { damaged, index }]) => !damaged && index > 0);
+    return (intact.length > 0 ? intact : [...this.#copies]).reduce((one, other) =>
+      isAfter(other, one) ? other : one
+    )[0];
+  }
+
+  /**
+   * Why only an operator can let the best copy continue; undefined if nothing would be lost. `log` is the log of that
+   * copy. Older copies that ran without `--restore` have a greater term, and yet lack entries of the newest one.
+   */
+  objection(log: RaftLog<unknown>): string | undefined {
+    const best = this.#copies.get(this.best!)!;
+    if (best.damaged) return "is damaged";
+    const isContained = ({ generation, term, index }: Ranked): boolean =>
+      generation !== best.generation
+        ? generation < best.generation
+        : index < log.begin.index
+        ? term <= log.begin.term
+        : log.termAt(index) === term;
+    const others = [...this.#copies].filter(([, copy]) => !isContained(copy)).map(([id]) => id);
+    return others.length === 0 ? undefined : `lacks entries of ${others.sort().join(" ")}`;
   }
 }
 

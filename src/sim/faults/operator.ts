@@ -1,5 +1,4 @@
 /** An operator who has put back several directories, and then follows the advice in `status`. @module */
-import type { Status } from "../../protocol/reply.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
@@ -38,11 +37,8 @@ export class Operator {
     this.#advisedMs = 0;
     this.#actedMs = this.#world.queue.nowMs;
     this.#onRestoreAll();
-    const keyspace = /restored copies of (\S+) contradict/.exec(advice)?.[1];
-    if (keyspace === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
-    const lastOf = (status: Status): number =>
-      status.groups?.find((group) => group.keyspace === keyspace)?.last ?? -1;
-    const best = statuses.reduce((one, other) => lastOf(other) > lastOf(one) ? other : one);
-    members.find(({ id }) => id === best.id)!.restart({ acceptLoss: [keyspace] });
+    const [, keyspace, best] = /copies of (\S+) contradict each other: that of (\S+)/.exec(advice) ?? [];
+    if (keyspace === undefined) members.forEach((replica) => replica.restart({ isRestored: true }));
+    else members.find(({ id }) => id === best)!.restart({ acceptLoss: [keyspace] });
   }
 }

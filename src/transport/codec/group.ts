@@ -57,7 +57,7 @@ function isBody(body: Fields): body is Fields & GroupBody {
     case "free":
       return isOptional(body.doubted, isTrue);
     case "restored":
-      return isCount(body.term) && isCount(body.index) && isCount(body.applied);
+      return isCount(body.term) && isCount(body.index) && isOptional(body.damaged, isTrue);
     case "snapshot_wanted":
       return isOptional(body.index, isCount) &&
         isOptional(body.term, isCount);

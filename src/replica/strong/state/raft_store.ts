@@ -49,6 +49,8 @@ export interface MemberRecord extends HardState {
   readonly life?: number;
   /** Set if the member's data is corrupt or lacks acknowledged entries. Such a member is excluded. */
   readonly isDamaged?: true;
+  /** Set with `isDamaged` if the copy is intact, and only older than it should be. */
+  readonly isOld?: true;
 }
 
 /** The stored state of a member. */

@@ -1,0 +1,34 @@
+/** The choice among restored copies of a strong keyspace. @module */
+import { assertEquals } from "@std/assert";
+import { RaftLog } from "../../../src/consensus/raft_log.ts";
+import { BEGIN } from "../../../src/replica/strong/options.ts";
+import { Restoring } from "../../../src/replica/strong/restoring.ts";
+
+/** Each copy is given as the terms of its entries, and is damaged if its id is in `damaged`. */
+function choose(
+  copies: Readonly<Record<string, readonly number[]>>,
+  damaged: readonly string[] = [],
+): string {
+  const restoring = new Restoring(Object.keys(copies));
+  for (const [id, terms] of Object.entries(copies)) {
+    const end = { generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
+    restoring.onCopy(id, damaged.includes(id) ? { ...end, damaged: true } : end);
+  }
+  const best = restoring.best!;
+  const objection = restoring.objection(new RaftLog(BEGIN, copies[best]!.map((term) => ({ term }))));
+  return `${best} ${objection ?? "continues"}`;
+}
+
+Deno.test("H32: the most recent of staggered copies continues", () => {
+  assertEquals(choose({ r1: [1], r2: [1, 1, 2], r3: [1, 1], r4: [] }), "r2 continues");
+});
+
+Deno.test("H32: old copies that held elections do not replace a copy with other entries", () => {
+  assertEquals(choose({ r1: [1, 2, 3], r2: [1, 2, 3], r3: [1, 1] }), "r1 lacks entries of r3");
+});
+
+Deno.test("H32: a damaged copy never continues by itself", () => {
+  assertEquals(choose({ r1: [1, 1], r2: [1, 1], r3: [1] }, ["r1"]), "r2 continues");
+  assertEquals(choose({ r1: [1, 1], r2: [1], r3: [1] }, ["r1"]), "r2 lacks entries of r1");
+  assertEquals(choose({ r1: [1, 1], r2: [] }, ["r1"]), "r1 is damaged");
+});
