@@ -160,3 +160,21 @@ Deno.test("H32: seeds put back one directory, several and all", () => {
   }
   assertEquals([...kinds].sort(), ["all", "one", "several"]);
 });
+
+Deno.test("H32: restored directories give no version twice, even if the wall clocks went back too", async () => {
+  await using cluster = await SimCluster.start({ replicas: 2, keyspace: { main: { keys: "text" } } });
+  const replicas = ["r1", "r2"];
+  await cluster.put("k", "old");
+  cluster.fault({ kind: "clock", replicas, skewMs: -30_000 });
+  cluster.fault({ kind: "copy", replicas, count: 0 });
+  const versions = new Set<string>();
+  for (const value of ["forgotten", "new"]) {
+    await cluster.advance(3000);
+    await untilUp(cluster, replicas);
+    const put = await cluster.request({ op: "put", key: "k", value }, { through: "r1" });
+    assert(put.ok && put.value.kind === "written", JSON.stringify(put));
+    versions.add(JSON.stringify(put.value.receipt.version));
+    cluster.fault({ kind: "restore", replicas, forMs: 100 });
+  }
+  assertEquals(versions.size, 2);
+});

@@ -45,6 +45,9 @@ const STORE_INTERVAL_MS = 500;
 /** The interval at which a new directory repeats its first heartbeat, since Raft groups wait for the answers. */
 const GREETING_INTERVAL_MS = 150;
 
+/** How far the clock skips ahead at most when the directory has gone back. */
+const SKIPPED_MS_MAX = 100;
+
 /** The content of `LINEAGE_KEY`. Disk format: only append. */
 export interface LineageRecord {
   /** The last starts, oldest first, each with the ceiling that it found. Earlier numbers are not checked. */
@@ -213,7 +216,10 @@ export class Lineage {
     const number = Math.max(known.number + 1, this.#starts.at(-1)!.number + 1, Math.floor(wallMs));
     this.#starts = [this.#newStart(number)];
     this.#doubt("went back");
-    const until = Math.max(known.ceiling, stampOf(Math.floor(wallMs)));
+    // If all directories went back and the wall clock did too, nobody knows the stamps that were issued after the copy.
+    // Clients may still have them as versions, so the clock goes on at a random point.
+    const skipped = this.#starts[0]!.token % stampOf(SKIPPED_MS_MAX);
+    const until = Math.max(known.ceiling, stampOf(Math.floor(wallMs))) + skipped;
     this.#storeWith(() => this.#options.onWentBack(until));
   }
 
