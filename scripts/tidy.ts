@@ -25,6 +25,7 @@ const IMPORTS: ImportTable = {
   placement: ["base", "ports", "versions", "protocol", "membership", "config"],
   replica: ["base", "ports", "versions", "protocol", "membership", "consensus", "config", "placement"],
   "replica/runner.ts": ["storage"],
+  "replica/configuration_file.ts": ["storage"],
   "replica/messages": [],
   "replica/core": ["replica/messages"],
   "replica/expiry": ["replica/core"],

@@ -23,6 +23,7 @@ import { WATCH } from "./verbs/data/watch.ts";
 import { TXN } from "./verbs/data/txn.ts";
 import { STATUS } from "./verbs/status.ts";
 import { TOP } from "./verbs/top.ts";
+import { UPGRADE } from "./verbs/upgrade.ts";
 import { WAIT } from "./verbs/wait.ts";
 import { WORKLOAD } from "./workload/verb.ts";
 
@@ -53,6 +54,7 @@ export const VERBS: readonly Verb[] = [
   KEYSPACE,
   MEMBER,
   APPLY,
+  UPGRADE,
   FAULT,
   WORKLOAD,
 ];

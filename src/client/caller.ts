@@ -51,6 +51,8 @@ export class Caller {
   readonly #timeoutMs: number;
   readonly #deadlines: Deadlines;
   #members: readonly ReplicaAddress[] | undefined;
+  /** The number of the configuration from which `#members` is; 0 for a file. */
+  #followed = 0;
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
@@ -166,6 +168,20 @@ export class Caller {
   /** Adds the addresses of replicas, so that `ask` can reach them. */
   learn(replicas: readonly ReplicaAddress[]): void {
     this.#link.learn(replicas);
+  }
+
+  /** Whether `request` may try this replica. */
+  isGiven(replica: string): boolean {
+    return this.#replicas.some(({ id }) => id === replica);
+  }
+
+  /** Takes the members of a configuration, unless a newer one is known. Returns whether there are new ones. */
+  follow(number: number, members: readonly ReplicaAddress[]): boolean {
+    if (number <= this.#followed) return false;
+    const hasNew = members.some(({ id }) => !this.#members?.some((known) => known.id === id));
+    this.#followed = number;
+    this.#link.learn(this.#members = members);
+    return hasNew;
   }
 
   /** Registers `onLost`, which is called when a connection to a replica closes. */

@@ -2,14 +2,9 @@
  * The configuration that the replicas of a cluster agree on: the content of a cluster file. Changes to
  * the configuration are numbered.
  *
- * A change that moves keys, or adds or removes replicas, has up to two steps, during which the previous
- * content (`former`) still applies. In eventual keyspaces, both the former and the new replicas of a key
- * store the key in both steps, and anti-entropy synchronizes their copies:
- * - `copy`: the former replicas count towards consistency levels.
- * - `hand over`: the new replicas count. The former replicas may have writes that the new replicas lack, so
- *   reads at high levels also need answers from the former replicas (`Keyspace.formerQuorumOf`).
- *
- * After the last step, each replica deletes the keys that it no longer owns.
+ * A change that moves keys, or adds or removes replicas, is a *move*. During its steps the previous content (`former`)
+ * still applies; `replica/configuration/mover.ts` describes them. After the last step, each replica deletes the keys
+ * that it no longer owns.
  * @module
  */
 import { utf8ByteString } from "../base/bytes.ts";
@@ -17,12 +12,15 @@ import { ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
 import { requiredCount } from "../protocol/level.ts";
 import type { Dropped } from "../protocol/reply.ts";
-import { type ClusterConfig, parseClusterConfig } from "./cluster.ts";
+import { type ClusterConfig, parseClusterConfig, parseMembers } from "./cluster.ts";
 import type { KeyspaceConfig, Placed } from "./keyspace.ts";
 import type { ConfigProblem } from "./table.ts";
 
 /** The content of a cluster file as JSON, without the secret. */
 export type ClusterTable = Readonly<Record<string, unknown>>;
+
+/** The format of data and messages that this release brings. The first change of the configuration raises it. */
+export const FORMAT = 5;
 
 /** The steps of a change that moves keys. */
 export type MoveStep = "copy" | "hand over";
@@ -33,7 +31,11 @@ export interface Agreed {
   /** The content before the change. Present only during a move. */
   readonly former?: ClusterTable;
   readonly step?: MoveStep;
-  /** Replicas that are permanently lost. A move does not wait for them. */
+  /** Set in the last part of the step `copy`. It is no step of its own, because earlier clients would reject that. */
+  readonly joint?: true;
+  /** The tables of members that an interrupted move has not removed yet. */
+  readonly leaving?: readonly ClusterTable[];
+  /** Replicas that are permanently lost. They are no members, even if the former placement names them. */
   readonly gone?: readonly string[];
   /**
    * The keyspaces whose move has ended. A replica may delete the keys of these keyspaces that now belong only
@@ -45,6 +47,18 @@ export interface Agreed {
    * their old placement, and its entry stays until the move has ended.
    */
   readonly dropped?: Readonly<Record<string, Dropped>>;
+  /** The keyspaces that got their old data back, so that a directory that does not know them lacks keys. */
+  readonly revived?: readonly string[];
+  /** The number of the last joint step that was completed. Lower numbers have an outdated placement. */
+  readonly settled?: number;
+  /** The last change that was made without a majority, and the number on which it was based. */
+  readonly forced?: { readonly number: number; readonly after: number; readonly by: string };
+  /** Members that were removed while they were silent, and may come back with writes of their own. */
+  readonly absent?: Readonly<Record<string, { readonly at_ms: number; readonly member: ClusterTable }>>;
+  /** Absent as long as replicas of the previous release can take part. */
+  readonly format?: number;
+  /** Random, and chosen together with `format`. */
+  readonly identity?: string;
 }
 
 /** A placement with the ids of its replicas. */
@@ -71,24 +85,30 @@ function sortedJson(content: object): string {
 }
 
 /** Derives the effective configuration of the replicas from an agreed configuration. */
-export function configOf(
-  { content, former, step, gone = [], moved, dropped }: Agreed,
-): Result<ClusterConfig, readonly ConfigProblem[]> {
+export function configOf(agreed: Agreed): Result<ClusterConfig, readonly ConfigProblem[]> {
+  const { content, former, step, joint, leaving = [], gone = [], moved, dropped = {} } = agreed;
   const parsed = parseClusterConfig(content);
   if (!parsed.ok) return parsed;
-  const next = parsed.value;
+  const kept = Object.entries(dropped).filter(([name]) => !parsed.value.keyspaces.has(name));
+  const next: ClusterConfig = {
+    ...parsed.value,
+    ...(kept.length > 0 && {
+      dropped: Object.fromEntries(kept.map(([name, { kind }]) => [name, kind])),
+      purging: kept.filter(([, { purge }]) => purge).map(([name]) => name),
+    }),
+  };
   if (former === undefined) return ok({ ...next, ...(moved && { moved }) });
   const old = parseClusterConfig(former);
   if (!old.ok) return old;
-  const staying = old.value.members.filter(({ id }) => step === "copy" || !gone.includes(id));
+  const earlier = parseMembers(leaving);
+  if (!earlier.ok) return earlier;
+  const staying = [...earlier.value, ...old.value.members].filter(({ id }) => !gone.includes(id));
   const members = new Map([...staying, ...next.members].map((member) => [member.id, member]));
   const all = [...members.keys()].sort();
   const place = (keyspace: KeyspaceConfig): KeyspaceConfig => {
     const before = old.value.keyspaces.get(keyspace.name);
     const to = placedIn(next, keyspace);
-    const from = before === undefined
-      ? droppedPlace({ dropped }, keyspace.name)
-      : placedIn(old.value, before);
+    const from = before === undefined ? droppedPlace(agreed, keyspace.name) : placedIn(old.value, before);
     const [counting, other] = from !== undefined && step === "copy" ? [from, to] : [to, from];
     const isMoving = other !== undefined && JSON.stringify(from) !== JSON.stringify(to);
     const isPossible = requiredCount(keyspace.defaultLevel, counting.replication) <= counting.replication;
@@ -96,11 +116,11 @@ export function configOf(
       ...keyspace,
       ...counting,
       on: counting.on.join() === all.join() ? undefined : counting.on,
-      // A strong keyspace copies nothing beforehand: the new replicas join its Raft group in the step `hand
-      // over`.
+      // A strong keyspace copies nothing beforehand: the new replicas join its Raft group in the step `hand over`.
       also: isMoving && (keyspace.mode === "eventual" || step === "hand over") ? other : undefined,
       isHandedOver: isMoving && step === "hand over",
-      defaultLevel: isPossible ? keyspace.defaultLevel : before?.defaultLevel ?? "QUORUM",
+      isJoint: isMoving && joint === true && keyspace.mode === "eventual",
+      defaultLevel: isPossible ? keyspace.defaultLevel : "QUORUM",
     };
   };
   return ok({
@@ -132,14 +152,28 @@ export function droppedPlace(
   return { partitioner, replication, on };
 }
 
-/** Whether the configuration is valid and the replica `id` is not one of its members. */
+/** The tables of the replicas in a valid content. */
+export function memberTables(content: ClusterTable): readonly (ClusterTable & { readonly id: string })[] {
+  return content.replica as (ClusterTable & { readonly id: string })[];
+}
+
+/** The ids of the members of a valid configuration, in order. */
+export function membersOf({ content, former, leaving = [], gone = [] }: Agreed): string[] {
+  const staying = [...former === undefined ? [] : memberTables(former), ...leaving].map(({ id }) =>
+    String(id)
+  );
+  return [
+    ...new Set([...staying.filter((id) => !gone.includes(id)), ...memberTables(content).map(({ id }) => id)]),
+  ]
+    .sort();
+}
+
+/** Whether the replica `id` is no member of a valid configuration. */
 export function isWithout(agreed: Agreed, id: string): boolean {
-  const config = configOf(agreed);
-  return config.ok && !config.value.members.some((member) => member.id === id);
+  return !membersOf(agreed).includes(id);
 }
 
 /** The replicas that vote on the next change. While a move copies keys, the former replicas still vote. */
-export function votersOf({ content, former, step }: Agreed): string[] {
-  const config = configOf({ content: step === "copy" ? former! : content });
-  return config.ok ? config.value.members.map(({ id }) => id) : [];
+export function votersOf({ content, former, step, gone = [] }: Agreed): string[] {
+  return membersOf({ content: step === "copy" ? former! : content }).filter((id) => !gone.includes(id));
 }

@@ -99,6 +99,17 @@ export interface Settings {
   readonly scrubIntervalMs: number;
 }
 
+/** See `Agreed` in `agreed.ts`. */
+export interface Agreement {
+  readonly number: number;
+  readonly identity: string | undefined;
+  readonly settled: number;
+  readonly revived: readonly string[];
+  readonly forced: { readonly number: number; readonly after: number } | undefined;
+  /** The time of the last removal of a member that could not hand over its writes; 0 if there is none. */
+  readonly absentMs: number;
+}
+
 /** The configuration of a cluster, usually from `cluster.toml`. */
 export interface ClusterConfig {
   readonly cluster: string;
@@ -122,6 +133,12 @@ export interface ClusterConfig {
   readonly moved?: readonly string[];
   /** During a move, the members of the previous configuration, except those that are permanently lost. */
   readonly formerMembers?: readonly string[];
+  /** The kinds of the dropped keyspaces, by name (`placement/key_kinds.ts`). */
+  readonly dropped?: Readonly<Record<string, string>>;
+  /** The dropped keyspaces whose data is being deleted. */
+  readonly purging?: readonly string[];
+  /** The place of this configuration among the agreed ones; absent if it is only a file. */
+  readonly agreement?: Agreement;
 }
 
 const SETTINGS: Readonly<Record<keyof Settings, Range>> = {
@@ -263,6 +280,13 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
     settings,
     content: withoutSecret(document as Readonly<Record<string, unknown>>),
   });
+}
+
+/** Parses tables of replicas. */
+export function parseMembers(replica: readonly unknown[]): Result<Member[], readonly ConfigProblem[]> {
+  const problems: ConfigProblem[] = [];
+  const members = new Table({ replica }, "", problems).tables("replica").map(parseMember);
+  return problems.length === 0 ? ok(members) : fail(problems);
 }
 
 function withoutSecret(

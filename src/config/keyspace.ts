@@ -54,6 +54,8 @@ export interface KeyspaceConfig extends Placed {
   readonly also?: Placed | undefined;
   /** Whether `also` names the former replicas, which may still have writes that the current replicas lack. */
   readonly isHandedOver?: boolean;
+  /** Whether `also` names the next replicas, among which requests need their level too. */
+  readonly isJoint?: boolean;
   readonly defaultLevel: Level;
   readonly readRepair: "background" | "blocking" | "off";
   readonly hintedHandoff: boolean;

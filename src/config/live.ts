@@ -1,57 +1,48 @@
 /**
- * The part of a configuration that a running replica can change without a restart. Requires: all code reads
- * these values at the time of use, and keeps no copies.
+ * Changes the configuration of a running replica. Requires: all code reads it at the time of use, and keeps no copies
+ * of anything but `START_SETTINGS`.
  * @module
  */
 import type { ClusterConfig, Settings } from "./cluster.ts";
-import type { KeyspaceConfig } from "./keyspace.ts";
 
-/** Settings that take effect at once. Changing any other setting restarts the replica within its process. */
-const SETTINGS = [
-  "requestTimeoutMs",
-  "readRepairIntervalMs",
-  "heartbeatIntervalMs",
-  "failureTimeoutMs",
-  "redialCapMs",
-  "clockSkewMaxMs",
-  "hintCountMax",
-  "hintBytesMax",
-  "hintAgeMaxMs",
-  "hintsPerSecond",
-  "antiEntropyIntervalMs",
-  "antiEntropyKeysPerSecond",
-  "merkleBuckets",
-  "tombstoneGraceMs",
-  "clockEntriesMax",
-  "stalenessBoundMs",
+/** The settings that shape the store or the process, and are read only when a replica starts. */
+const START_SETTINGS = [
+  "segmentBytes",
+  "storeMemoryBytes",
+  "memoryBytesMax",
+  "bloomBitsPerKey",
+  "scrubIntervalMs",
+  "electionTimeoutMs",
+  "valueBytesMax",
+  "lineBytesMax",
 ] as const satisfies readonly (keyof Settings)[];
 
-/** Options of a keyspace that take effect at once. */
-const OPTIONS = [
-  "defaultLevel",
-  "hintedHandoff",
-  "siblingsMax",
-  "coordination",
-] as const satisfies readonly (keyof KeyspaceConfig)[];
-
-/** Whether a running replica can change from one configuration to the other without a restart. */
-export function isLiveChange(before: ClusterConfig, after: ClusterConfig): boolean {
-  return restOf(before) === restOf(after);
+/** Whether the replica `id` must start again to change from one configuration to the other. */
+export function needsRestart(before: ClusterConfig, after: ClusterConfig, id: string): boolean {
+  const startOf = ({ settings, members, faults }: ClusterConfig): string =>
+    JSON.stringify([
+      START_SETTINGS.map((name) => settings[name]),
+      members.find((each) => each.id === id),
+      faults,
+    ]);
+  return startOf(before) !== startOf(after);
 }
 
-/** Changes the configuration of a running replica. Requires: `isLiveChange`. */
+/** `after` with what the replica `id` reads only at its start taken from `before`. */
+export function withStartOf(before: ClusterConfig, after: ClusterConfig, id: string): ClusterConfig {
+  const own = before.members.find((member) => member.id === id)!;
+  return {
+    ...after,
+    members: after.members.map((member) => member.id === id ? own : member),
+    settings: {
+      ...after.settings,
+      ...Object.fromEntries(START_SETTINGS.map((name) => [name, before.settings[name]])),
+    },
+  };
+}
+
+/** Makes `running` equal to `next`. The objects `running` and `running.settings` stay the same. */
 export function changeLive(running: ClusterConfig, next: ClusterConfig): void {
-  Object.assign(running.settings, next.settings);
-  for (const [name, keyspace] of next.keyspaces) Object.assign(running.keyspaces.get(name)!, keyspace);
-}
-
-/** The parts of a configuration whose change needs a restart, as text. */
-function restOf({ settings, keyspaces, content: _content, ...rest }: ClusterConfig): string {
-  const without = (fields: object, names: readonly string[]): object =>
-    Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name)));
-  return JSON.stringify([
-    rest,
-    without(settings, SETTINGS),
-    [...keyspaces.values()].map((keyspace) => without(keyspace, OPTIONS)),
-  ]);
+  const absent = Object.fromEntries(Object.keys(running).map((name) => [name, undefined]));
+  Object.assign(running, absent, next, { settings: Object.assign(running.settings, next.settings) });
 }

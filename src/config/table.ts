@@ -162,3 +162,8 @@ export class Table {
 function show(value: unknown): string {
   return typeof value === "bigint" ? String(value) : JSON.stringify(value) ?? String(value);
 }
+
+/** The problems in one line. */
+export function problemsText(problems: readonly ConfigProblem[]): string {
+  return problems.map(({ path, message }) => `${path}: ${message}`).join("; ");
+}

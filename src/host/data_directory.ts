@@ -3,10 +3,10 @@
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
-import { keysProblem, keysWrite } from "../placement/key_kinds.ts";
-import { decodeLayout } from "../placement/layout.ts";
-import { FILLED_KEY, KEYS_KEY } from "../placement/store_keys.ts";
-import type { StoreReader } from "../ports.ts";
+import { placingEdits } from "../config/edits.ts";
+import { keysProblem } from "../placement/key_kinds.ts";
+import { KEYS_KEY } from "../placement/store_keys.ts";
+import { type ConfigurationStart, openEdits } from "../replica/configuration/stored.ts";
 import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
 import type { Log } from "../ports.ts";
@@ -62,22 +62,14 @@ export function watchDirectory(disk: DenoDisk, onLost: (loss: DirectoryLostError
   };
 }
 
-/**
- * Checks that the stored keyspaces match the configuration, and records new keyspaces. Throws
- * `DirectoryError`.
- */
-export function checkKeys(engine: Engine, config: ClusterConfig): void {
+/** Checks that the stored keyspaces match the configuration and the edits of the cluster file. Throws `DirectoryError`. */
+export function checkKeys(
+  engine: Engine,
+  config: ClusterConfig,
+  start: ConfigurationStart | undefined,
+): void {
   const stored = engine.reader.get(KEYS_KEY);
-  const problem = keysProblem(stored, config);
+  const isEdited = start !== undefined && placingEdits(openEdits(start)).length > 0;
+  const problem = keysProblem(stored, config) ?? (isEdited ? keysProblem(stored, start.file) : undefined);
   if (problem !== undefined) throw new DirectoryError(problem);
-  const write = keysWrite(stored, config);
-  // The write is not awaited. Why: the WAL preserves the order of writes, so the record is durable before any
-  // data of a new keyspace. If the disk is full, the record is written at a later startup.
-  if (write !== undefined) engine.apply([write], () => {});
-}
-
-/** Whether a data directory dates from the bootstrap of its cluster; undefined while unknown. */
-export function isFirstDirectory(store: StoreReader): boolean | undefined {
-  const layout = store.get(FILLED_KEY);
-  return layout && decodeLayout(layout).founding === true;
 }

@@ -1,22 +1,17 @@
 /** The options of a host, and its error for an unusable HTTP address. @module */
-import type { Result } from "../base/failure.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { LiveView } from "../http/routes/route.ts";
-import type { HttpServing } from "../http/server/http_front.ts";
-import type { HttpServer } from "../http/server/http_server.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Log } from "../ports.ts";
-import type { Failure } from "../protocol/failure.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
-import type { Reply } from "../protocol/reply.ts";
-import type { ConfigRequest } from "../protocol/request.ts";
-import type { AnswerTurns } from "../transport/connection/answer_turns.ts";
-import type { TcpTransport } from "../transport/tcp_transport.ts";
-import type { TransportOptions } from "../transport/transport_options.ts";
+import type { ConfigurationStart } from "../replica/configuration/stored.ts";
+import type { HostNews } from "../replica/core/event.ts";
 
 /** Options of `Host.start`. */
 export interface HostOptions {
+  /** See `ReplicaOptions`. */
   readonly config: ClusterConfig;
+  readonly start?: ConfigurationStart;
   readonly id: ReplicaId;
   readonly dataDirectory: string;
   readonly log: Log;
@@ -30,14 +25,8 @@ export interface HostOptions {
   readonly faults?: readonly ActiveFault[];
   /** Called when the replica must stop, after a disk error, damaged data or a bug. */
   readonly halt: (cause: unknown) => void;
-  /** Schedules the requests of HTTP and TCP clients. By default the replica creates its own scheduler. */
-  readonly turns?: AnswerTurns;
-  /** Starts to serve peers and clients over TCP. Default: a transport that stops with this replica. */
-  readonly openWire?: (options: TransportOptions) => TcpTransport;
-  /** Starts to serve HTTP. Default: a server that stops with this replica. */
-  readonly openHttp?: (options: Parameters<typeof HttpServer.start>[0]) => Promise<HttpServing>;
-  /** Answers requests about the agreed configuration; absent if the cluster has no such configuration. */
-  readonly configure?: (request: ConfigRequest) => Promise<Result<Reply, Failure>>;
+  /** Called when the replica must restart to take a new configuration, or the cluster has removed it. */
+  readonly onNews?: (news: Exclude<HostNews, "configured">) => void;
   /** Adds and removes members while the cluster runs; absent if a cluster file lists the members. */
   readonly view?: LiveView;
   /** Called once when the data directory is lost. All later requests are refused with this message. */

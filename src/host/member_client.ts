@@ -42,6 +42,11 @@ export class MemberClient {
     return (await this.#caller.ask(member, request, timeoutMs)).result;
   }
 
+  /** Follows a change of the members. */
+  configure(): void {
+    this.#caller?.learn(this.#config.members);
+  }
+
   /** Closes all connections permanently. */
   close(): void {
     this.#isClosed = true;

@@ -50,33 +50,51 @@ interface Peer {
   owesSinceMs: number | undefined;
 }
 
-/** Tracks the liveness of a fixed set of peers. Times are monotonic milliseconds, except `wallMs`. */
-export class FailureDetector {
-  readonly #peers: Map<string, Peer>;
-  readonly #settings: { readonly intervalMs: number; readonly timeoutMs: number };
-  /** Undefined in a small cluster. */
-  readonly #gossip: Gossip | undefined;
+interface DetectorOptions {
+  readonly selfId: ReplicaId;
+  readonly peerIds: readonly ReplicaId[];
+  /** These two may change at run time. */
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+  /** Returns a random integer from 0 to 2^32 − 1. */
+  readonly draw: () => number;
+}
 
-  /**
-   * `draw` returns a random integer from 0 to 2^32 − 1. `intervalMs` and `timeoutMs` may change at run time.
-   */
-  constructor(options: {
-    readonly selfId: ReplicaId;
-    readonly peerIds: readonly ReplicaId[];
-    readonly intervalMs: number;
-    readonly timeoutMs: number;
-    readonly draw: () => number;
-  }) {
-    const { peerIds } = options;
-    this.#peers = new Map(peerIds.map((id) => [id, {
-      isLinked: false,
-      heardMs: undefined,
-      sentMs: -Infinity,
-      isGossiping: false,
-      owesSinceMs: undefined,
-    }]));
+/** Tracks the liveness of the peers. Times are monotonic milliseconds, except `wallMs`. */
+export class FailureDetector {
+  readonly #peers = new Map<string, Peer>();
+  readonly #settings: DetectorOptions;
+  /** Undefined in a small cluster. */
+  #gossip: Gossip | undefined;
+
+  constructor(options: DetectorOptions) {
     this.#settings = options;
-    this.#gossip = peerIds.length > DIRECT_PEERS_MAX ? new Gossip(options) : undefined;
+    this.setPeers(options.peerIds);
+  }
+
+  /** Changes the peers. Those that stay keep their state. */
+  setPeers(peerIds: readonly ReplicaId[]): void {
+    const before = new Map(this.#peers);
+    const isLarge = peerIds.length > DIRECT_PEERS_MAX;
+    this.#peers.clear();
+    for (const id of peerIds) {
+      const peer = before.get(id) ??
+        {
+          isLinked: false,
+          heardMs: undefined,
+          sentMs: -Infinity,
+          isGossiping: false,
+          owesSinceMs: undefined,
+        };
+      this.#peers.set(id, peer);
+      // Without gossip, only direct messages show that a peer is alive, so its silence counts from now.
+      if (!isLarge && peer.isGossiping) {
+        peer.heardMs = Math.max(peer.heardMs!, this.#gossip!.madeMs(id));
+        peer.isGossiping = false;
+      }
+    }
+    const settings = this.#settings;
+    this.#gossip = isLarge ? new Gossip(settings, peerIds, this.#gossip) : undefined;
   }
 
   /** Whether the cluster is so large that idle links are mostly silent. */

@@ -43,18 +43,22 @@ export class Gossip {
   #round: ReplicaId[] = [];
   #turnMs = -Infinity;
 
-  /** `draw` returns a random integer from 0 to 2^32 − 1. */
-  constructor(options: {
-    readonly selfId: ReplicaId;
-    readonly peerIds: readonly ReplicaId[];
-    readonly intervalMs: number;
-    readonly draw: () => number;
-  }) {
-    this.#ids = [options.selfId, ...options.peerIds].sort();
+  /** `draw` returns a random integer from 0 to 2^32 − 1. `before` is what was known under other members. */
+  constructor(
+    options: {
+      readonly selfId: ReplicaId;
+      readonly peerIds: readonly ReplicaId[];
+      readonly intervalMs: number;
+      readonly draw: () => number;
+    },
+    peerIds = options.peerIds,
+    before?: Gossip,
+  ) {
+    this.#ids = [options.selfId, ...peerIds].sort();
     this.#indexes = new Map(this.#ids.map((id, index) => [id, index]));
     this.#self = this.#indexes.get(options.selfId)!;
-    this.#counts = this.#ids.map(() => 0);
-    this.#madeMs = this.#ids.map(() => -Infinity);
+    this.#counts = this.#ids.map((id) => (before && before.#counts[before.#indexes.get(id) ?? -1]) ?? 0);
+    this.#madeMs = this.#ids.map((id) => before?.madeMs(id) ?? -Infinity);
     this.#settings = options;
     this.#draw = options.draw;
   }
@@ -86,8 +90,12 @@ export class Gossip {
 
   /** The age of a member's newest known count, in milliseconds; `Infinity` if no count is known. */
   ageMs(id: ReplicaId, nowMs: number): number {
-    const index = this.#indexes.get(id);
-    return index === undefined ? Infinity : nowMs - this.#madeMs[index]!;
+    return nowMs - this.madeMs(id);
+  }
+
+  /** When a member made its newest known count; `-Infinity` if no count is known. */
+  madeMs(id: ReplicaId): number {
+    return this.#madeMs[this.#indexes.get(id) ?? -1] ?? -Infinity;
   }
 
   /**

@@ -52,10 +52,29 @@ export interface Heartbeat {
   readonly checked?: number;
   /** Why the sender does not count or vote, and what to do about it. */
   readonly reason?: string;
+  /** Absent in earlier releases. */
+  readonly configuration?: ConfigurationReport;
   /** Members that the sender cannot reach. The receiver is asked which of them it can reach. */
   readonly unreached?: readonly string[];
   /** The answer to `unreached`: the listed members that the responder can reach. */
   readonly reached?: readonly string[];
+}
+
+/** Where the sender stands with the configuration; see `replica/configuration/`. */
+export interface ConfigurationReport {
+  /** The newest configuration on its disk, with the fields `identity` and `settled`. */
+  readonly number: number;
+  readonly identity?: string | undefined;
+  readonly settled?: number | undefined;
+  /** The number of the configuration that it uses. */
+  readonly running: number;
+  /** During a move: it has finished the writes that it began under earlier configurations. */
+  readonly drained?: true;
+  /** During a move: why it has not done its part of the step. */
+  readonly waits?: string;
+  /** Hashes of the content that its edited file asks for: with all edits, and with those that place keys. */
+  readonly edit?: string;
+  readonly wish?: string;
 }
 
 /** A point in the life of a data directory; see `replica/repair/lineage.ts`. */

@@ -3,176 +3,201 @@
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
-import { type Agreed, type ClusterTable, isWithout } from "../config/agreed.ts";
-import { type ClusterConfig, parseClusterConfig } from "../config/cluster.ts";
+import {
+  type Agreed,
+  type ClusterTable,
+  configOf,
+  isWithout,
+  membersOf,
+  memberTables,
+} from "../config/agreed.ts";
+import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
+import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import type { Status } from "../protocol/reply.ts";
 import { droppedAfter, droppedProblem, stillDropped, withDropped } from "./dropped.ts";
-import { type Keyspace, keyspacesOf } from "./keyspace.ts";
+import { keyspacesOf } from "./keyspace.ts";
 
 /** A change of the configuration. */
 export interface Change {
   readonly content: ClusterTable;
   /** Replicas that are permanently lost. No step of a move waits for them. */
-  readonly gone?: readonly ReplicaId[];
+  readonly gone?: readonly ReplicaId[] | undefined;
+  /** Dropped keyspaces whose data is deleted. */
+  readonly purge?: readonly string[] | undefined;
+}
+
+/** A configuration and its number. */
+interface Numbered {
+  readonly number: number;
+  readonly value: Agreed;
 }
 
 /**
  * The configuration after a change. During the step `copy`, a change replaces the target of the move.
  *
- * During `hand over`, the moved keys cannot move again and their keyspace cannot be dropped, because writes
- * that exist only on former replicas could be lost. This restriction does not apply after a cancelled move.
+ * During `hand over` the moved keys move again only if a member is gone, since that step may then never end. Former
+ * replicas lose the chance to give away writes that were never acknowledged.
  */
-export function afterChange(agreed: Agreed, { content, gone = [] }: Change): Result<Agreed, string> {
+export function afterChange(agreed: Agreed, change: Change): Result<Agreed, string> {
+  const { content, purge = [] } = change;
   const { step, former = agreed.content, moved } = agreed;
   const before = step === "copy" ? former : agreed.content;
   const configs: ClusterConfig[] = [];
   for (const table of [former, before, content]) {
     const parsed = parseClusterConfig(table);
-    if (!parsed.ok) return fail(parsed.failure.map(({ path, message }) => `${path}: ${message}`).join("; "));
+    if (!parsed.ok) return fail(problemsText(parsed.failure));
     configs.push(parsed.value);
   }
   const [first, counting, next] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
-  const problem = droppedProblem(agreed, next);
+  const problem = droppedProblem(agreed, next, purge);
   if (problem !== undefined) return fail(problem);
   const old = withDropped(counting, next, agreed);
-  const move = moveBetween(old, next);
-  const dropped = droppedAfter(agreed, next);
-  if (step === undefined && move === "none") {
-    // Removes dropped keyspaces from `moved`. Why: if such a keyspace is created again, some of its keys may
-    // only be on former replicas, which must not delete them.
+  const dropped = droppedAfter(agreed, next, purge);
+  const isAgain = (name: string): boolean => Object.hasOwn(dropped, name) && next.keyspaces.has(name);
+  const revived = [...new Set([...agreed.revived ?? [], ...Object.keys(dropped).filter(isAgain)])];
+  const lasting = { ...lastingOf(agreed), ...(revived.length > 0 && { revived }) };
+  const moves = movesKeys(old, next) ||
+    Object.keys(dropped).some((name) => isAgain(name) && dropped[name]!.stray);
+  if (step === undefined && !moves && purge.length === 0) {
+    // A dropped keyspace leaves `moved`: if it is created again, some of its keys may be only on former replicas.
     const still = moved && { moved: moved.filter((name) => next.keyspaces.has(name)) };
-    return ok({ content, ...still, ...stillDropped(dropped, content) });
+    return ok({ content, ...still, ...stillDropped(dropped, content), ...lasting });
   }
-  // A replica that is added again no longer counts as gone. Why: the replica has a new directory, and the
-  // move must wait until the replica has copied its keys.
-  const isBack = (id: ReplicaId): boolean =>
-    next.members.some((member) => member.id === id) && isWithout({ content: agreed.content }, id);
-  const allGone = [...new Set([...agreed.gone?.filter((id) => !isBack(id)) ?? [], ...gone])];
+  // A replica that is added again is not gone any more.
+  const isLeaving = (id: ReplicaId): boolean => !next.members.some((member) => member.id === id);
+  const gone = [...new Set([...agreed.gone ?? [], ...change.gone ?? []])].filter(isLeaving);
   const rest = {
-    ...(allGone.length > 0 && { gone: allGone }),
+    ...(gone.length > 0 && { gone }),
     ...(Object.keys(dropped).length > 0 && { dropped }),
+    ...lasting,
   };
-  // Adds the dropped keyspaces. Why: a keyspace that this move creates again is not in `first`.
-  const earlier = withDropped(first, counting, agreed);
-  if (step === "hand over" && moveBetween(earlier, old) !== "none") {
-    return move === "none" && !dropsMoving(earlier, old, next) ? ok({ ...agreed, ...rest, content }) : fail(
+  const isHandingOver = step === "hand over" && movesKeys(withDropped(first, counting, agreed), old);
+  if (isHandingOver && !moves) return ok({ content, former, step, ...leavingOf(agreed), ...rest });
+  if (isHandingOver && !change.gone?.some((id) => counting.members.some((member) => member.id === id))) {
+    return fail(
       "the last move has not ended: former replicas are still handing over their writes; " +
         "quartet client config shows what it waits for",
     );
   }
-  // A step follows even if no keys move. Why: the change may cancel a move, and the keys already copied are
-  // deleted after this step.
-  return ok({ content, former: before, step: move === "none" ? "hand over" : move, ...rest });
+  const leaving = leavingOf(agreed, isHandingOver ? memberTables(former) : []);
+  // A step follows even if no keys move, because keys that a cancelled move has copied are deleted after it.
+  if (!moves) return ok({ content, former: before, step: "hand over", ...leaving, ...rest });
+  return ok({ content, former: withCreated(before, next, dropped), step: "copy", ...leaving, ...rest });
 }
 
-/**
- * The configuration after a restart with an edited cluster file. `agreed` is the previous configuration, if
- * known.
- */
-export function afterEdit(agreed: Agreed | undefined, file: ClusterConfig): Agreed {
-  const { content } = file;
-  return { content, ...(agreed && stillDropped(droppedAfter(agreed, file), content)) };
-}
-
-/** The configuration after the current step of a move. Requires: `stepProblem` returns undefined. */
-export function afterStep(agreed: Agreed): Agreed {
-  const { content, step, dropped } = agreed;
-  if (step === "copy") return { ...agreed, step: "hand over" };
+/** The configuration after the current step of a move. The step did not wait for `silent`, as of `wallMs`. */
+export function afterStep(
+  { number, value }: Numbered,
+  { silent = [], wallMs = 0 }: { readonly silent?: readonly ReplicaId[]; readonly wallMs?: number } = {},
+): Agreed {
+  const { joint, ...agreed } = value;
+  const { content, step, dropped = {} } = agreed;
+  if (joint) return { ...agreed, step: "hand over", settled: number };
+  if (step === "copy") return { ...agreed, joint: true };
+  const isKept = (name: string): boolean => !Object.hasOwn(dropped, name) || !dropped[name]!.purge;
+  const absent = { ...agreed.absent };
+  for (const id of membersOf(agreed)) delete absent[id];
+  for (const member of [...memberTables(agreed.former!), ...agreed.leaving ?? []]) {
+    const id = String(member.id);
+    if (silent.includes(id) && isWithout({ content }, id)) absent[id] = { at_ms: Math.floor(wallMs), member };
+  }
+  const lasting = lastingOf({ ...agreed, absent: Object.keys(absent).length > 0 ? absent : undefined });
   return {
     content,
     moved: Object.keys(content.keyspace as ClusterTable),
-    ...(dropped && stillDropped(dropped, content)),
+    ...stillDropped(Object.fromEntries(Object.entries(dropped).filter(([name]) => isKept(name))), content),
+    ...lasting,
+    ...(lasting.revived && { revived: lasting.revived.filter(isKept) }),
   };
 }
 
-/** The first step of the move between two configurations; `none` if no move is needed. */
-function moveBetween(old: ClusterConfig, next: ClusterConfig): "copy" | "hand over" | "none" {
-  const former = keyspacesOf(old);
-  const isIn = (config: ClusterConfig) => ({ id }: { readonly id: ReplicaId }) =>
-    config.members.some((member) => member.id === id);
-  // A new member needs the step `copy` even if no keys move. Why: a new replica has no vote before starting.
-  // Without its vote, there may be no majority to remove that replica or a lost replica.
-  if (!next.members.every(isIn(old))) return "copy";
-  let move: "hand over" | "none" = old.members.every(isIn(next)) ? "none" : "hand over";
-  for (const keyspace of keyspacesOf(next).values()) {
-    const before = former.get(keyspace.name);
-    if (before === undefined) continue;
-    // Only a recreated keyspace has `on`. Such a keyspace may need a step even if no keys move. Why: members
-    // that joined after the drop do not know the keyspace, so the step must tell replicas with a new
-    // directory that the keyspace already has data.
-    const { on = [] } = before.config;
-    const isLittleKnown = on.length > 0 && next.members.some(({ id }) => !on.includes(id));
-    if (keyspace.config.mode === "eventual" && (isLittleKnown || holdsMore(keyspace, before))) return "copy";
-    if (holdsMore(before, keyspace)) move = "hand over";
-  }
-  return move;
+/** The step in which an absent member that has come back hands over its writes, as a former replica of all keys. */
+export function afterReturn(agreed: Agreed, id: ReplicaId): Agreed {
+  const { content, moved: _moved, ...rest } = agreed;
+  const keyspaces = Object.entries(content.keyspace as Record<string, ClusterTable>)
+    .map(([name, { replication: _count, ...table }]) => [name, table]);
+  const replica = [...memberTables(content), agreed.absent![id]!.member];
+  return {
+    ...rest,
+    content,
+    former: { ...content, replica, keyspace: Object.fromEntries(keyspaces) },
+    step: "hand over",
+  };
 }
 
-/** Whether `next` drops a keyspace whose keys moved between `earlier` and `old`. */
-function dropsMoving(earlier: ClusterConfig, old: ClusterConfig, next: ClusterConfig): boolean {
-  const former = keyspacesOf(earlier);
-  return [...keyspacesOf(old).values()].some((keyspace) => {
-    const before = next.keyspaces.has(keyspace.name) ? undefined : former.get(keyspace.name);
-    return before !== undefined && (holdsMore(keyspace, before) || holdsMore(before, keyspace));
-  });
+/** The configuration when a joint step is given up for now. */
+export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
+  return agreed;
 }
 
-/** Whether any replica holds a key in `one` but not in `other`. */
-function holdsMore(one: Keyspace, other: Keyspace): boolean {
-  // The key types differ. Replicas reject such a change.
-  if (one.placeCount !== other.placeCount) return true;
-  for (let place = 0; place < one.placeCount; place++) {
-    const [some, others] = [one.replicasOfPlace(place), other.replicasOfPlace(place)];
-    if (some !== others && some.some((id) => !others.includes(id))) return true;
-  }
-  return false;
+/** A change that one replica makes alone. */
+export function afterForce(
+  after: number,
+  value: Agreed,
+  { by, wallMs }: { readonly by: ReplicaId; readonly wallMs: number },
+): Numbered {
+  const number = Math.max(after + 1, Math.floor(wallMs));
+  return { number, value: { ...value, forced: { number, after, by } } };
 }
 
-/**
- * The reason why the current step of a move is not finished; undefined if the step is finished. `statuses`
- * holds the status of each replica that uses `config`.
- */
-export function stepProblem(
-  { step, gone = [] }: Agreed,
-  config: ClusterConfig,
-  statuses: ReadonlyMap<ReplicaId, Status>,
-): string | undefined {
-  const ids = config.members.map(({ id }) => id).filter((id) => !gone.includes(id));
-  const keyspaces = keyspacesOf(config);
-  const missing = ids.find((id) => !statuses.has(id));
-  if (missing !== undefined) {
-    return `waits for ${missing}, which is down or does not use this configuration yet`;
+/** Why a request cannot make this change; only edited files can change where a replica listens. */
+export function addressProblem(before: Agreed, after: Agreed): string | undefined {
+  const [old, next] = [configOf(before), configOf(after)];
+  if (!old.ok || !next.ok) return "the configuration is invalid";
+  if (old.value.cluster !== next.value.cluster) {
+    return "the name of the cluster cannot change, because the data directories contain it";
   }
-  for (const id of ids) {
-    const status = statuses.get(id)!;
-    // The step `copy` does not wait for a recovering replica if other replicas are gone. Why: the recovering
-    // replica may be waiting for their data, and can stop waiting only in the next step.
-    const needsGone = step === "copy" && gone.length > 0;
-    if (status.recovering && !needsGone) return `${id} copies its keys`;
-    const apart = status.peers.find((peer) =>
-      ids.includes(peer.id) && peer.compared !== "none" && peer.agreed_ms_ago === undefined
-    );
-    if (apart !== undefined) return `the copies of ${id} and ${apart.id} are not equal yet`;
-    const owed = status.peers.find((peer) => ids.includes(peer.id) && peer.hints > 0);
-    if (owed !== undefined) return `${id} has hints for ${owed.id}`;
-    for (const group of status.groups ?? []) {
-      const keyspace = keyspaces.get(group.keyspace);
-      if (keyspace === undefined) return `${id} already uses a newer configuration`;
-      if (keyspace.isHeldBy(id) && group.role === "outside") {
-        return `${id} is not a member of the group of ${group.keyspace} yet`;
-      }
-      // Check every replica that stays in the group. Why: any of them may become the next leader.
-      const former = keyspace.isHeldBy(id)
-        ? group.members.find((member) => !keyspace.isHeldBy(member.id))
-        : undefined;
-      if (former !== undefined) return `${former.id} is still a member of the group of ${group.keyspace}`;
-      // A new replica must also be a voter. Why: a replica without a log knows no members, and so passes the
-      // check above while the former replicas still have the only votes.
-      const isTakingOver = step === "hand over" && keyspace.isHeldBy(id) &&
-        keyspace.formerReplicas.length > 0;
-      if (isTakingOver && !group.voter) return `${id} has no vote in the group of ${group.keyspace} yet`;
+  for (const member of next.value.members) {
+    const was = old.value.members.find(({ id }) => id === member.id) ?? member;
+    const changed = placeText(was) !== placeText(member)
+      ? "address"
+      : was.http && (!member.http || placeText(was.http) !== placeText(member.http)) && "HTTP address";
+    if (changed) {
+      return `the ${changed} of ${member.id} cannot change while it runs; edit the files and restart all replicas`;
     }
   }
   return undefined;
+}
+
+/** The fields that outlast a move. */
+function lastingOf({ revived, settled, forced, absent, format, identity }: Agreed): Partial<Agreed> {
+  return JSON.parse(JSON.stringify({ revived, settled, forced, absent, format, identity }));
+}
+
+function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agreed, "leaving"> {
+  const members = membersOf(agreed);
+  const tables = new Map([...agreed.leaving ?? [], ...more].map((table) => [String(table.id), table]));
+  const leaving = [...tables].filter(([id]) => members.includes(id)).map(([, table]) => table);
+  return leaving.length === 0 ? {} : { leaving };
+}
+
+/**
+ * Adds the keyspaces that are created during a move to the former content. They begin on the former members, which
+ * alone are sure to stay if the move is cancelled, and then move like all others.
+ */
+function withCreated(former: ClusterTable, next: ClusterConfig, dropped: object): ClusterTable {
+  const count = memberTables(former).length;
+  const [known, all] = [
+    former.keyspace as ClusterTable,
+    next.content.keyspace as Record<string, ClusterTable>,
+  ];
+  const created = [...next.keyspaces.values()]
+    .filter(({ name }) => !Object.hasOwn(known, name) && !Object.hasOwn(dropped, name))
+    .map(({ name, replication }) => {
+      const { replication: _given, default_level: _level, ...rest } = all[name]!;
+      return [name, replication <= count ? all[name]! : rest] as const;
+    });
+  if (created.length === 0) return former;
+  const keyspace = { ...known, ...Object.fromEntries(created) };
+  return { default_keyspace: Object.keys(known)[0], ...former, keyspace };
+}
+
+/** Whether a change needs a move: members join or leave, or keys get other replicas. */
+function movesKeys(old: ClusterConfig, next: ClusterConfig): boolean {
+  const idsOf = ({ members }: ClusterConfig): string => members.map(({ id }) => id).join();
+  if (idsOf(old) !== idsOf(next)) return true;
+  const former = keyspacesOf(old);
+  return [...keyspacesOf(next).values()].some(({ name, countingName }) =>
+    countingName !== (former.get(name)?.countingName ?? countingName)
+  );
 }

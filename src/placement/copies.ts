@@ -13,6 +13,8 @@ import { type Keyspace, keyspacesOf } from "./keyspace.ts";
 export interface Volume {
   readonly keys: number;
   readonly bytes: number;
+  /** Set if a keyspace was too large to be measured to its end. */
+  readonly at_least?: true;
 }
 
 /** The estimated data that one replica must copy. JSON output of the client: only append. */
@@ -54,7 +56,7 @@ export function heldCounters(keyspace: string): { readonly keys: string; readonl
 }
 
 /**
- * Estimates the data that each replica must copy for a change from `before` to `after`, excluding strong
+ * Estimates the data that each replica must copy for a change from `before` to `after`. `strong` has the sizes of strong
  * keyspaces. Returns undefined if no keyspace has a known size. `running` is the configuration whose replicas
  * currently count towards consistency levels.
  */
@@ -65,27 +67,35 @@ export function plannedCopies(
     readonly running?: ClusterConfig;
   },
   statuses: readonly Status[],
+  strong: ReadonlyMap<string, Volume> = new Map(),
 ): PlannedCopy[] | undefined {
   const former = keyspacesOf(before);
-  const volumes = new Map<ReplicaId, { keys: number; bytes: number }>();
+  const volumes = new Map<ReplicaId, Volume>();
   let isKnown = false;
   for (const keyspace of keyspacesOf(after).values()) {
     const { name, config } = keyspace;
     const old = former.get(name);
-    if (old === undefined || config.mode === "strong" || old.placeCount !== keyspace.placeCount) continue;
-    const whole = volumeOf(keyspacesOf(running).get(name) ?? old, statuses);
+    if (old === undefined || old.placeCount !== keyspace.placeCount) continue;
+    const whole = config.mode === "strong"
+      ? strong.get(name)
+      : volumeOf(keyspacesOf(running).get(name) ?? old, statuses);
     isKnown ||= whole !== undefined;
     if (whole === undefined) continue;
     for (const { id } of after.members) {
       const share = copiedShare(id, old, keyspace);
       if (share === 0) continue;
-      const { keys, bytes } = volumes.get(id) ?? { keys: 0, bytes: 0 };
-      volumes.set(id, { keys: keys + share * whole.keys, bytes: bytes + share * whole.bytes });
+      const { keys, bytes, ...rest } = volumes.get(id) ?? { keys: 0, bytes: 0 };
+      volumes.set(id, {
+        ...whole,
+        ...rest,
+        keys: keys + share * whole.keys,
+        bytes: bytes + share * whole.bytes,
+      });
     }
   }
   if (!isKnown) return undefined;
   const joining = after.members.filter(({ id }) => !before.members.some((member) => member.id === id));
-  return [...volumes].map(([replica, { keys, bytes }]) => {
+  return [...volumes].map(([replica, { keys, bytes, ...rest }]) => {
     // The rate limit does not apply to a new member. A new member's answers do not count towards any
     // consistency level until the member has copied its keys.
     const isLimited = !joining.some(({ id }) => id === replica);
@@ -98,6 +108,7 @@ export function plannedCopies(
       keys_per_second: Math.round(1000 * keys / takesMs),
       bytes_per_second: Math.round(1000 * bytes / takesMs),
       takes_ms: Math.round(takesMs),
+      ...rest,
     };
   });
 }

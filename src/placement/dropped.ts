@@ -14,12 +14,12 @@ import type { KeyspaceConfig } from "../config/keyspace.ts";
 import { requiredCount } from "../protocol/level.ts";
 import type { Dropped } from "../protocol/reply.ts";
 import { kindOf, settingsOf } from "./key_kinds.ts";
-import { keyspacesOf } from "./keyspace.ts";
+import { Keyspace, keyspacesOf } from "./keyspace.ts";
 
 type AllDropped = Readonly<Record<string, Dropped>>;
 
 /** The dropped keyspaces after a change, including those that the change recreates. */
-export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
+export function droppedAfter(agreed: Agreed, next: ClusterConfig, purge: readonly string[]): AllDropped {
   const running = configOf(agreed);
   if (!running.ok) return agreed.dropped ?? {};
   // A recreated keyspace keeps its old entry during the step `copy`. Why: until the copies are complete, the
@@ -30,10 +30,17 @@ export function droppedAfter(agreed: Agreed, next: ClusterConfig): AllDropped {
     .filter(({ name }) => !next.keyspaces.has(name) && !isCopying(name));
   const entries = dropped.map((keyspace): [string, Dropped] => {
     const { name, config, config: { partitioner, replication } } = keyspace;
-    const on = running.value.members.map(({ id }) => id).filter((id) => keyspace.isCountedOn(id));
-    return [name, { partitioner, replication, on, kind: kindOf(config) }];
+    const on = config.on ?? running.value.members.map(({ id }) => id);
+    return [name, {
+      partitioner,
+      replication,
+      on,
+      kind: kindOf(config),
+      ...(agreed.step && { stray: true }),
+    }];
   });
-  return { ...agreed.dropped, ...Object.fromEntries(entries) };
+  const all = { ...agreed.dropped, ...Object.fromEntries(entries) };
+  return { ...all, ...Object.fromEntries(purge.map((name) => [name, { ...all[name]!, purge: true }])) };
 }
 
 /**
@@ -55,12 +62,33 @@ export function stillDropped(dropped: AllDropped, content: ClusterTable): Pick<A
   return entries.length === 0 ? {} : { dropped: Object.fromEntries(entries) };
 }
 
-/** The reason why a configuration cannot create a dropped keyspace again; undefined if there is none. */
-export function droppedProblem({ dropped = {} }: Agreed, { keyspaces }: ClusterConfig): string | undefined {
-  for (const [name, { replication, left = [], kind }] of Object.entries(dropped)) {
+/** The reason why a change cannot drop, purge or create again a keyspace; undefined if there is none. */
+export function droppedProblem(
+  agreed: Agreed,
+  { keyspaces }: ClusterConfig,
+  purge: readonly string[],
+): string | undefined {
+  const { dropped = {} } = agreed;
+  const running = configOf(agreed);
+  const dropping = running.ok
+    ? [...running.value.keyspaces.values()].filter(({ name }) => !keyspaces.has(name))
+    : [];
+  const moving = dropping.find(({ name, isHandedOver }) => isHandedOver && !purge.includes(name));
+  if (moving !== undefined) {
+    return `the former replicas of keyspace "${moving.name}" are still handing it over; ` +
+      "quartet client config shows what the move waits for";
+  }
+  const wrong = purge.find((name) =>
+    keyspaces.has(name) || !Object.hasOwn(dropped, name) && !dropping.some((each) => each.name === name)
+  );
+  if (wrong !== undefined) return `no dropped keyspace "${wrong}" to purge`;
+  for (const [name, { replication, left = [], kind, purge }] of Object.entries(dropped)) {
     const keyspace = keyspaces.get(name);
     if (keyspace === undefined) continue;
-    const remedy = "give the new keyspace another name";
+    if (purge) {
+      return `the data of keyspace "${name}" is still being deleted; quartet client config shows where`;
+    }
+    const remedy = `delete that data with quartet client keyspace drop ${name} --purge`;
     if (kindOf(keyspace) !== kind) {
       const settings = settingsOf(kind);
       return `keyspace "${name}" was dropped, and the replicas still have its data with ${settings}; ` +
@@ -70,8 +98,10 @@ export function droppedProblem({ dropped = {} }: Agreed, { keyspaces }: ClusterC
     // enough.
     const quorum = requiredCount("QUORUM", replication);
     const sparedCount = keyspace.mode === "strong" ? replication - quorum : quorum - 1;
-    if (left.length > sparedCount) {
-      const ids = left.join(" ");
+    const placed = new Keyspace({ ...keyspace, ...droppedPlace(agreed, name) }, []);
+    const lost = left.filter((id) => placed.isCountedOn(id));
+    if (lost.length > sparedCount) {
+      const ids = lost.join(" ");
       return `keyspace "${name}" was dropped, and replicas with its data have left the cluster: ${ids}; ${remedy}`;
     }
   }

@@ -56,6 +56,12 @@ export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig)
   return { key: KEYS_KEY, value: encodeText(JSON.stringify(kinds)) };
 }
 
+/** The write that forgets the kind of a keyspace whose data is deleted; undefined if it is forgotten. */
+export function kindRemoval(stored: Uint8Array | undefined, name: string): StoreWrite | undefined {
+  const { [name]: kind, ...kinds } = decodeKinds(stored);
+  return typeof kind === "string" ? { key: KEYS_KEY, value: encodeText(JSON.stringify(kinds)) } : undefined;
+}
+
 /** The properties of a keyspace that decide how its stored data is merged. */
 export type Merged = Pick<KeyspaceConfig, "name" | "mode" | "siblings">;
 

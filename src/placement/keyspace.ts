@@ -1,6 +1,7 @@
 /** A keyspace parses keys, maps them to store keys, and finds their replicas. @module */
 import { type ByteString, textOfByteString, utf8ByteString } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
+import { TraceHash } from "../base/hash.ts";
 import type { ClusterConfig, Member } from "../config/cluster.ts";
 import type { KeyspaceConfig, Placed } from "../config/keyspace.ts";
 import { BYTE_CELLS, HASH_CELLS, hashCellOf, Placement } from "../membership/partitioner.ts";
@@ -11,25 +12,29 @@ import { TEXT_KEY_BYTES_MAX } from "../protocol/limits.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { dataKey } from "./store_keys.ts";
 
-const keyspacesByConfig = new WeakMap<ClusterConfig, ReadonlyMap<string, Keyspace>>();
+const keyspacesByConfig = new WeakMap<ClusterConfig["keyspaces"], ReadonlyMap<string, Keyspace>>();
+
+/** The placements of recent configurations, most of which the next one has too. */
+const recentPlacements = new Map<string, Placement>();
+const RECENT_MAX = 64;
 
 /** The keyspaces of a configuration, by name. Cached, so that each ring is computed once. */
 export function keyspacesOf(config: ClusterConfig): ReadonlyMap<string, Keyspace> {
-  let keyspaces = keyspacesByConfig.get(config);
+  let keyspaces = keyspacesByConfig.get(config.keyspaces);
   if (keyspaces === undefined) {
-    const placements = new Map<string, Placement>();
+    if (recentPlacements.size > RECENT_MAX) recentPlacements.clear();
     keyspaces = new Map(
       [...config.keyspaces].map(([name, keyspace]) => [
         name,
-        new Keyspace(keyspace, config.members, placements),
+        new Keyspace(keyspace, config.members, recentPlacements),
       ]),
     );
-    keyspacesByConfig.set(config, keyspaces);
+    keyspacesByConfig.set(config.keyspaces, keyspaces);
   }
   return keyspaces;
 }
 
-/** Replicas, and the number of them that must answer a read. Invariant: `replicas` is in id order. */
+/** Replicas, and the number of them that must answer. Invariant: `replicas` is in id order. */
 export interface Quorum {
   readonly replicas: readonly ReplicaId[];
   readonly required: number;
@@ -49,9 +54,12 @@ export class Keyspace {
   readonly #placement: Placement;
   /** The replicas that store data. During a move, some of them do not count towards consistency levels. */
   readonly #stored: Placement;
-  /** The former replicas of an eventual keyspace, during the handover of their writes. */
-  readonly #former: Placement | undefined;
-  readonly #memberIds: readonly ReplicaId[];
+  /** The next replicas of an eventual keyspace, during the joint step of a move. */
+  readonly #next: Placement | undefined;
+  /** Equal for two keyspaces whose keys have the same replicas that count. */
+  readonly countingName: string;
+  /** Equal for two keyspaces whose keys have the same replicas, in the same step of a move. */
+  readonly placementHash: string;
   /**
    * The replicas that a strong keyspace had before the current move, excluding permanently lost replicas;
    * empty if the keyspace is not moving. These replicas may still be members of its Raft group.
@@ -72,23 +80,31 @@ export class Keyspace {
     const isStrong = config.mode === "strong";
     const also = isStrong ? undefined : config.also;
     const ids = members.map(({ id }) => id);
+    // A placement may name replicas that are gone.
+    const named = [...new Set([...ids, ...config.on ?? [], ...also?.on ?? []])].sort();
     const isMixed = also !== undefined && cellCountOf({ ...config, ...also }) !== cellCountOf(config);
     this.cellCount = isMixed ? BYTE_CELLS : cellCountOf(config);
     this.placeCount = config.keys === "byte" ? BYTE_CELLS : HASH_CELLS;
     const placementOf = (placed: Placed): Placement => {
       const ownCount = cellCountOf({ ...config, ...placed });
       const placement = placementIn(placements, placed, ids, ownCount);
-      return ownCount === this.cellCount ? placement : byteCellsOf(placement, ids);
+      return ownCount === this.cellCount ? placement : byteCellsOf(placement, named);
     };
     this.#placement = placementOf(config);
     const { partitioner, replication, on } = config;
     this.#stored = also === undefined ? this.#placement : cachedIn(
       placements,
-      JSON.stringify([partitioner, replication, on, also, this.cellCount, ids]),
-      () => this.#placement.with(placementOf(also), ids),
+      JSON.stringify([partitioner, replication, on, also, this.cellCount, named]),
+      () => this.#placement.with(placementOf(also), named),
     );
-    this.#former = also !== undefined && config.isHandedOver ? placementOf(also) : undefined;
-    this.#memberIds = ids;
+    this.#next = also !== undefined && config.isJoint ? placementOf(also) : undefined;
+    this.countingName = JSON.stringify([partitioner, replication, on ?? ids]);
+    const hash = new TraceHash();
+    hash.add(
+      this.countingName +
+        JSON.stringify(also && [also.partitioner, also.replication, also.on, config.isJoint]),
+    );
+    this.placementHash = hash.hex();
     this.formerReplicas = isStrong && config.also !== undefined
       ? placementOf(config.also).replicas[0]!.filter((id) => ids.includes(id))
       : [];
@@ -102,6 +118,10 @@ export class Keyspace {
 
   get name(): string {
     return this.config.name;
+  }
+
+  get hasByteKeys(): boolean {
+    return this.config.keys === "byte";
   }
 
   /** The replication factor N: the number of replicas of each key that count towards consistency levels. */
@@ -171,33 +191,21 @@ export class Keyspace {
     return placement.replicas[placement.indexOf(this.cellOf(key))]!;
   }
 
-  /**
-   * The quorum of former replicas that a read of `key` at `level` needs in addition to the current replicas;
-   * undefined if no such quorum is needed (HAZARD H26).
-   */
-  formerQuorumOf(key: ByteString, level: Level): Quorum | undefined {
-    return this.#former && this.#formerQuorum(this.#listIn(this.#former, key), level);
+  /** The quorum of the next replicas that a request needs too during the joint step of a move (HAZARD H26). */
+  nextQuorumOf(key: ByteString, level: Level): Quorum | undefined {
+    return this.#next && quorumIn(this.#listIn(this.#next, key), level);
   }
 
-  /** The results of `formerQuorumOf` for all keys greater than `after`; see `replicasAfter`. */
-  formerQuorumsAfter(after: ByteString | undefined, level: Level): readonly Quorum[] {
-    if (this.#former === undefined) return [];
-    return this.#listsAfter(this.#former, after).flatMap((list) => this.#formerQuorum(list, level) ?? []);
+  /** The results of `nextQuorumOf` for all keys greater than `after`; see `replicasAfter`. */
+  nextQuorumsAfter(after: ByteString | undefined, level: Level): readonly Quorum[] {
+    return this.#next === undefined
+      ? []
+      : this.#listsAfter(this.#next, after).map((list) => quorumIn(list, level));
   }
 
-  /**
-   * A read needs the former replicas only if the read must overlap with writes at levels below `QUORUM`. Why:
-   * the current replicas count towards consistency levels only after receiving every write that a quorum of
-   * former replicas acknowledged (`layout.ts`).
-   */
-  #formerQuorum(list: readonly ReplicaId[], level: Level): Quorum | undefined {
-    const copies = this.config.also!.replication;
-    const required = requiredCount(level, copies);
-    const belowQuorum = requiredCount("QUORUM", copies) - 1;
-    if (belowQuorum === 0 || required + belowQuorum <= copies) return undefined;
-    // Skip permanently lost replicas, which are no longer members.
-    const replicas = list.filter((id) => this.#memberIds.includes(id));
-    return { replicas, required: Math.min(required, replicas.length) };
+  /** Whether requests need the replica as one of the next replicas. */
+  isNextHolder(id: ReplicaId): boolean {
+    return this.#next?.replicas.some((list) => list.includes(id)) ?? false;
   }
 
   /**
@@ -287,6 +295,10 @@ export class Keyspace {
   wireKey(key: ByteString): WireKey {
     return this.config.keys === "byte" ? key.charCodeAt(0) : textOfByteString(key);
   }
+}
+
+function quorumIn(replicas: readonly ReplicaId[], level: Level): Quorum {
+  return { replicas, required: Math.min(requiredCount(level, replicas.length), replicas.length) };
 }
 
 function cellCountOf({ keys, partitioner }: Pick<KeyspaceConfig, "keys" | "partitioner">): number {

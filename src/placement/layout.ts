@@ -8,6 +8,7 @@
  * @module
  */
 import { decodeText, encodeText } from "../base/bytes.ts";
+import type { Agreement } from "../config/cluster.ts";
 import type { Placed } from "../config/keyspace.ts";
 import type { Placement } from "../membership/partitioner.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -23,6 +24,8 @@ export interface Layout {
   readonly keyspaces: Readonly<Record<string, Placed>>;
   /** Set on the layout with which the cluster was bootstrapped. */
   readonly founding?: true;
+  /** The number of the last configuration that the directory has run. */
+  readonly number?: number;
 }
 
 /** The change of one keyspace's placement since an earlier layout, for one current member. */
@@ -72,6 +75,42 @@ export function leftOf(before: Layout, now: Layout): Layout {
     return [name, isSame ? present : { ...placed, replication: 0 }];
   });
   return { members: now.members, keyspaces: Object.fromEntries(entries) };
+}
+
+/**
+ * What a directory that is complete for `before` has under an agreed configuration with the layout `now`.
+ *
+ * A move completes a replica's keys in its joint step, so a directory that ran that step has the new placement. One
+ * that missed it, or ran a configuration that a forced change has undone, is outdated. A new keyspace is empty, unless
+ * it is revived, or was created in a time that the directory has lost (`isWhole` is false).
+ */
+export function followed(
+  before: Layout,
+  now: Layout,
+  { agreement: { settled, forced, revived }, purging, isWhole }: {
+    readonly agreement: Agreement;
+    readonly purging: readonly string[];
+    readonly isWhole: boolean;
+  },
+): Layout {
+  const { number = 0 } = before;
+  const isMissed = number < settled ||
+    forced !== undefined && number > forced.after && number < forced.number;
+  const hasAll = isWhole &&
+    Object.keys(now.keyspaces).every((name) => before.keyspaces[name]?.replication !== 0);
+  const entries = Object.entries(now.keyspaces).map(([name, placed]) => {
+    const was = Object.hasOwn(before.keyspaces, name) ? before.keyspaces[name]! : undefined;
+    const isComplete = was === undefined ? hasAll && !revived.includes(name) : was.replication !== 0 &&
+      (number === settled && settled > 0 || isPlacedSo(placedIn(before, was), placedIn(now, placed)));
+    return [name, isComplete && !isMissed ? placed : { ...placed, replication: 0 }];
+  });
+  const dropped = Object.entries(leftOf(before, now).keyspaces).filter(([name]) => !purging.includes(name));
+  const isFounding = before.founding && isLaidOutSo(before, now);
+  return {
+    members: now.members,
+    keyspaces: Object.fromEntries([...dropped, ...entries]),
+    ...(isFounding && { founding: true }),
+  };
 }
 
 /** Marks the local data of the given keyspaces as outdated. */

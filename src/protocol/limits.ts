@@ -5,7 +5,7 @@ import { assert } from "../base/assert.ts";
 export const PROTOCOL_VERSION = 1;
 
 /** The newest version of the peer protocol that this replica supports. */
-export const REPLICA_PROTOCOL_VERSION = 4;
+export const REPLICA_PROTOCOL_VERSION = 5;
 
 /** The first version of the peer protocol that supports transactions, watches and expiring values. */
 export const TRANSACTIONS_VERSION = 4;

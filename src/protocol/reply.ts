@@ -347,6 +347,10 @@ export interface Dropped {
   readonly left?: readonly string[];
   /** The kind of the keyspace, such as `strong text` or `byte siblings`. */
   readonly kind: string;
+  /** Set if other replicas may have copies too, because the keyspace was dropped while it moved. */
+  readonly stray?: true;
+  /** Set while the replicas delete the data. */
+  readonly purge?: true;
 }
 
 /** The agreed configuration that one replica knows. */
@@ -361,16 +365,21 @@ export interface ConfigStatus {
   /** During a move: the configuration before the change, and the current step. */
   readonly former?: Readonly<Record<string, unknown>>;
   readonly step?: "copy" | "hand over";
+  /** Set at the end of the step `copy`, while requests need their level among the old and the new replicas. */
+  readonly joint?: true;
+  /** The format of the cluster; absent while replicas can go back to the previous release. */
+  readonly format?: number;
+  /** The members that ran an earlier release when this replica last heard them. */
+  readonly older?: readonly string[];
+  /** What the cluster file of this replica had at its start that differs from `content`. */
+  readonly file_differs?: string;
   /** Former replicas that are permanently lost. */
   readonly gone?: readonly string[];
   /** The keyspaces whose move has ended. */
   readonly moved?: readonly string[];
   /** The dropped keyspaces whose data is still on disk, by name. */
   readonly dropped?: Readonly<Record<string, Dropped>>;
-  /**
-   * The reason why the current step of the move is not finished; absent on replicas that do not check the
-   * step.
-   */
+  /** The reason why the current step of the move is not finished. */
   readonly waits_for?: string;
 }
 

@@ -203,6 +203,10 @@ export type ConfigRequest =
     readonly content: Readonly<Record<string, unknown>>;
     /** Former replicas that are permanently lost. */
     readonly gone?: readonly string[];
+    /** Dropped keyspaces whose data is deleted. */
+    readonly purge?: readonly string[];
+    /** Makes the change without a majority. */
+    readonly force?: true;
   }
   /** A consensus request from another replica about a configuration change (`consensus/register.ts`). */
   | { readonly op: "vote"; readonly question: Readonly<Record<string, unknown>>; readonly from?: string };

@@ -5,13 +5,17 @@ import type { RaftWitness } from "../consensus/raft_options.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { DiskSpace, Entropy, Log, StoreView } from "../ports.ts";
 import type { Status } from "../protocol/reply.ts";
+import type { ConfigurationStart } from "./configuration/stored.ts";
 import type { MemoryUse } from "./core/memory_guard.ts";
 import type { Leaves } from "./merkle/leaves.ts";
 import type { Command } from "./messages/command.ts";
 
 /** The configuration of a replica, and the services of its host. */
 export interface ReplicaOptions {
+  /** The replica changes this object when it takes another configuration. */
   readonly config: ClusterConfig;
+  /** What `config` was made from. Without it, the configuration never changes. */
+  readonly start?: ConfigurationStart | undefined;
   readonly id: ReplicaId;
   /** Identifies the data directory: 1 to 16 hex digits. */
   readonly epoch: string;

@@ -5,21 +5,26 @@
  * `step` passes each event to the part that owns it. `Requests` takes client requests; `Writes`, `Reads` and
  * `Scans` coordinate them, and `Forwards` sends them to other coordinators. `StrongRequests` and `Groups`
  * handle strong keyspaces. `Copies` answers peers. `CatchUp`, `Repairs` and `Filling` bring copies up to
- * date, and `Peers` tracks the other members. All parts add their effects to one `EffectQueue`.
+ * date, `Peers` tracks the other members, and `Configuration` changes them. All parts add their effects to one `EffectQueue`.
  * @module
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
 import { Warnings } from "../base/warnings.ts";
-import { recordBytesMax } from "../config/cluster.ts";
+import { type ClusterConfig, recordBytesMax } from "../config/cluster.ts";
+import { changeLive } from "../config/live.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
-import { CEILING_KEY, decodeStamp } from "../placement/store_keys.ts";
+import { keysWrite } from "../placement/key_kinds.ts";
+import { CEILING_KEY, DATA_RANGE, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
+import { entriesOf } from "../placement/store_pages.ts";
 import type { Now, StoreWrite } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/reply.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import { originOf } from "../versions/version.ts";
+import { Configuration } from "./configuration/configuration.ts";
+import type { ConfigurationStart } from "./configuration/stored.ts";
+import { Topology } from "./configuration/topology.ts";
 import { Clock } from "./core/clock.ts";
 import { Questions } from "./core/questions.ts";
 import type { CollectingCore } from "./tombstones/collecting.ts";
@@ -48,11 +53,11 @@ import { Filling } from "./repair/filling.ts";
 import { Lineage } from "./repair/lineage.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { Repairs } from "./repair/repairs.ts";
+import { Surplus } from "./repair/surplus.ts";
 import { Requests } from "./requests.ts";
 import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
 import { StrongRequests } from "./strong/requests.ts";
-import { collectedSpacesOf, layoutNameOf } from "./tombstones/collected_space.ts";
 import { Collecting } from "./tombstones/collecting.ts";
 import { Watches } from "./watch/watches.ts";
 
@@ -64,7 +69,7 @@ export class Replica {
   readonly #options: ReplicaOptions;
   readonly #queue = new EffectQueue();
   readonly #counters = new Counters();
-  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
+  readonly #topology: Topology;
   readonly #clock: Clock;
   readonly #core: CollectingCore;
   readonly #positions: Positions;
@@ -86,6 +91,8 @@ export class Replica {
   readonly #groups: Groups;
   readonly #strong: StrongRequests;
   readonly #watches: Watches;
+  readonly #configuration: Configuration | undefined;
+  #surplus: Surplus;
   #startedMs: number | undefined;
   #isReady = false;
   #probedMs = -Infinity;
@@ -116,7 +123,12 @@ export class Replica {
       onReplaced: (peer) => this.#frames.onReplaced(peer),
       reportFor: (peer) =>
         this.#isReady
-          ? { ...this.#positions.reportFor(peer), ...this.#lineage.reportFor(peer), ...this.#reason() }
+          ? {
+            ...this.#positions.reportFor(peer),
+            ...this.#lineage.reportFor(peer),
+            ...this.#reason(),
+            ...(this.#configuration && { configuration: this.#configuration.report }),
+          }
           : {},
       account: () => this.#core.floors.report(),
       awaited: () => [...this.#core.questions.awaited(), ...this.#frames.awaited()],
@@ -131,11 +143,10 @@ export class Replica {
     const uncounted = (replicas: readonly ReplicaId[]): Uncounted[] =>
       replicas.filter((other) => !isCounted(other) && (other === id || peers.isAlive(other)))
         .map((other) => ({ id: other, reason: reasonOf(other) }));
-    this.#keyspaces = keyspacesOf(config);
-    // Hints, repair and anti-entropy only concern eventual keyspaces.
-    const keyspaces = new Map([...this.#keyspaces].filter(([, { config: { mode } }]) => mode === "eventual"));
+    const topology = this.#topology = new Topology(options);
+    const { eventual: keyspaces, spaces, peerIds } = topology;
     const clock = this.#clock = new Clock();
-    const layout = layoutNameOf(config);
+    const layout = (): string => topology.layout;
     const shared = {
       queue,
       store,
@@ -144,7 +155,7 @@ export class Replica {
       config,
       selfId: id,
       epoch,
-      peerIds: peers.ids(),
+      peerIds,
       isRecovering,
     };
     const onGap = (peer: ReplicaId): void => positions.onGap(peer);
@@ -152,11 +163,10 @@ export class Replica {
     const positions: Positions = this.#positions = new Positions({
       ...shared,
       log: feedLog,
-      isShared: [...keyspaces.values()].some((each) => peers.ids().some((peer) => each.isSharedBy(id, peer))),
+      isShared: () => topology.isShared,
       oldestMissing: (peer) => this.#frames.oldestMissing(peer),
     });
     const kept = new KeptFloors({ ...shared, layout, keyspaces });
-    const spaces = collectedSpacesOf(keyspaces.values(), options);
     const isAlive = (peer: ReplicaId): boolean => peers.isAlive(peer);
     const onObserved = (): void => this.#onObserved();
     const floors = new Floors({ ...shared, positions, kept, spaces, layout, isAlive, onObserved });
@@ -193,9 +203,8 @@ export class Replica {
       store,
       selfId: id,
       epoch,
-      memberIds: config.members.map((member) => member.id),
-      formerIds: config.formerMembers,
-      keyspaces: [...keyspaces.values()],
+      ...topology.placing,
+      isBehind: () => this.#configuration?.isBehind === true,
       nextRound,
       isAlive: (other) => peers.isAlive(other) && !this.#collecting.isPeerLeftOut(other),
       settle: (directory, done) => this.#collecting.settle(directory, done),
@@ -208,13 +217,13 @@ export class Replica {
       core,
       kept,
       positions,
-      keyspaces: [...keyspaces.values()],
+      keyspaces,
       lacksKeysOf: (keyspace) => this.#filling.lacksKeysOf(keyspace),
     });
     this.#catchUp = new CatchUp({ core, log: feedLog, keyspaces });
     const versions = new NewVersions({ core, origin: originOf(id, epoch) });
     this.#frames = new Frames({ core, clock, versions, log: feedLog, positions, addSeen: coverage.addSeen });
-    this.#writes = new Writes({ core, clock, versions, frames: this.#frames });
+    this.#writes = new Writes({ core, clock, versions, frames: this.#frames, keyspaces });
     this.#reads = new Reads({ core, clock, coverage, keyspaces });
     this.#scans = new Scans({ core, clock, keyspaces });
     this.#repairs = new Repairs({
@@ -234,7 +243,7 @@ export class Replica {
     this.#groups = new Groups({
       core,
       clock,
-      keyspaces: this.#keyspaces.values(),
+      keyspaces: topology.keyspaces,
       entropy: options.entropy,
       witness: options.witness,
       acceptLoss: options.acceptLoss ?? [],
@@ -248,10 +257,13 @@ export class Replica {
       coordinate: (id, request, from) => this.#requests.coordinate(id, request, from),
     });
     this.#watches = new Watches(core, this.#groups);
+    this.#surplus = new Surplus({ ...core, leaves: options.leaves });
+    this.#configuration = options.start && this.#newConfiguration(options.start);
     this.#requests = new Requests({
       core,
       clock,
-      keyspaces: this.#keyspaces,
+      keyspaces: topology.keyspaces,
+      configuration: this.#configuration,
       groups: this.#groups,
       strong: this.#strong,
       writes: this.#writes,
@@ -264,6 +276,81 @@ export class Replica {
       isReady: () => this.#isReady,
       status: () => this.status(),
     });
+  }
+
+  #newConfiguration(start: ConfigurationStart): Configuration {
+    return new Configuration({
+      core: this.#core,
+      start,
+      entropy: this.#options.entropy,
+      log: this.#options.log,
+      keyspaces: this.#topology.keyspaces,
+      life: () => this.#lineage.life,
+      standing: () => this.#filling.standing,
+      beginAgain: () => this.#beginAgain(),
+      take: (config) => this.#take(config),
+      isComplete: () => this.#filling.isComplete,
+      hasWritesBefore: (round) => this.#frames.hasFrameBefore(round),
+      compareWith: (peers) => this.#repairs.compareWith(peers),
+      hasHintsFor: (peer) => this.#feedLog.backlogOf(peer).size > 0,
+      groups: () => this.#groups.status().groups ?? [],
+      unpurged: () => this.#surplus.unpurged(),
+    });
+  }
+
+  /** Makes all parts use another configuration. Requests in flight go on. */
+  #take(next: ClusterConfig): void {
+    const { config, leaves } = this.#options;
+    const topology = this.#topology;
+    const { layout } = topology;
+    changeLive(config, next);
+    leaves.configure(config);
+    topology.update();
+    const left = this.#core.peers.configure();
+    this.#feedLog.setReaders(topology.peerIds);
+    this.#positions.configure();
+    this.#core.kept.configure();
+    this.#core.floors.configure({ isMoved: layout !== topology.layout });
+    this.#collecting.recover();
+    this.#lineage.configure();
+    this.#filling.configure(topology.placing);
+    this.#expired.configure(topology.eventual.values());
+    this.#reads.configure();
+    this.#groups.configure();
+    this.#surplus = new Surplus({ ...this.#core, leaves });
+    this.#repairs.configure();
+    this.#watches.configure(topology.keyspaces);
+    for (const id of left) this.#onDied(id);
+  }
+
+  /** Makes a directory without data begin like a new one. False if it has data, or has founded a Raft group. */
+  #beginAgain(): boolean {
+    const { store, kept } = this.#core;
+    const hasKeys = !entriesOf(store, DATA_RANGE)[Symbol.iterator]().next().done;
+    const hasGroups = [...this.#groups.all()].some((group) => !group.isUnfounded);
+    if (hasKeys || hasGroups || this.#writes.load.count > 0 || this.#frames.hasFrameBefore(Infinity)) {
+      return false;
+    }
+    this.#queue.apply([this.#filling.forget(), kept.forget()], () => {});
+    return true;
+  }
+
+  /** Throws if the state is inconsistent. The simulator calls this after each step. */
+  invariants(): void {
+    if (!this.#isReady) return;
+    this.#frames.invariants();
+    this.#positions.invariants();
+    this.#core.kept.invariants();
+    this.#filling.invariants();
+    for (const group of this.#groups.all()) group.invariants();
+    this.#configuration?.invariants();
+  }
+
+  /** Whether a replica without peers is still about to change its configuration, or to found its Raft groups. */
+  get isSettling(): boolean {
+    const isListening = this.#topology.peerIds.length === 0 && !this.#groups.isEmpty &&
+      !this.#lineage.hasListened;
+    return isListening || this.#configuration?.isChangingAlone === true;
   }
 
   /** Whether the state on disk has been read. */
@@ -298,6 +385,10 @@ export class Replica {
         this.#queue.onStored(event.ticket, event.result);
         // The next commit includes the writes that arrived during the previous commit.
         this.#frames.close();
+        break;
+      case "kept":
+        this.#queue.onKept(event.isKept);
+        this.#configuration!.onKept();
         break;
       case "compacted":
         this.#queue.onCompacted(event.ticket, event.result);
@@ -348,6 +439,9 @@ export class Replica {
     this.#filling.tick();
     if (this.#isReady) this.#catchUp.tick();
     if (this.#isReady) this.#repairs.tick();
+    // The next configuration may need these keys again.
+    if (!this.#core.isRecovering() && !this.#configuration?.isBehind) this.#surplus.tick();
+    this.#configuration?.tick();
     if (this.#isReady) this.#expired.tick();
     if (this.#isReady) this.#collecting.tick();
     if (this.#options.memory) this.#queue.memory.tick(nowMs, this.#options.memory, this.#core);
@@ -360,7 +454,11 @@ export class Replica {
 
   /** Reads the state on disk and marks the replica as ready. */
   #recover(): void {
-    const ceiling = this.#core.store.get(CEILING_KEY);
+    const { store, config } = this.#core;
+    // The kinds of new keyspaces come first in the log. If the disk is full, a later start records them.
+    const kinds = keysWrite(store.get(KEYS_KEY), config);
+    if (kinds !== undefined) this.#queue.apply([kinds], () => {});
+    const ceiling = store.get(CEILING_KEY);
     this.#clock.recover(ceiling && decodeStamp(ceiling));
     this.#lineage.recover();
     this.#core.kept.recover();
@@ -373,6 +471,7 @@ export class Replica {
     this.#positions.recover();
     this.#groups.recover();
     this.#isReady = true;
+    this.#configuration?.recover();
     if (this.#options.isRestored) this.#lineage.onRestored();
   }
 
@@ -409,13 +508,30 @@ export class Replica {
     for (let i = 0; i < messages.length; i++) {
       const message = messages[i]!;
       countMessage(this.#counters, message);
-      const isHeartbeat = message.type === "heartbeat" || message.type === "heartbeat_ack";
-      if (!isHeartbeat && !this.#lineage.accepts(from, message.type)) continue;
+      if (!this.#accepts(from, message)) continue;
       if (message.type === "write") this.#copies.onWrite(from, message);
       else if (message.type === "read") this.#copies.onRead(from, message, allowance);
       else this.#onMessage(from, message);
     }
     this.#onObserved();
+  }
+
+  /** Passes on what concerns the configuration. Returns whether the other parts may handle the message. */
+  #accepts(from: ReplicaId, message: Message): boolean {
+    const configuration = this.#isReady ? this.#configuration : undefined;
+    const isPeer = this.#core.peers.has(from);
+    switch (message.type) {
+      case "heartbeat":
+      case "heartbeat_ack":
+        return configuration?.onHeartbeat(from, message) ?? isPeer;
+      case "vote":
+      case "voted":
+        // An old copy must not vote before it has heard what this peer knows of it.
+        if (!isPeer || this.#lineage.accepts(from, "group")) configuration?.onMessage(from, message);
+        return false;
+      default:
+        return isPeer && configuration?.accepts(from) !== false && this.#lineage.accepts(from, message.type);
+    }
   }
 
   /**
@@ -436,6 +552,9 @@ export class Replica {
         this.#forwards.onHeard(from);
         if (this.#core.peers.isRecovered) this.#collecting.onHeartbeat(from, message);
         return this.#filling.onHeartbeat(from, message);
+      case "vote":
+      case "voted":
+        return;
       case "forward":
         return this.#forwards.onForward(from, message);
       case "group":

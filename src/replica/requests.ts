@@ -29,6 +29,7 @@ import {
   type WireKey,
 } from "../protocol/request.ts";
 import { Compactions } from "./compactions.ts";
+import type { Configuration } from "./configuration/configuration.ts";
 import type { Clock } from "./core/clock.ts";
 import type { Core } from "./core/core.ts";
 import type { RequestId } from "./core/event.ts";
@@ -88,6 +89,7 @@ export interface RequestsOptions {
   readonly copies: Copies;
   readonly repairs: Repairs;
   readonly watches: Watches;
+  readonly configuration: Configuration | undefined;
   /** Whether the state on disk has been read. */
   readonly isReady: () => boolean;
   readonly status: () => Status;
@@ -113,7 +115,7 @@ export class Requests {
    */
   get refusal(): Failure | undefined {
     if (this.#rejection !== undefined) return failures.rejected(this.#rejection);
-    return this.#parts.isReady() ? undefined : failures.starting(this.#core.selfId);
+    return this.#parts.isReady() ? this.#parts.configuration?.refusal : failures.starting(this.#core.selfId);
   }
 
   /**
@@ -140,7 +142,14 @@ export class Requests {
       return this.#core.peers.askReach(answer);
     }
     if (request.op === "fault") return this.#core.queue.refuse(id, failures.faultsOff(this.#core.selfId));
-    if (isAboutConfig(request)) return this.#core.queue.refuse(id, failures.noAgreement(this.#core.selfId));
+    if (isAboutConfig(request)) {
+      const { configuration, isReady } = this.#parts;
+      if (configuration !== undefined && isReady()) return configuration.onRequest(id, request);
+      return this.#core.queue.refuse(
+        id,
+        (configuration ? failures.starting : failures.noAgreement)(this.#core.selfId),
+      );
+    }
     if (request.op === "repair") return this.#repair(id, request);
     if (request.op === "compact") return this.#compact(id);
     if (request.op === "watch") return this.#watch(id, request);
@@ -228,7 +237,17 @@ export class Requests {
     this.#core.counters.add("coordinated", 1);
     if (request.op === "get") return this.#parts.reads.start({ id, keyspace, key, level, trace, causal });
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
-    this.#parts.writes.start({ id, keyspace, key, value, ttlMs, level, trace, causal });
+    this.#parts.writes.start({
+      id,
+      keyspace,
+      key,
+      value,
+      ttlMs,
+      level,
+      trace,
+      causal,
+      isForwarded: !mayForward,
+    });
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Now, Store, StoreResult } from "../ports.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Envelope } from "./core/envelope.ts";
-import type { Effect, Event, RequestId } from "./core/event.ts";
+import type { Effect, Event, HostNews, RequestId } from "./core/event.ts";
 
 /** The services that the host provides to a runner. */
 export interface RunnerPorts {
@@ -25,6 +25,9 @@ export interface RunnerPorts {
   flush(): void;
   /** Requests one call of `Runner.flush` at the end of this turn, when all waiting events have been fed. */
   wake(): void;
+  /** Replaces the file of the configuration durably. `done` gets false if the disk is full. */
+  keep?(bytes: Uint8Array, done: (isKept: boolean) => void): void;
+  onNews?(news: HostNews): void;
 }
 
 /** The part of a replica that the runner uses. */
@@ -128,6 +131,10 @@ export class Runner {
         return this.#store.apply(effect.writes, (result: StoreResult) => {
           this.feed({ kind: "stored", ticket: effect.ticket, result });
         });
+      case "keep":
+        return this.#ports.keep?.(effect.bytes, (isKept) => this.feed({ kind: "kept", isKept }));
+      case "host":
+        return this.#ports.onNews?.(effect.news);
       case "compact":
         return this.#store.compact((result) =>
           this.feed({ kind: "compacted", ticket: effect.ticket, result })

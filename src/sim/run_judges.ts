@@ -95,7 +95,7 @@ export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[]
   if (ttlsIn(run, keyspace).size > 0) return ["expiry", "read_values"];
   if (mode === "strong") return ["linearizability", "convergence", "read_values"];
   // The availability checker knows only the final placement.
-  const isMoved = scenario.faults.some(({ kind }) => kind === "move");
+  const isMoved = scenario.cluster.spares > 0 || scenario.faults.some(({ kind }) => kind === "move");
   const isMended = antiEntropy === true || scenario.phases.readsMs > 0 && readRepair !== "off";
   const { sessions } = scenario.clients;
   return [

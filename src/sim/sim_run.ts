@@ -5,6 +5,7 @@
  */
 import { countMarks, type MarkCounts } from "../base/mark.ts";
 import type { History, Operation, Snapshot } from "../checker/history/history.ts";
+import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { collectsTombstones } from "../config/keyspace.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
@@ -12,6 +13,7 @@ import type { Message } from "../replica/core/envelope.ts";
 import { mustForward } from "../replica/eventual/forwards.ts";
 import type { Command } from "../replica/messages/command.ts";
 import { Workload } from "./clients/workload.ts";
+import { ConfigurationWatch } from "./configuration_watch.ts";
 import { Disturbances } from "./faults/disturbances.ts";
 import { Moves } from "./faults/moves.ts";
 import { Nemesis } from "./faults/nemesis.ts";
@@ -58,7 +60,10 @@ export class SimRun {
   readonly #marks: MarkCounts | undefined;
   readonly #moves: Moves;
   readonly #meter: RunMeter | undefined;
-  #config: ClusterConfig;
+  readonly #configurations: ConfigurationWatch;
+  #changedMs = -Infinity;
+  /** The keyspaces whose data an operator has deleted. */
+  readonly #purged = new Set<string>();
   /** The highest replication factor so far, by keyspace. */
   readonly #copies = new Map<string, number>();
   /** The request timeouts of all configurations so far. */
@@ -80,7 +85,10 @@ export class SimRun {
         id,
         world,
         network,
-        config,
+        file: config,
+        isMember: () => !isWithout(this.#configurations.newest.value, id) && !this.#moves.isGone(id),
+        onChosen: (chosen) => this.#configurations.onChosen(id, chosen) && this.#onChosen(),
+        onUsed: (used) => this.#configurations.onUsed(id, used),
         disk: scenario.disk,
         clock: new SimClock(
           scenario.clocks.find(({ replica }) => replica === id) ?? { skewMs: 0, driftPpm: 0 },
@@ -98,15 +106,13 @@ export class SimRun {
     this.world = world;
     this.replicas = replicas;
     this.network = network;
-    this.#config = config;
+    this.#configurations = new ConfigurationWatch(
+      config,
+      (sentence) => world.violate("configuration", sentence),
+    );
     this.#requestTimeoutsMs = [];
     this.#onConfig(config);
-    this.#moves = new Moves({
-      world,
-      replicas,
-      content: contentOf(scenario.cluster, []),
-      onConfig: (next) => this.#onConfig(next),
-    });
+    this.#moves = new Moves(world, replicas, this.#configurations);
     this.disturbances = new Disturbances({ world, network, replicas });
     this.disturbances.start();
     this.nemesis = new Nemesis({
@@ -114,11 +120,21 @@ export class SimRun {
       network,
       replicas,
       disturbances: this.disturbances,
-      configAfter: (change) => {
-        this.#onConfig(configAfter(scenario, change));
-        return this.#config;
+      fileAfter: (change) => {
+        const file = configAfter(scenario, change);
+        this.#requestTimeoutsMs.push(file.settings.requestTimeoutMs);
+        return file;
       },
-      move: (change) => this.#moves.change(contentOf(scenario.cluster, scenario.changes.slice(0, change))),
+      move: (change, gone) => {
+        const purge = scenario.changes[change - 1]?.["purge"] as string[] | undefined;
+        this.#moves.change({
+          content: contentOf(scenario.cluster, scenario.changes.slice(0, change)),
+          gone,
+          purge,
+        });
+      },
+      isMoving: () => this.#moves.problem !== undefined,
+      hasGone: () => this.#moves.hasGone,
       isJoining: (id) => this.#moves.isJoining(id),
       mayStrike: () => this.workload.okPerMille >= scenario.phases.okPerMilleMin,
       onForked: () => this.#watches.clear(),
@@ -132,8 +148,23 @@ export class SimRun {
     });
   }
 
+  get #config(): ClusterConfig {
+    return this.#configurations.config;
+  }
+
+  #onChosen(): void {
+    const { number, value: { step = "stable", joint } } = this.#configurations.newest;
+    this.world.trace(`configuration ${number}: ${joint ? "joint" : step}`);
+    this.#changedMs = this.world.queue.nowMs;
+    for (const name of this.#config.purging ?? []) {
+      this.#purged.add(name);
+      this.#watches.delete(name);
+    }
+    this.#onConfig(this.#config);
+    this.#moves.onChosen();
+  }
+
   #onConfig(config: ClusterConfig): void {
-    this.#config = config;
     this.#requestTimeoutsMs.push(config.settings.requestTimeoutMs);
     for (const { name, replication } of config.keyspaces.values()) {
       this.#copies.set(name, Math.max(replication, this.#copies.get(name) ?? 0));
@@ -181,6 +212,7 @@ export class SimRun {
   histories(): Map<string, History> {
     const histories = new Map<string, History>();
     for (const [keyspace, operations] of this.workload.operations) {
+      if (!this.#config.keyspaces.has(keyspace) || this.#purged.has(keyspace)) continue;
       const placed = this.placedIn(keyspace);
       const holders = holdersIn(placed, new Set(operations.map(({ key }) => key)));
       const atMs = this.world.queue.nowMs;
@@ -310,13 +342,13 @@ export class SimRun {
     workload.stop();
     let calmEndMs = faultsMs + calmMs;
     await world.runUntil(calmEndMs);
-    // A late configuration change or an operator restarts the replicas, and so extends the fault-free phase.
+    // A late configuration change or restart extends the fault-free phase.
     const settledMs = (): number =>
       Math.min(
-        Math.max(this.#moves.changedMs, nemesis.operatedMs) + SETTLE_MS,
+        Math.max(this.#changedMs, nemesis.operatedMs) + SETTLE_MS,
         faultsMs + 4 * calmMs + SETTLE_MS,
       );
-    while (this.#moves.problem === undefined && calmEndMs < settledMs()) {
+    while (calmEndMs < settledMs()) {
       calmEndMs = settledMs();
       await world.runUntil(calmEndMs);
     }
@@ -373,13 +405,20 @@ export class SimRun {
         "move",
         `keys are still moving ${calmMs} ms after the end of all faults: ${problem}`,
       );
-    } else if (this.scenario.faults.some(({ kind }) => kind === "move")) this.#expectNoSurplus();
+    } else if (this.#config.moved !== undefined) this.#expectNoSurplus();
   }
 
   /** Checks that each member has deleted the keys that moved to other replicas. */
   #expectNoSurplus(): void {
     for (const replica of this.replicas.filter(({ isMember }) => isMember)) {
+      for (const name of this.#purged) {
+        const isAgain = this.#config.keyspaces.has(name) || Object.hasOwn(this.#config.dropped ?? {}, name);
+        if (!isAgain && replica.hasDataOf(name)) {
+          this.world.violate("surplus", `${replica.id} still has keys of ${name}`);
+        }
+      }
       for (const placed of keyspacesOf(this.#config).values()) {
+        if (!this.#config.moved!.includes(placed.name)) continue;
         const surplus = [...replica.held(placed.name).keys()].find((key) => {
           const parsed = placed.parseKey(key);
           return parsed.ok && !placed.isStoredBy(replica.id, parsed.value);

@@ -213,16 +213,6 @@ export class Engine implements Store {
     }
   }
 
-  /**
-   * Completes the queued writes and releases all snapshots, so that a new `Replica` instance can take over
-   * the store. Requires: the previous instance adds no more writes.
-   */
-  async settle(): Promise<void> {
-    this.flush();
-    await this.#running;
-    this.#entries.endSnapshots();
-  }
-
   /** Completes the queued writes, seals the log if possible, and closes the files. Ignores later writes. */
   async close(): Promise<void> {
     if (this.#state === "open") {

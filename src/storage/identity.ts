@@ -18,6 +18,9 @@ import { logNumbers } from "./log/wal.ts";
 export const LOCK_FILE = "LOCK";
 /** The two copies of the identity. Why: a store that loses its only copy cannot be used (HAZARD H17). */
 export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
+/** Format 2 has the same content as format 1. It only keeps earlier releases out; see `closeWayBack`. */
+export const IDENTITY_FORMAT = 2;
+
 const EPOCH = /^[0-9a-f]{8}$/;
 
 /** The directory is locked, belongs to another replica, or conflicts with the configuration. */
@@ -68,7 +71,9 @@ export async function openIdentity(
   const isNew = !names.includes(MANIFEST);
   const copies = new Map<string, Result<Owner, Damage>>();
   for (const file of IDENTITY_FILES) {
-    if (names.includes(file)) copies.set(file, parseOwner(file, await readSealed(disk, file, "identity")));
+    if (names.includes(file)) {
+      copies.set(file, parseOwner(file, await readSealed(disk, file, "identity", IDENTITY_FORMAT)));
+    }
   }
   const found = ownerOf(copies, names, { cluster, id });
   if (found !== undefined && isNew) {
@@ -98,6 +103,14 @@ export async function openIdentity(
   return { epoch: found.epoch, isNew };
 }
 
+/** Makes releases that know only data format 4 refuse the directory. Throws `DiskFullError`. */
+export async function closeWayBack(disk: Disk): Promise<void> {
+  for (const file of IDENTITY_FILES) {
+    const owner = await readSealed(disk, file, "identity");
+    if (owner.ok) await writeSealed(disk, file, "identity", owner.value, IDENTITY_FORMAT);
+  }
+}
+
 /**
  * Returns the owner that the identity files name, or undefined if the directory is unused. `names` lists the
  * files in the directory.
@@ -111,7 +124,9 @@ export function checkOwner(
   who: Pick<Owner, "cluster" | "id">,
 ): Owner | undefined {
   const copies = new Map<string, Result<Owner, Damage>>();
-  for (const [file, bytes] of files) copies.set(file, parseOwner(file, unseal(file, "identity", bytes)));
+  for (const [file, bytes] of files) {
+    copies.set(file, parseOwner(file, unseal(file, "identity", bytes, IDENTITY_FORMAT)));
+  }
   return ownerOf(copies, names, who);
 }
 

@@ -90,12 +90,17 @@ export async function writeSealed(
   content: Readonly<Record<string, unknown>>,
   format?: number,
 ): Promise<void> {
+  await replaceFile(disk, file, encodeText(seal(kind, content, format)));
+}
+
+/** Replaces a small file atomically and durably. Throws `DiskFullError`. */
+export async function replaceFile(disk: Disk, file: string, bytes: Uint8Array): Promise<void> {
   const temporary = `${file}.tmp`;
   // Removes the temporary file first. Why: a crash may have left a longer file with that name.
   if (await removeIfThere(disk, temporary)) mark("sealed file: unfinished one removed");
   const handle = await disk.open(temporary);
   try {
-    writeAll(handle, encodeText(seal(kind, content, format)), 0);
+    writeAll(handle, bytes, 0);
     await handle.sync();
   } finally {
     handle.close();

@@ -18,14 +18,16 @@ import {
   REPLICA_PROTOCOL_VERSION_MIN,
 } from "../protocol/limits.ts";
 import { present, show } from "./codec/fields.ts";
-import type {
-  ClientHello,
-  Digest,
-  KnownVersions,
-  PeerHello,
-  ProcessClaim,
-  ServerHello,
-  Welcome,
+import {
+  type ClientHello,
+  type Digest,
+  isReconcilable,
+  type KnownVersions,
+  type PeerHello,
+  type ProcessClaim,
+  type ServerHello,
+  type Standing,
+  type Welcome,
 } from "./hello.ts";
 
 /** A hash function keyed with the cluster's secret. Returns the hash of a string in hex. */
@@ -37,6 +39,7 @@ export interface Self {
   readonly cluster: string;
   readonly epoch: string;
   readonly digest: Digest;
+  readonly standing?: Standing | undefined;
   /** Whether the configuration comes from the environment instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly memberIds: ReadonlySet<ReplicaId>;
@@ -143,7 +146,7 @@ export function equalsInConstantTime(a: string, b: string): boolean {
 
 /** The hello that a replica sends to `server`. */
 export function peerHello(self: Self, server: ServerHello, nonce: string): PeerHello {
-  const { id, cluster, epoch, digest, hmac } = self;
+  const { id, cluster, epoch, digest, standing, hmac } = self;
   const encounter = peerEncounter(server, id, nonce);
   const proof = hmac?.(proofText("dialler", encounter));
   return present({
@@ -153,6 +156,7 @@ export function peerHello(self: Self, server: ServerHello, nonce: string): PeerH
     epoch,
     nonce,
     digest,
+    standing,
     ...OWN_VERSIONS,
     ...self.claim?.(),
     proof,
@@ -176,7 +180,8 @@ export function welcomeFor(
 ): Result<Welcome, Failure> {
   const isPeer = hello.role === "peer";
   if (isPeer && hello.cluster !== self.cluster) return fail(otherCluster(self, hello.cluster));
-  if (isPeer && (hello.id === self.id || !self.memberIds.has(hello.id))) {
+  const isKnown = isPeer && (self.memberIds.has(hello.id) || isReconcilable(self.standing, hello.standing));
+  if (isPeer && (hello.id === self.id || !isKnown)) {
     const problem = hello.id === self.id ? "is this replica's own" : "is not in this replica's configuration";
     return fail({
       code: "wrong_cluster",
@@ -189,11 +194,11 @@ export function welcomeFor(
   const unproven = proofProblem(self.hmac, hello.proof, "dialler", encounter);
   if (unproven !== undefined) return fail(unproven);
   if (isPeer) {
-    const problem = versionProblem(self.id, hello) ?? digestProblem(self, hello.digest, hello.id);
+    const problem = versionProblem(self.id, hello) ?? configurationProblem(self, hello, hello.id);
     if (problem !== undefined) return fail(problem);
   }
   const proof = self.hmac?.(proofText("listener", encounter));
-  return ok(present({ proof, digest: isPeer ? self.digest : undefined }));
+  return ok(present({ proof, ...(isPeer && { digest: self.digest, standing: self.standing }) }));
 }
 
 /** Checks the server that answers at the address of `expectedId`. Returns the problem, if any. */
@@ -213,7 +218,7 @@ export function serverProblem(self: Self, server: ServerHello, expectedId: Repli
  * Returns a failure if the other replica has no protocol version in common with this replica. Otherwise both
  * replicas use the newest common version.
  */
-function versionProblem(
+export function versionProblem(
   selfId: ReplicaId,
   { id, replicas = 1, replicas_min = replicas }: KnownVersions & { readonly id: ReplicaId },
 ): Failure | undefined {
@@ -236,7 +241,20 @@ export function peerWelcomeProblem(
 ): Failure | undefined {
   const encounter = peerEncounter(server, self.id, nonce);
   return proofProblem(self.hmac, welcome.proof, "listener", encounter) ??
-    digestProblem(self, welcome.digest ?? {}, server.id);
+    configurationProblem(self, welcome, server.id);
+}
+
+function configurationProblem(
+  self: Self,
+  { digest = {}, standing }: Welcome,
+  id: ReplicaId,
+): Failure | undefined {
+  if (self.standing?.upgraded && standing === undefined) {
+    const message =
+      `the cluster has been upgraded, and ${id} runs an earlier release of quartet; start it with the newer one`;
+    return { code: "unsupported_version", message };
+  }
+  return isReconcilable(self.standing, standing) ? undefined : digestProblem(self, digest, id);
 }
 
 /** Checks the welcome that a client received. */

@@ -28,6 +28,12 @@ import {
 /** The settings that all members must share: `members`, and one entry for each keyspace. */
 export type Digest = Readonly<Record<string, string>>;
 
+/** The number of a replica's configuration, and whether that has a format. Earlier releases do not send this. */
+export interface Standing {
+  readonly number: number;
+  readonly upgraded: boolean;
+}
+
 /**
  * Identifies the process, because two processes may run with the same replica id. Earlier versions do not
  * send these fields.
@@ -76,6 +82,7 @@ export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly epoch: string;
   readonly nonce: string;
   readonly digest: Digest;
+  readonly standing?: Standing;
   /** The proof that the replica knows the secret; present if the cluster has a secret. */
   readonly proof?: string;
 }
@@ -92,6 +99,7 @@ export interface Welcome {
   readonly proof?: string;
   /** The settings that all members must share; present for peers. */
   readonly digest?: Digest;
+  readonly standing?: Standing;
 }
 
 const NONCE = /^[0-9a-f]{32}$/;
@@ -119,6 +127,20 @@ export function digestOf(config: ClusterConfig): Digest {
     entries.push([`keyspace.${name}`, (siblings ? `${placed} siblings=true` : strong) + moving]);
   }
   return Object.fromEntries(entries);
+}
+
+/** Where a replica stands among the agreed configurations; undefined if it has only a file. */
+export function standingOf({ agreement }: ClusterConfig): Standing | undefined {
+  return agreement && { number: agreement.number, upgraded: agreement.identity !== undefined };
+}
+
+/**
+ * Whether two replicas settle their differences by themselves (`replica/configuration/`), so that the handshake need
+ * not compare their digests. Only replicas that have agreed on nothing but their files can be set up wrongly.
+ */
+export function isReconcilable(one: Standing | undefined, other: Standing | undefined): boolean {
+  return one !== undefined && other !== undefined &&
+    (one.upgraded || other.upgraded || one.number !== other.number);
 }
 
 function hashOf(placed: Placed): string {
@@ -183,7 +205,18 @@ export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHell
   if (!versions.ok) return versions;
   const claim = parseClaim(fields.value);
   if (!claim.ok) return claim;
-  return ok({ role, cluster, id, epoch, nonce, digest, ...versions.value, ...claim.value, ...proven });
+  return ok({
+    role,
+    cluster,
+    id,
+    epoch,
+    nonce,
+    digest,
+    ...standingIn(fields.value),
+    ...versions.value,
+    ...claim.value,
+    ...proven,
+  });
 }
 
 function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions, Failure> {
@@ -191,6 +224,11 @@ function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions
   if (!isOptional(replicas, isCount)) return refuseField("replicas", replicas, allowed);
   if (!isOptional(replicas_min, isCount)) return refuseField("replicas_min", replicas_min, allowed);
   return ok(present({ replicas, replicas_min }));
+}
+
+function standingIn({ standing }: Fields): { readonly standing?: Standing } {
+  if (!isFields(standing) || !isCount(standing.number)) return {};
+  return { standing: { number: standing.number, upgraded: standing.upgraded === true } };
 }
 
 function parseClaim({ run_id, address, uptime_ms }: Fields): Result<ProcessClaim, Failure> {
@@ -206,7 +244,7 @@ export function parseWelcome(input: unknown): Welcome | undefined {
   const { proof, digest } = input.welcome;
   if (!isOptional(proof, isProof)) return undefined;
   if (!isOptional(digest, isDigest)) return undefined;
-  return present({ proof, digest });
+  return present({ proof, digest, ...standingIn(input.welcome) });
 }
 
 /** Returns the fields of a hello. Fails if the input is not a hello, or has a different protocol version. */

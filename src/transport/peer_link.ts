@@ -105,6 +105,10 @@ export class PeerLink {
     this.#endFirstDial = resolve;
   }
 
+  get address(): string {
+    return placeText(this.#member);
+  }
+
   /** Dials until `stop`. Rejects only for bugs. */
   async run(): Promise<void> {
     let backoffMs = REDIAL_MIN_MS;

@@ -8,11 +8,11 @@ import { createHmac, randomBytes } from "node:crypto";
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
+import { placeText } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
-import { isAboutConfig, isWrite } from "../protocol/request.ts";
 import { type Envelope, isAnswer } from "../replica/core/envelope.ts";
 import type { RequestId } from "../replica/core/event.ts";
 import type { ForwardedMessage } from "../replica/messages/copies.ts";
@@ -24,9 +24,7 @@ import { AnswerTurns, type Expected } from "./connection/answer_turns.ts";
 import { Claims } from "./connection/claims.ts";
 import { ConnectionRoom } from "./connection/connection_room.ts";
 import { Dials } from "./connection/dials.ts";
-import { HeldRequests } from "./connection/held_requests.ts";
 import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
-import { HELD_TOO_MANY } from "./connection/refusals.ts";
 import { weightOf } from "./connection/request_queue.ts";
 import type { Hmac } from "./handshake.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";
@@ -40,9 +38,6 @@ interface PendingRequest {
   readonly expected: Expected;
   readonly isWatch: boolean;
   readonly weight: number;
-  readonly isWrite: boolean;
-  /** Whether the request was passed to the replica, which must answer it. */
-  isStarted: boolean;
 }
 
 const SWEEP_INTERVAL_MS = 200;
@@ -69,15 +64,13 @@ export class TcpTransport {
    * callbacks.
    */
   readonly turns: AnswerTurns;
-  #options: TransportOptions;
+  readonly #options: TransportOptions;
   readonly #listener: Deno.TcpListener;
   readonly #links = new Map<ReplicaId, PeerLink>();
   /** The latest connection from each peer. */
   readonly #inboundPeers = new Map<ReplicaId, InboundConnection>();
-  #claims: Claims;
+  readonly #claims: Claims;
   readonly #context: InboundContext & LinkContext;
-  /** Requests that wait while this process replaces its replica. */
-  readonly held = new HeldRequests();
   /** Invariant: connections are in the order of arrival. */
   readonly #connections = new Set<InboundConnection>();
   /** Connections that were accepted beyond the connection limit, in the order of arrival. */
@@ -112,61 +105,33 @@ export class TcpTransport {
     });
     this.#beyondMax = Math.min(CONNECTIONS_BEYOND_MAX, this.#room.max);
     this.#sweepTimer = setInterval(() => this.#sweep(performance.now()), SWEEP_INTERVAL_MS);
-    this.#claims = this.#newClaims();
+    this.#claims = new Claims(
+      { options, hmacOf, runId: drawNonce(), nowMs: () => performance.now() },
+      { links: this.#links, inbound: this.#inboundPeers, heardMs: this.#heardMs },
+    );
     this.#context = this.#makeContext();
-    this.#dialPeers();
+    this.configure();
     this.#track(this.#accept(this.#context));
   }
 
-  #newClaims(runId = drawNonce()): Claims {
-    return new Claims(
-      { options: this.#options, hmacOf, runId, nowMs: () => performance.now() },
-      { links: this.#links, inbound: this.#inboundPeers, heardMs: this.#heardMs },
-    );
-  }
-
-  #dialPeers(): void {
+  /** Dials the members that have no link yet, and drops the links to former members and addresses. */
+  configure(): void {
     const { config: { members }, selfId, peerRefusal } = this.#options;
+    this.#claims.configure();
+    for (const [id, link] of this.#links) {
+      if (members.some((member) => member.id === id && placeText(member) === link.address)) continue;
+      link.stop();
+      this.#links.delete(id);
+      this.#options.onLink(id, "down");
+      this.#options.warnings?.clear(`unreachable:${id}`);
+    }
+    if (peerRefusal !== undefined || this.#isStopping || this.#claims.isRejected) return;
     for (const member of members) {
-      if (member.id === selfId || peerRefusal !== undefined) continue;
+      if (member.id === selfId || this.#links.has(member.id)) continue;
       const link = new PeerLink(member, this.#context);
       this.#links.set(member.id, link);
       this.#track(link.run());
     }
-  }
-
-  /**
-   * Called before the replica is replaced. Waits at most `drainMs` for requests in flight, then disconnects
-   * from the peers. Clients stay connected, and most of their new requests wait for the new replica.
-   */
-  async leave({ drainMs }: { readonly drainMs: number }): Promise<void> {
-    this.held.onLeft();
-    const endMs = performance.now() + drainMs;
-    const open = (): RequestId[] =>
-      [...this.#requests].flatMap(([id, { isStarted }]) => isStarted ? [id] : []);
-    while (open().length > 0 && performance.now() < endMs) {
-      await new Promise((resolve) => setTimeout(resolve, HEARD_INTERVAL_MS));
-    }
-    const reason = `${this.#options.selfId} was reconfigured in the meantime`;
-    for (const id of open()) {
-      const { isWrite } = this.#requests.get(id)!;
-      const message = `${reason}; ${isWrite ? "the request may have happened" : "try again"}`;
-      this.reply(id, fail({ code: "timeout", message, ...(!isWrite && { definite: true }) }));
-    }
-    this.flush();
-    for (const link of this.#links.values()) link.stop();
-    for (const connection of this.#inboundPeers.values()) connection.close("reconfiguring the replica");
-    this.#links.clear();
-    this.#inboundPeers.clear();
-  }
-
-  /** Starts to serve the new replica after `leave`. Peers may have connected in the meantime. */
-  serve(options: TransportOptions): void {
-    this.#options = options;
-    this.#claims = this.#newClaims(this.#claims.runId);
-    // These peers connected under the configuration and the limits of the previous replica instance.
-    for (const connection of this.#inboundPeers.values()) connection.close("the replica was reconfigured");
-    this.#dialPeers();
   }
 
   /**
@@ -181,11 +146,6 @@ export class TcpTransport {
       throw new RangeError(`replica "${options.selfId}" is not in the configuration; its members are ${ids}`);
     }
     return new TcpTransport(options, Deno.listen({ hostname: self.host, port: self.port }));
-  }
-
-  /** Whether the replica is working on a request other than a watch. */
-  get isBusy(): boolean {
-    return [...this.#requests].some(([, { isStarted, isWatch }]) => isStarted && !isWatch);
   }
 
   /** Number of open incoming connections. */
@@ -291,7 +251,6 @@ export class TcpTransport {
   async stop({ drainMs }: { drainMs: number }): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
-    this.held.release();
     this.#listener.close();
     const { promise: isLate, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, drainMs);
@@ -378,7 +337,7 @@ export class TcpTransport {
     const options = (): TransportOptions => this.#options;
     const claims = (): Claims => this.#claims;
     const isStopping = (): boolean => this.#isStopping;
-    // Uses getters. Why: the options change when the process replaces its replica.
+    // Uses getters, because the configuration changes.
     return {
       get self() {
         return claims().self;
@@ -431,27 +390,9 @@ export class TcpTransport {
       },
       onRequest: (connection, id, request, expected) => {
         const requestId = this.#nextRequestId++;
-        const isWatch = request.op === "watch";
         const weight = weightOf(request);
-        const pending = {
-          connection,
-          id,
-          expected,
-          isWatch,
-          weight,
-          isWrite: isWrite(request),
-          isStarted: false,
-        };
-        this.#requests.set(requestId, pending);
-        const start = (): void => {
-          pending.isStarted = !isAboutConfig(request);
-          this.#options.onRequest(requestId, request);
-        };
-        const refuse = (): void => {
-          this.reply(requestId, fail(HELD_TOO_MANY));
-          this.flush();
-        };
-        if (!this.held.mustWait(request, start, refuse)) start();
+        this.#requests.set(requestId, { connection, id, expected, isWatch: request.op === "watch", weight });
+        this.#options.onRequest(requestId, request);
       },
       onRefused: (failure) => {
         this.counters.refused++;
@@ -466,21 +407,21 @@ export class TcpTransport {
   #onPeer(id: ReplicaId, connection: InboundConnection): void {
     this.#inboundPeers.get(id)?.close("replaced by a newer connection");
     this.#inboundPeers.set(id, connection);
-    this.#beyond.delete(connection);
+    // A replica that is no member here counts like a client.
+    if (this.#links.has(id)) this.#beyond.delete(connection);
     this.#links.get(id)?.nudge();
     this.#onHeard(id);
   }
 
   #onHeard(id: ReplicaId): void {
     const nowMs = performance.now();
-    if (nowMs - (this.#heardMs.get(id) ?? -Infinity) < HEARD_INTERVAL_MS) return;
+    if (!this.#links.has(id) || nowMs - (this.#heardMs.get(id) ?? -Infinity) < HEARD_INTERVAL_MS) return;
     this.#heardMs.set(id, nowMs);
     this.#options.onLink(id, "heard");
   }
 
   #sweep(nowMs: number): void {
     this.turns.sweep();
-    this.held.sweep(nowMs);
     this.#room.onRoom();
     // A paused replica applies no timeouts to its connections.
     if (this.#options.faults?.isPaused) return;

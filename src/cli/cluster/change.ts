@@ -4,7 +4,18 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type Agreed, type ClusterTable, configOf, isSameContent } from "../../config/agreed.ts";
+import {
+  type Agreed,
+  type ClusterTable,
+  configOf,
+  FORMAT,
+  isSameContent,
+  isWithout,
+  membersOf,
+} from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { editsBetween, editsText, withEdits } from "../../config/edits.ts";
+import { problemsText } from "../../config/table.ts";
 import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
@@ -13,8 +24,9 @@ import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Call } from "../text/verb.ts";
-import { copyProgress, plannedCopies } from "../../placement/copies.ts";
+import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
 import { presentCluster } from "./present.ts";
+import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
 import { askStatuses, statusesIn, type StatusView, unexpectedAnswer } from "../view/cluster.ts";
 import { missingForUp } from "../verbs/wait.ts";
@@ -25,6 +37,8 @@ const POLL_INTERVAL_MS = 100;
 /** Time between two progress reports while keys are being copied. */
 const PROGRESS_INTERVAL_MS = 5000;
 const ANSWER_MS = 2000;
+/** A replica that does not answer for this long is down. One that restarts for a change is back sooner. */
+const DOWN_MS = 5000;
 
 /** The flags of most verbs that change the configuration. */
 export const CHANGE_FLAGS: Flags = {
@@ -39,7 +53,15 @@ export interface ChangeOptions {
   readonly isAgreed: boolean;
   /** Replicas that are permanently lost. */
   readonly gone?: readonly string[];
+  /** Keyspaces whose data is deleted. */
+  readonly purge?: readonly string[];
+  /** Whether the change is made without a majority. Removed replicas that are down then count as gone. */
+  readonly isForced?: boolean;
+  /** Whether the change is made for the sake of the format alone. */
+  readonly isUpgrade?: boolean;
 }
+
+type ConfigureRequest = Extract<Request, { readonly op: "configure" }>;
 
 /** Reads `CHANGE_FLAGS`. */
 export function changeOptions(flags: ReadonlyMap<string, string>): ChangeOptions {
@@ -50,38 +72,33 @@ export function changeOptions(flags: ReadonlyMap<string, string>): ChangeOptions
 export async function changeConfiguration(
   call: Call,
   edit: (current: Agreed) => Result<ClusterTable, string>,
-  { isDryRun, isAgreed, gone = [] }: ChangeOptions,
+  options: ChangeOptions,
 ): Promise<number> {
   const { output } = call;
   const refuse = (message: string): number => reportFailure({ code: "malformed_request", message }, output);
-  const [current, views] = await Promise.all([newestConfiguration(call), askAllStatuses(call)]);
-  if (!current.ok) return reportFailure(current.failure, output);
-  const content = edit(current.value);
+  const [newest, views] = await Promise.all([newestConfiguration(call), askAllStatuses(call)]);
+  if (!newest.ok) return reportFailure(newest.failure, output);
+  const current = newest.value;
+  const content = edit(current);
   if (!content.ok) return refuse(content.failure);
-  const [before, after] = [current.value.content, content.value].map((table) => configOf({ content: table }));
-  if (!before!.ok || !after!.ok) return refuse(problemsOf(after!));
-  const { step, former } = current.value;
-  const running = step === "copy" ? configOf({ content: former! }) : before!;
-  if (!running.ok) return refuse(problemsOf(running));
-  const { changes, refusal } = planOf(before!.value, after!.value, gone, running.value);
-  if (changes.length === 0) {
-    if (output.isJson) output.json({ ok: true, number: current.value.number, changes, replicas: [] });
+  const planned = await planChange(call, { current, content: content.value, views }, options);
+  if (!planned.ok) return refuse(planned.failure);
+  const { plan, request, replicas, refusal } = planned.value;
+  if (plan.changes.length === 0) {
+    if (output.isJson) output.json({ ok: true, number: current.number, changes: [], replicas: [] });
     else output.note(`${output.paintErr.green("ok")}  nothing to change`);
     return 0;
   }
-  const change = { before: before!.value, after: after!.value, running: running.value };
-  const copies = plannedCopies(change, statusesIn(views)) ?? [];
-  const plan = { changes, ...(copies.length > 0 && { copies }) };
-  if (!output.isJson) { for (const line of [...changes, ...plannedCopyLines(copies)]) output.line(line); }
+  if (!output.isJson) {
+    for (const line of [...plan.changes, ...plannedCopyLines(plan.copies ?? [])]) output.line(line);
+  }
+  if (plan.notice !== undefined && !output.isJson) output.note(plan.notice);
   if (refusal !== undefined) return refuse(refusal);
-  const problem = segmentProblem(before!.value.settings, after!.value.settings, statusesIn(views));
-  if (problem !== undefined) return refuse(`nothing has changed: ${problem}`);
-  const replicas = after!.value.members.map(({ id }) => id);
-  if (isDryRun) {
-    if (output.isJson) output.json({ ok: true, number: current.value.number, ...plan, replicas });
+  if (options.isDryRun) {
+    if (output.isJson) output.json({ ok: true, number: current.number, ...plan, replicas });
     return 0;
   }
-  if (!isAgreed) {
+  if (!options.isAgreed) {
     if (call.isStdinTaken === true || !Deno.stdin.isTerminal()) {
       return refuse("nothing has changed: there is no terminal to confirm the change; add --yes");
     }
@@ -91,19 +108,89 @@ export async function changeConfiguration(
     }
   }
   const beganMs = performance.now();
-  const down = views.filter(isDown).map(({ replica }) => replica.id).filter((id) => replicas.includes(id));
-  const changed = await carryOut(call, current.value.number, { content: content.value, gone, down });
+  const changed = await carryOut(
+    call,
+    current,
+    request,
+    views.filter(isDown).map(({ replica }) => replica.id),
+  );
   if (!changed.ok) return reportFailure(changed.failure, output);
-  const tookMs = Math.round(performance.now() - beganMs);
-  const number = changed.value;
-  if (output.isJson) output.json({ ok: true, number, ...plan, replicas, took_ms: tookMs });
-  else {
-    const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
-    output.note(
-      `${output.paintErr.green("ok")}  configuration ${number} is in effect after ${tookMs} ms${later}`,
-    );
+  const { number, format, down } = changed.value;
+  if (options.isUpgrade && format === undefined) {
+    const message = "a replica of an earlier release has answered; upgrade all replicas first";
+    return reportFailure({ code: "unavailable", message }, output);
   }
+  const tookMs = Math.round(performance.now() - beganMs);
+  const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
+  if (output.isJson) output.json({ ok: true, number, ...plan, replicas, took_ms: tookMs });
+  else {output.note(
+      `${output.paintErr.green("ok")}  configuration ${number} is in effect after ${tookMs} ms${later}`,
+    );}
   return 0;
+}
+
+/** A change as it is shown and as it is requested. */
+interface PlannedChange {
+  readonly plan: {
+    readonly changes: readonly string[];
+    readonly copies?: readonly PlannedCopy[];
+    readonly notice?: string;
+  };
+  readonly request: ConfigureRequest;
+  /** The members afterwards. */
+  readonly replicas: readonly string[];
+  readonly refusal: string | undefined;
+}
+
+async function planChange(
+  call: Call,
+  { current, content, views }: {
+    readonly current: ConfigStatus;
+    readonly content: ClusterTable;
+    readonly views: readonly StatusView[];
+  },
+  { gone: named = [], purge = [], isForced, isUpgrade }: ChangeOptions,
+): Promise<Result<PlannedChange, string>> {
+  const configs: ClusterConfig[] = [];
+  for (
+    const table of [content, current.content, current.step === "copy" ? current.former! : current.content]
+  ) {
+    const config = configOf({ content: table });
+    if (!config.ok) return fail(problemsText(config.failure));
+    configs.push(config.value);
+  }
+  const [after, before, running] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
+  const replicas = after.members.map(({ id }) => id);
+  const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
+  const gone = isForced ? silent.filter((id) => !replicas.includes(id)) : named;
+  const { changes, refusal } = planOf(before, after, {
+    gone: isUpgrade ? [] : gone,
+    counting: running,
+    dropped: current.dropped,
+    purge,
+  });
+  const isRaising = current.format === undefined;
+  if (isUpgrade && isRaising) changes.push(`the cluster gets format ${FORMAT}`);
+  const copies =
+    plannedCopies({ before, after, running }, statusesIn(views), await strongVolumes(call, before, after)) ??
+      [];
+  const notice = isForced
+    ? "without a majority, changes and writes that only the other replicas know are lost"
+    : isRaising
+    ? "after this change, no replica can go back to the previous release of quartet"
+    : undefined;
+  const problem = segmentProblem(before.settings, after.settings, statusesIn(views));
+  return ok({
+    plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
+    request: {
+      ...{ op: "configure", number: current.number, content },
+      ...(gone.length > 0 && { gone }),
+      ...(purge.length > 0 && { purge }),
+      ...(isForced && { force: true }),
+    },
+    replicas,
+    refusal: refusal ?? (problem && `nothing has changed: ${problem}`),
+  });
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {
@@ -126,7 +213,7 @@ export async function findMove(
 ): Promise<MoveView | undefined> {
   // Skip the replicas whose status request failed. Why: asking them could cost another timeout.
   const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
-  const known = (await askConfigurations(call, silent)).flatMap((answer) => answer.ok ? [answer.value] : []);
+  const known = answered(await askConfigurations(call, silent));
   const newest = newestOf(known);
   const config = newest?.step && configOf(newest);
   if (!config || !config.ok) return undefined;
@@ -142,7 +229,7 @@ export async function findMove(
 /** The newest configuration that any replica reports. */
 export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
   const all = await askConfigurations(call);
-  const known = all.flatMap((answer) => answer.ok ? [answer.value] : []);
+  const known = answered(all);
   if (known.length === 0) {
     const failure = all.find((answer) => !answer.ok);
     return fail(
@@ -159,57 +246,66 @@ function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
   );
 }
 
-/** Asks each replica, except those in `except`, for its newest known configuration. */
+/** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */
 export async function askConfigurations(
   call: Pick<Call, "caller">,
   except: readonly string[] = [],
 ): Promise<Result<ConfigStatus, Failure>[]> {
   const members = await call.caller.members();
   if (!members.ok) return [members];
-  return await Promise.all(
-    members.value.filter(({ id }) => !except.includes(id)).map(async ({ id }) => {
-      const { result } = await call.caller.ask(id, { op: "config" }, ANSWER_MS);
-      if (!result.ok) return result;
-      return result.value.kind === "config"
-        ? ok(result.value.config)
-        : fail(unexpectedAnswer(result.value.kind));
-    }),
-  );
+  const asked = members.value.map(({ id }) => id).filter((id) => !except.includes(id));
+  const answers = await Promise.all(asked.map(async (id) => {
+    const { result } = await call.caller.ask(id, { op: "config" }, ANSWER_MS);
+    if (!result.ok) return result;
+    return result.value.kind === "config"
+      ? ok(result.value.config)
+      : fail(unexpectedAnswer(result.value.kind));
+  }));
+  const newest = newestOf(answered(answers));
+  const config = newest && configOf(newest);
+  const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
+  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked])] : answers;
+}
+
+/** The answers that are no failures. */
+export function answered(answers: readonly Result<ConfigStatus, Failure>[]): ConfigStatus[] {
+  return answers.flatMap((answer) => answer.ok ? [answer.value] : []);
 }
 
 /**
- * Proposes the change, waits until the change is in effect, and returns the new configuration number. `down`
- * lists the replicas that were down before the change. Only a change that moves keys waits for these
- * replicas.
+ * Proposes the change, and waits until it is in effect. Returns the newest configuration, and the members that are
+ * down. Only a change that moves keys waits for those.
  */
 async function carryOut(
   call: Call,
-  before: number,
-  { content, gone, down }: {
-    readonly content: ClusterTable;
-    readonly gone: readonly string[];
-    readonly down: readonly string[];
-  },
-): Promise<Result<number, Failure>> {
+  base: ConfigStatus,
+  request: ConfigureRequest,
+  wereDown: readonly string[],
+): Promise<Result<ConfigStatus & { readonly down: readonly string[] }, Failure>> {
   const { timeoutMs = TIMEOUT_DEFAULT_MS, output } = call;
-  const endMs = performance.now() + timeoutMs;
-  const request = { op: "configure", number: before, content, ...(gone.length > 0 && { gone }) } as const;
-  const proposed = await propose(call, request, endMs);
+  const beganMs = performance.now();
+  const proposed = await propose(call, base, request, beganMs + timeoutMs);
   if (!proposed.ok) return proposed;
-  const number = proposed.value;
+  const edits = editsBetween(base.content, request.content);
+  const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
   let shown = "";
   let progressMs = performance.now() + PROGRESS_INTERVAL_MS;
   for (;;) {
-    const known = (await askConfigurations(call)).flatMap((answer) => answer.ok ? [answer.value] : []);
-    const newest = newestOf(known);
-    const late = known.find(({ running }) => running < (newest?.number ?? number));
-    const waiting = newest?.step !== undefined
-      ? `${newest.step}: ${known.find(({ waits_for }) => waits_for !== undefined)?.waits_for ?? "begins"}`
-      : late !== undefined
-      ? `${late.replica} still runs with configuration ${late.running}`
-      : newest && await missingAfter(call, newest, down);
-    if (newest !== undefined && newest.number >= number && waiting === undefined) return ok(newest.number);
-    if (performance.now() > endMs) {
+    const known = answered(await askConfigurations(call));
+    const newest = newestOf(known.filter(({ number }) => number >= proposed.value));
+    const undone = newest && editsText(editsBetween(newest.content, withEdits(newest.content, edits)));
+    if (undone) {
+      const message =
+        `the change was cancelled or overtaken: configuration ${newest.number} lacks it (${undone})`;
+      return fail({ code: "conflict", message });
+    }
+    for (const { replica } of known) heardMs.set(replica, performance.now());
+    const down = (newest ? membersOf(newest) : []).filter((id) =>
+      (heardMs.get(id) ?? beganMs) < performance.now() - DOWN_MS
+    );
+    const waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
+    if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
+    if (performance.now() > beganMs + timeoutMs) {
       const message = `the change goes on, but is not in effect after ${timeoutMs} ms (${
         waiting ?? "no answer"
       })`;
@@ -224,28 +320,46 @@ async function carryOut(
   }
 }
 
-/**
- * Proposes a change, and retries until `endMs` while the outcome is unknown. Returns the new configuration
- * number.
- */
+/** Why the members do not all run the newest configuration, with no move open; undefined if they do. */
+function waitsIn(newest: ConfigStatus, known: readonly ConfigStatus[]): string | undefined {
+  if (newest.step !== undefined) {
+    return `${newest.step}: ${known.find(({ waits_for }) => waits_for)?.waits_for ?? "begins"}`;
+  }
+  const late = known.find(({ replica, running }) => running < newest.number && !isWithout(newest, replica));
+  return late && `${late.replica} still runs with configuration ${late.running}`;
+}
+
+/** Proposes a change, and repeats it until `endMs` while the outcome is unknown. Returns the number of its configuration. */
 async function propose(
   call: Call,
-  request: Extract<Request, { readonly op: "configure" }>,
+  base: ConfigStatus,
+  first: ConfigureRequest,
   endMs: number,
 ): Promise<Result<number, Failure>> {
-  for (let isRepeated = false;; isRepeated = true) {
-    const { result } = await call.caller.request(request);
+  for (let request = first, mayHaveHappened = false;;) {
+    let { result } = await call.caller.request(request);
+    // The members in the client's file may all have left.
+    if (!result.ok && isDefinite(result.failure) && !call.caller.isGiven(base.replica)) {
+      ({ result } = await call.caller.ask(base.replica, request));
+    }
     if (result.ok) {
       return result.value.kind === "config"
         ? ok(result.value.config.number)
         : fail(unexpectedAnswer(result.value.kind));
     }
-    if (isDefinite(result.failure) && !isRepeated) return result;
-    const newest = await newestConfiguration(call);
-    if (newest.ok && newest.value.number > request.number) {
-      return isSameContent(newest.value.content, request.content) ? ok(newest.value.number) : result;
-    }
-    if (isDefinite(result.failure) || performance.now() > endMs) return result;
+    const isConflict = result.failure.code === "conflict";
+    mayHaveHappened ||= !isDefinite(result.failure);
+    if (!mayHaveHappened && !isConflict) return result;
+    const known = answered(await askConfigurations(call));
+    const newest = newestOf(known);
+    if (newest !== undefined && newest.number > request.number) {
+      if (mayHaveHappened && isSameContent(newest.content, request.content)) return ok(newest.number);
+      // A move goes back and forth within its step, which changes nothing that the person has agreed to.
+      if (!isSameContent(newest.content, base.content) || newest.step !== base.step) return result;
+      request = { ...request, number: newest.number };
+    } else if (isConflict) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    else if (isDefinite(result.failure)) return result;
+    if (performance.now() > endMs) return result;
   }
 }
 
@@ -257,13 +371,7 @@ async function missingAfter(
 ): Promise<string | undefined> {
   const config = configOf({ content });
   if (!config.ok) return undefined;
-  const { members } = config.value;
-  call.caller.learn(members);
-  const needed = members.filter(({ id }) => !down.includes(id));
+  const needed = config.value.members.filter(({ id }) => !down.includes(id));
   const missing = await missingForUp(call, needed, { areAll: true });
   return missing.ok ? missing.value[0] : missing.failure.message;
-}
-
-function problemsOf(config: ReturnType<typeof configOf>): string {
-  return config.ok ? "" : config.failure.map(({ path, message }) => `${path}: ${message}`).join("; ");
 }

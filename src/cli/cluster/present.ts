@@ -70,6 +70,6 @@ export async function presentCluster(
   const present = changed && configOf(changed);
   if (!present?.ok) return ok({ members: known.value, config });
   const { members } = present.value;
-  caller.learn(members);
+  caller.follow(changed!.number, members);
   return ok({ members, config: config && present.value });
 }

@@ -10,7 +10,7 @@ import { readConfigFile } from "../cluster/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
-import { readConfiguration } from "../replica/configuration_file.ts";
+import { readStored } from "../replica/find_cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { writeNote } from "../text/output.ts";
 import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
@@ -149,7 +149,7 @@ async function movePorts({ config: { members }, configFile, dataDirectory }: Clu
 
 /** Whether the agreed configuration differs from the cluster file that was applied last. */
 async function isChangedByClients(directory: string): Promise<boolean> {
-  const stored = await readConfiguration(directory);
+  const stored = await readStored(directory);
   return stored !== undefined &&
     JSON.stringify(stored.vote.chosen.value.content) !== JSON.stringify(stored.file);
 }

@@ -5,14 +5,15 @@
  */
 import { dirname } from "@std/path";
 import { fail } from "../../base/failure.ts";
-import { isSameContent } from "../../config/agreed.ts";
 import type { ClusterConfig, Member } from "../../config/cluster.ts";
+import { editsBetween, editsText } from "../../config/edits.ts";
+import { type ConfigurationStart, runningConfig } from "../../replica/configuration/stored.ts";
+import { CorruptionError } from "../../storage/corruption.ts";
 import { isNoFile, loadConfigFile } from "../cluster/config_file.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../cluster/secret.ts";
-import { UsageError } from "../text/arguments.ts";
-import { AgreedConfiguration } from "./agreed_configuration.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
+import { findStart } from "./find_cluster.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 import { checkListen } from "./listen_check.ts";
 import { checkPeer, type PeerCheck } from "./peer_check.ts";
@@ -42,28 +43,20 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const unknown = failing("id", ...splitWayOut(idProblem(id, file, path), ""), FAIL_EXIT.change);
   if (id === undefined) return [...findings, unknown];
   const dataDirectory = options.dataDirectory(id);
-  // Check the agreed configuration, not the file. Why: if commands have changed the cluster, the replica
-  // starts with the changed configuration.
-  const agreed = await AgreedConfiguration.open({ id, dataDirectory, config: file }, {
-    path,
-    isRebuilt: false,
-    onWait: () => {},
-    log: () => undefined,
-  }).catch((cause) => {
-    if (cause instanceof UsageError) return fail(cause.message);
-    throw cause;
-  });
-  const config = agreed.ok ? agreed.value.start.config : file;
+  const start = await findStart({ id, file, directory: dataDirectory, isRebuilt: false, onWait: () => {} })
+    .catch((cause) => {
+      if (cause instanceof CorruptionError) return fail({ message: cause.message });
+      throw cause;
+    });
+  const config = start.ok ? runningConfig(start.value) : file;
   const self = config.members.find((member) => member.id === id);
   if (self === undefined) return [...findings, unknown];
-  if (!isSameContent(config.content, file.content)) {
-    findings.push(fine("config", `the cluster has changed since then: ${configText(config)}`));
-  }
+  if (start.ok) findings.push(...agreementFindings(start.value, config));
   const directory = await checkDirectory(dataDirectory, config, id);
   findings.push(...directory.findings);
   // A data directory that belongs to another replica has already been reported as a failure.
-  if (!agreed.ok && directory.findings.every(({ level }) => level !== "fail")) {
-    findings.push(failing("config", ...splitWayOut(agreed.failure, ""), FAIL_EXIT.change));
+  if (!start.ok && directory.findings.every(({ level }) => level !== "fail")) {
+    findings.push(failing("config", ...splitWayOut(start.failure.message, ""), FAIL_EXIT.change));
   }
   if (options.log !== undefined) findings.push(await writeFinding("log", dirname(options.log)));
   const others = config.members.filter((member) => member !== self);
@@ -86,6 +79,20 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
     findings.push(warning("clock", text, "check again when another replica runs"));
   }
   return findings;
+}
+
+/** Where the file differs from the agreed configuration, and whether the previous release can still be used. */
+function agreementFindings({ stored, file }: ConfigurationStart, config: ClusterConfig): Finding[] {
+  const { content, format } = stored.vote.chosen.value;
+  const differences = editsText(editsBetween(content, file.content));
+  const text = `the file differs from the agreed configuration (${configText(config)}) in: ${differences}`;
+  const wayBack = "the previous release can use this directory until the next change, or upgrade finish";
+  return [
+    ...differences === ""
+      ? []
+      : [warning("config", text, "quartet client config prints a file to replace it")],
+    ...format === undefined && !stored.mayFound ? [fine("config", wayBack)] : [],
+  ];
 }
 
 /** The error for an id that is missing or not in the file. */

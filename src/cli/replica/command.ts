@@ -10,6 +10,7 @@ import { TooFewFilesError } from "../../host/open_files.ts";
 import { describeHalt, type ProcessOptions, reopenOnHangup, runProcess } from "../../host/process.ts";
 import { DiskFullError } from "../../ports.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
+import { runningConfig, startOf } from "../../replica/configuration/stored.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { checkOwner, DirectoryError, IDENTITY_FILES } from "../../storage/identity.ts";
 import { isNoFile, readConfigFile } from "../cluster/config_file.ts";
@@ -27,10 +28,10 @@ import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
 import { listenFailure, tryListen } from "./listen_check.ts";
-import { AgreedConfiguration } from "./agreed_configuration.ts";
+import { findStart, readStored } from "./find_cluster.ts";
 import { lastCopyProblem } from "./last_copy.ts";
 import { finishEmptying, setAside } from "./set_aside.ts";
-import { LiveMembers } from "./live_members.ts";
+import { openView } from "./view.ts";
 import { hasView, type ViewStart } from "./view_start.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
@@ -56,7 +57,8 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
     if (given.flags.has("json")) throw new UsageError("--json needs --check");
     return await run(given.flags);
   } catch (cause) {
-    if (!(cause instanceof UsageError)) throw cause;
+    // The only file that is read before the replica starts is that of the configuration.
+    if (!(cause instanceof UsageError || cause instanceof CorruptionError)) throw cause;
     writeNote(`error: ${cause.message}`);
     return EXIT_MISUSE;
   }
@@ -153,34 +155,22 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
-  let log: HostLog | undefined;
-  const agreed = await AgreedConfiguration.open({ config: config.value, id, dataDirectory }, {
-    path,
+  const onWait = (forMs: number): void =>
+    writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
+  const file = config.value;
+  const start = await findStart({
+    id,
+    file,
+    directory: dataDirectory,
     isRebuilt: flags.has("rebuild"),
-    onWait: (forMs) =>
-      writeNote(
-        `the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`,
-      ),
-    log: () => log,
+    onWait,
   });
-  if (!agreed.ok) {
-    const isMember = config.value.members.some((member) => member.id === id);
-    if (!isMember) throw new UsageError(idProblem(id, config.value, path));
-    // Check the directory's owner first. Why: another replica's directory may hold a configuration that does
-    // not list this replica.
-    throw new UsageError(
-      await foreignProblem(dataDirectory, { cluster: config.value.cluster, id }) ?? agreed.failure,
-    );
-  }
-  return await runReplica(agreed.value.start, {
-    flags,
-    path,
-    onLog: (opened) => log = opened,
-    changes: {
-      configure: agreed.value.answer,
-      onReplaceable: (process) => agreed.value.begin(process),
-    },
-  });
+  if (start.ok) return await runReplica({ id, dataDirectory, start: start.value }, { flags, path });
+  // Another replica's directory may hold a configuration that does not list this replica.
+  const foreign = await foreignProblem(dataDirectory, { cluster: file.cluster, id });
+  if (foreign !== undefined || !start.failure.mayPass) throw new UsageError(foreign ?? start.failure.message);
+  writeNote(`error: ${start.failure.message}`);
+  return EXIT_UNAVAILABLE;
 }
 
 /**
@@ -219,34 +209,32 @@ function environment(): ReadonlyMap<string, string> {
 async function runView(flags: Arguments["flags"]): Promise<number> {
   const secret = await findSecret();
   if (!secret.ok) throw new UsageError(secret.failure);
-  const view = await LiveMembers.open(environment(), {
+  let log: HostLog | undefined;
+  const opened = await openView(environment(), {
     data: flags.get("data"),
     secret: secret.value?.value,
+    isRebuilt: flags.has("rebuild"),
+    onLeft: (aside) =>
+      log?.write("warn", "this replica goes on alone and empty; its data is set aside", { to: aside }),
   });
-  if (!view.ok) throw new UsageError(view.failure);
-  const { start } = view.value;
-  const warning = openAddressProblem(start.config);
+  if (!opened.ok) throw new UsageError(opened.failure);
+  const warning = openAddressProblem(opened.value.start.file);
   const source = ["VIEW", "IPPORT", "PORT"].find((name) => environment().has(name))!;
-  return await runReplica(start, {
-    flags,
-    path: source,
-    warning,
-    changes: { view: view.value, onReplaceable: (process) => view.value.begin(process) },
-  });
+  return await runReplica(opened.value, { flags, path: source, warning, onLog: (each) => log = each });
 }
 
 async function runReplica(
-  { config, id, dataDirectory }: ViewStart,
-  { flags, path, warning, onLog, changes }: {
+  process: Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view" | "afterLeaving">,
+  { flags, path, warning, onLog }: {
     readonly flags: Arguments["flags"];
     /** Source of the addresses, for messages: the cluster file, or an environment variable. */
     readonly path: string;
     readonly warning?: string | undefined;
     readonly onLog?: (log: HostLog) => void;
-    /** The hooks that let the configuration change while the replica runs. */
-    readonly changes: Pick<ProcessOptions, "view" | "configure" | "onReplaceable">;
   },
 ): Promise<number> {
+  const { id, dataDirectory, start } = process;
+  const config = runningConfig(start);
   const acceptLoss = acceptedLoss(flags, config);
   const log = openLog(flags.get("log"));
   reopenOnHangup(log);
@@ -257,15 +245,14 @@ async function runReplica(
     }
     if (flags.has("rebuild")) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
     return await runProcess({
-      config,
-      id,
-      dataDirectory,
-      log,
-      acceptLoss,
-      isRestored: flags.has("restore"),
-      print,
-      printError: writeNote,
-      ...changes,
+      ...{ ...process, log, acceptLoss, isRestored: flags.has("restore"), print, printError: writeNote },
+      reread: async () => {
+        const stored = await readStored(dataDirectory);
+        const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });
+        if (again.ok) return again.value;
+        writeNote(`error: ${again.failure}`);
+        return Deno.exit(EXIT_MISUSE);
+      },
     });
   } catch (cause) {
     if (cause instanceof UsageError) throw cause;

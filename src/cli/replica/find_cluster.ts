@@ -1,12 +1,20 @@
-/** Asks a running cluster for its configuration, before the replica starts. @module */
-import { type Agreed, isWithout } from "../../config/agreed.ts";
+/** Finds out what a replica with a cluster file starts with. @module */
+import { join } from "@std/path";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import type { Chosen } from "../../consensus/register.ts";
 import { MemberClient } from "../../host/member_client.ts";
+import { configIn, knownIn } from "../../host/older_peers.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
-import { LOCK_FILE } from "../../storage/identity.ts";
-import { OLD } from "./set_aside.ts";
+import {
+  CONFIGURATION_FILE,
+  type ConfigurationStart,
+  startOf,
+  type StoredConfiguration,
+} from "../../replica/configuration/stored.ts";
+import { parseConfiguration } from "../../replica/configuration_file.ts";
+import type { Known } from "../../replica/messages/configuration.ts";
+import { MANIFEST } from "../../storage/manifest.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -17,62 +25,87 @@ const JOIN_MS = 1000;
 /** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
 const ADDED_WITHIN_MS = 10_000;
 
-/** An agreed configuration and its number. */
-export type Known = Chosen<Agreed>;
+/** Why a replica cannot start. With `mayPass`, a later attempt may succeed. */
+export interface StartProblem {
+  readonly message: string;
+  readonly mayPass?: true;
+}
+
+/** The stored configuration; undefined if the file is missing or unreadable. Throws `CorruptionError`. */
+export async function readStored(directory: string): Promise<StoredConfiguration | undefined> {
+  // An unreadable directory is reported later during startup.
+  const bytes = await Deno.readFile(join(directory, CONFIGURATION_FILE)).catch(() => undefined);
+  return bytes && parseConfiguration(bytes);
+}
+
+/** Whether a directory has a store. What else lies in it means nothing. */
+export function hasStore(directory: string): Promise<boolean> {
+  return Deno.stat(join(directory, MANIFEST)).then(() => true, () => false);
+}
 
 /**
- * Asks the members listed in the cluster file for the newest configuration that contains this replica,
- * ignoring the initial configuration. If this replica does not seem to be a member, waits a limited time for
- * `member add`, and returns `left out` if the replica is not added. Returns undefined if no member answers,
- * or if the file lists this replica and the configuration has never changed.
+ * Reads the stored configuration. A new directory asks the members in the file first, because the cluster may have
+ * changed since the file was written. `isRebuilt` means that the directory will be new.
  */
-export async function findCluster(
+export async function findStart(
+  { id, file, directory, isRebuilt, onWait }: {
+    readonly id: ReplicaId;
+    readonly file: ClusterConfig;
+    readonly directory: string;
+    readonly isRebuilt: boolean;
+    /** Called when the replica begins to wait for `member add`. */
+    readonly onWait: (forMs: number) => void;
+  },
+): Promise<Result<ConfigurationStart, StartProblem>> {
+  const stored = isRebuilt ? undefined : await readStored(directory);
+  const isNew = isRebuilt || !await hasStore(directory);
+  const isListed = file.members.some((member) => member.id === id);
+  const joined = stored === undefined && (isNew || !isListed)
+    ? await findCluster(id, file, onWait)
+    : ok(undefined);
+  if (!joined.ok) return joined;
+  const start = startOf({ id, file, stored, isNew, joined: joined.value });
+  return start.ok ? start : fail({ message: start.failure });
+}
+
+/**
+ * The newest changed configuration with this replica that the members in the file report; undefined if there is none,
+ * and the file lists the replica. Otherwise waits a limited time for `member add`.
+ */
+async function findCluster(
   id: ReplicaId,
   file: ClusterConfig,
   onWait: (forMs: number) => void,
-): Promise<Known | "left out" | undefined> {
+): Promise<Result<Known | undefined, StartProblem>> {
   const members = new MemberClient(file);
-  const others = file.members.filter((member) => member.id !== id);
-  const isMember = others.length < file.members.length;
+  const others = file.members.map((member) => member.id).filter((other) => other !== id);
+  const isListed = others.length < file.members.length;
   const endMs = performance.now() + ADDED_WITHIN_MS;
-  let newest: Known | undefined;
-  let isLeftOut = false;
-  for (let isFirst = true;; isFirst = false) {
-    const replies = await Promise.all(
-      others.map((other) => members.ask(other.id, { op: "config" }, JOIN_MS)),
-    );
-    const known = replies.flatMap((reply) =>
-      reply.ok && reply.value.kind === "config" ? [knownIn(reply.value.config)] : []
-    );
-    for (const each of known) {
-      if (each.number > (newest?.number ?? 0) && !isWithout(each.value, id)) newest = each;
-    }
-    // If no member answers, the members may be restarting, and their last answers still count.
-    if (known.length > 0) {
-      isLeftOut = newest === undefined && known.some(({ number }) => number > 0 || !isMember);
-    }
-    if (!isLeftOut || performance.now() > endMs) break;
-    if (isFirst) onWait(ADDED_WITHIN_MS);
-    await new Promise((resolve) => setTimeout(resolve, ASK_INTERVAL_MS));
-  }
-  members.close();
-  return isLeftOut ? "left out" : newest;
-}
-
-/** Extracts the agreed configuration from a reply. */
-export function knownIn({ number, content, former, step, gone, moved, dropped }: ConfigStatus): Known {
-  const value = { content, former, step, gone, moved, dropped };
-  return { number, value: JSON.parse(JSON.stringify(value)) };
-}
-
-/** Whether a directory exists and contains anything. */
-export async function hasFiles(directory: string): Promise<boolean> {
   try {
-    for await (const { name } of Deno.readDir(directory)) {
-      if (name !== LOCK_FILE && name !== "lost+found" && !name.startsWith(OLD)) return true;
+    for (let isFirst = true;; isFirst = false) {
+      const replies = await Promise.all(others.map((other) => members.ask(other, { op: "config" }, JOIN_MS)));
+      const known = replies.flatMap((reply) => configIn(reply) ?? []).map(knownIn).sort((a, b) =>
+        b.number - a.number
+      );
+      const [newest] = known;
+      if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) return ok(newest);
+      // The files of the others may be edited next; the replica is then told when that is agreed.
+      if (isListed) return ok(undefined);
+      if (newest === undefined) {
+        const message =
+          `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers; ` +
+          `if ${id} is being added, start it again when the cluster runs`;
+        return fail({ message, mayPass: true });
+      }
+      if (performance.now() > endMs) {
+        const message =
+          `the cluster has no replica ${id}; add it with quartet client member add ${id}, and start it again`;
+        return fail({ message, mayPass: true });
+      }
+      if (isFirst) onWait(ADDED_WITHIN_MS);
+      await new Promise((resolve) => setTimeout(resolve, ASK_INTERVAL_MS));
     }
-  } catch {
-    // The directory does not exist or cannot be read. A read error is reported during startup.
+  } finally {
+    members.close();
   }
-  return false;
 }

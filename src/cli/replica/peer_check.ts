@@ -2,9 +2,11 @@
 import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import { type ClusterConfig, type Member, placeText } from "../../config/cluster.ts";
+import { configIn } from "../../host/older_peers.ts";
+import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
 import type { Status } from "../../protocol/reply.ts";
-import { digestProblem } from "../../transport/handshake.ts";
-import { digestOf } from "../../transport/hello.ts";
+import { digestProblem, versionProblem } from "../../transport/handshake.ts";
+import { digestOf, isReconcilable, standingOf } from "../../transport/hello.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 
 /** Timeout for connecting, and for the request. */
@@ -66,13 +68,27 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
         FAIL_EXIT.change,
       );
     }
+    if ((hello.replicas ?? 1) < REPLICA_PROTOCOL_VERSION_MIN) {
+      const text =
+        "runs a version of quartet that cannot work with this one, and a start converts the data for good";
+      return fails(
+        text,
+        "all replicas must stop once: copy their directories, then upgrade all",
+        FAIL_EXIT.change,
+      );
+    }
+    const newer = versionProblem("this program", hello);
+    if (newer !== undefined) return fails(...splitWayOut(newer.message, ""), FAIL_EXIT.change);
     const sentMs = Date.now();
     const { value } = await statusOf(connection);
     const midpointMs = (sentMs + Date.now()) / 2;
     if (typeof value === "string") {
       return fails(value, `check the log of ${id}`, FAIL_EXIT.passes);
     }
-    const problem = value.digest && digestProblem({ ...config, digest: digestOf(config) }, value.digest, id);
+    const agreed = configIn(await connection.request({ op: "config" }, { timeoutMs: WAIT_MS }));
+    const standing = agreed && { number: agreed.running, upgraded: agreed.format !== undefined };
+    const problem = !isReconcilable(standingOf(config), standing) && value.digest &&
+      digestProblem({ ...config, digest: digestOf(config) }, value.digest, id);
     if (problem) {
       return fails(...splitWayOut(problem.message, "use the same file on all replicas"), FAIL_EXIT.change);
     }
@@ -83,7 +99,10 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
     };
     if (value.version === QUARTET_VERSION) return { finding: fine("peer", `${at} answers`), answer };
     const text = `${at} runs quartet ${value.version}, but the local version is ${QUARTET_VERSION}`;
-    return { finding: warning("peer", text, "use the same version on all replicas"), answer };
+    return {
+      finding: warning("peer", text, "the two work together; upgrade one replica after the other"),
+      answer,
+    };
   } finally {
     connection.close();
   }

@@ -1,71 +1,97 @@
-/**
- * A view lists the members of a cluster that was started without a cluster file. Members exchange their
- * views, and the latest view wins.
- * @module
- */
-import { idOf } from "./view_start.ts";
+/** What a replica starts with when the environment takes the place of the cluster file. @module */
+import { join } from "@std/path";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { type ClusterConfig, placeText } from "../../config/cluster.ts";
+import type { ProcessOptions } from "../../host/process.ts";
+import { type ConfigurationStart, startOf } from "../../replica/configuration/stored.ts";
+import { hasStore, readStored } from "./find_cluster.ts";
+import { LiveMembers } from "./live_members.ts";
+import { emptyOut, finishEmptying } from "./set_aside.ts";
+import { findView } from "./view_directory.ts";
 
-/** The members of a cluster. */
-export interface View {
-  /** The timestamp of the change that created the view, or 0 for the initial view. The latest view wins. */
-  readonly at_ms: number;
-  /** The HTTP addresses of the members, in the order of their ids. */
-  readonly members: readonly string[];
-  /** Maximum number of members that hold copies; by default, all members. */
-  readonly copies?: number;
+/** The file in which earlier releases kept the members. It counts until the directory has a configuration. */
+export const VIEW_FILE = "view.json";
+
+/** The content of that file. */
+interface StoredView {
+  /** The members and `K` from the environment, as JSON. The file is void if they have changed. */
+  readonly configured: string;
+  readonly view: { readonly at_ms: number; readonly members: readonly string[]; readonly copies?: number };
 }
 
-/** Maximum number of members that `parseView` accepts. */
-const MEMBERS_MAX = 1024;
+type ViewProcess = Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view" | "afterLeaving">;
 
-/** Creates a view, with the members deduplicated and sorted by id. */
-export function viewOf(atMs: number, members: readonly string[], copies: number | undefined): View {
-  const sorted = [...new Set(members)].sort((a, b) => idOfAddress(a) < idOfAddress(b) ? -1 : 1);
-  return { at_ms: atMs, members: sorted, ...(copies !== undefined && { copies }) };
-}
-
-/** The members that hold copies. */
-export function holdersOf({ members, copies = members.length }: View): readonly string[] {
-  return members.slice(0, copies);
-}
-
-/**
- * The intermediate view of a change, in which the holders of both the old and the new view store data. Why:
- * the new holders copy the data while the old holders still serve requests.
- */
-export function bridgeBetween(before: View, after: View): View {
-  const { members } = viewOf(0, [...before.members, ...after.members], undefined);
-  const holders = [...holdersOf(before), ...holdersOf(after)];
-  const copies = Math.max(...holders.map((address) => members.indexOf(address))) + 1;
-  return viewOf(after.at_ms, members, after.copies === undefined ? undefined : copies);
-}
-
-/** Whether both views have the same members and the same replication factor. */
-export function isSameView(one: View, other: View): boolean {
-  return one.members.join() === other.members.join() && holdersOf(one).length === holdersOf(other).length;
-}
-
-/** A view from parsed JSON; undefined if the value is not a valid view. */
-export function parseView(input: unknown): View | undefined {
-  if (typeof input !== "object" || input === null) return undefined;
-  const { at_ms, members, copies } = input as Record<string, unknown>;
-  const isList = Array.isArray(members) && members.length > 0 && members.length <= MEMBERS_MAX &&
-    members.every((member) => typeof member === "string");
-  if (!isList || !isCount(at_ms) || copies !== undefined && !(isCount(copies) && copies > 0)) {
-    return undefined;
-  }
-  return viewOf(at_ms, members, copies);
-}
-
-function isCount(input: unknown): input is number {
-  return typeof input === "number" && Number.isSafeInteger(input) && input >= 0;
-}
-
-/** The id of the member at an address. */
-export function idOfAddress(address: string): string {
-  const colon = address.lastIndexOf(":");
-  return idOf({
-    host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
-    port: Number(address.slice(colon + 1)),
+/** Reads the environment and the directory. `data` is the value of `--data`. Throws `CorruptionError`. */
+export async function openView(
+  env: ReadonlyMap<string, string>,
+  { data, secret, isRebuilt, onLeft }: {
+    readonly data: string | undefined;
+    readonly secret: string | undefined;
+    readonly isRebuilt: boolean;
+    /** Called with the directory that has the data of a removed member. */
+    readonly onLeft: (aside: string) => void;
+  },
+): Promise<Result<ViewProcess, string>> {
+  const found = await findView(env, data);
+  if (!found.ok) return found;
+  const { id, dataDirectory, config } = found.value;
+  const file: ClusterConfig = { ...config, ...(secret !== undefined && { secret }) };
+  const addresses = config.members.map(({ http }) => placeText(http!));
+  const self = addresses[config.members.findIndex((member) => member.id === id)]!;
+  const copies = Number(env.get("K")) || undefined;
+  /** A start from other members than those in the environment. */
+  const startWith = async (
+    members: readonly string[],
+    isNew: boolean,
+  ): Promise<Result<ConfigurationStart, string>> => {
+    const other = await findView(
+      new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]),
+      dataDirectory,
+    );
+    if (!other.ok) return other;
+    return startOf({
+      id,
+      file,
+      stored: undefined,
+      isNew,
+      joined: { number: 0, value: { content: other.value.config.content } },
+    });
+  };
+  const afterLeaving = async (): Promise<ConfigurationStart> => {
+    onLeft(await emptyOut(dataDirectory));
+    const alone = await startWith([self], true);
+    if (!alone.ok) throw new TypeError(alone.failure);
+    return alone.value;
+  };
+  await finishEmptying(dataDirectory);
+  const stored = isRebuilt ? undefined : await readStored(dataDirectory);
+  const earlier = await readView(dataDirectory);
+  if (!earlier.ok) return earlier;
+  const view = earlier.value?.configured === JSON.stringify({ at_ms: 0, members: addresses, copies })
+    ? earlier.value.view
+    : undefined;
+  const isNew = isRebuilt || !await hasStore(dataDirectory);
+  // A configuration that the earlier release has outlived, after a step back to it, is still number 0.
+  const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
+  const start = isViewNewer ? await startWith(view.members, isNew) : startOf({ id, file, stored, isNew });
+  const isRemoved = !start.ok && start.failure.startsWith(`${id} was removed`);
+  if (!start.ok && !isRemoved) return start;
+  return ok({
+    ...{ id, dataDirectory, afterLeaving },
+    start: start.ok ? start.value : await afterLeaving(),
+    view: new LiveMembers({ self, copies, secret, viewMs: view?.at_ms ?? 0 }),
   });
+}
+
+async function readView(directory: string): Promise<Result<StoredView | undefined, string>> {
+  const path = join(directory, VIEW_FILE);
+  try {
+    const stored = JSON.parse(await Deno.readTextFile(path));
+    if (stored.view.members.every((member: unknown) => typeof member === "string")) return ok(stored);
+  } catch (cause) {
+    if (cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory) {
+      return ok(undefined);
+    }
+  }
+  return fail(`${path} is damaged; remove it to start with the members in VIEW`);
 }

@@ -1,17 +1,14 @@
 /** HTTP requests that members send each other to read and change the cluster membership. @module */
 import { utf8ByteString } from "../../base/bytes.ts";
-import { fail, type Result } from "../../base/failure.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import type { ClusterTable } from "../../config/agreed.ts";
 import { UPDATE_PATH, VIEW_PATH } from "../../http/routes/members.ts";
 import type { ChangedView } from "../../http/routes/route.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { parseView, type View } from "./view.ts";
+import { isFields, isName } from "../../transport/codec/fields.ts";
 import { isAnyAddress } from "./view_start.ts";
 
-/** Timeout for sending a view. The member may restart its replica before answering. */
-const TAKE_MS = 15_000;
 const LOOK_MS = 2000;
-/** Timeout for a member to finish its requests. Longer than `HOLD_MS` in `host/process.ts`. */
-const PREPARE_MS = 6000;
 /** Timeout for a change, which may copy a lot of data. */
 const CHANGE_MS = 180_000;
 
@@ -24,7 +21,12 @@ export interface SeenServer {
   readonly address: string;
   /** Whether the server is known to hold no keys. */
   readonly isEmpty: boolean;
-  readonly view: View;
+  readonly memberCount: number;
+  /** Its table for the configuration. */
+  readonly member: ClusterTable & { readonly id: string };
+  /** The number of its configuration, and the identity of its cluster. */
+  readonly number: number;
+  readonly identity: string | undefined;
 }
 
 interface Answer {
@@ -46,35 +48,24 @@ export class ViewRequests {
   async look(address: string): Promise<Result<SeenServer, string>> {
     const answer = await this.#ask(address, "GET", VIEW_PATH, LOOK_MS);
     if (answer?.status === 401) return fail("has a different secret");
-    const { address: own, empty, view: given } = answer?.json ?? {};
-    const view = parseView(given);
-    if (typeof own !== "string" || view === undefined) {
+    const { address: own, empty, view, member, configuration } = answer?.json ?? {};
+    if (typeof own !== "string" || !isFields(view) || !Array.isArray(view.members)) {
       return fail("does not answer like a server that was started with PORT or VIEW");
     }
     if (isAnyAddress(own.replace(/:[0-9]+$/, ""))) return fail(NO_ADDRESS);
-    return { ok: true, value: { address: own, isEmpty: empty === true, view } };
-  }
-
-  /**
-   * Sends a view to a server, and returns whether the server confirms it. With `isNew` the server starts with
-   * an empty directory.
-   */
-  async tell(address: string, view: View, { isNew = false } = {}): Promise<boolean> {
-    const answer = await this.#ask(address, "PUT", VIEW_PATH, TAKE_MS, { view, new: isNew });
-    return answer?.status === 200;
-  }
-
-  /**
-   * Asks a member to finish its pending requests, and to pause new requests for a limited time. Returns false
-   * if the member does not answer.
-   */
-  async prepare(address: string): Promise<boolean> {
-    return await this.#ask(address, "POST", VIEW_PATH, PREPARE_MS) !== undefined;
-  }
-
-  /** Whether a member reports being ready: serving requests, with all of its data. */
-  async isReady(address: string): Promise<boolean> {
-    return (await this.#ask(address, "GET", "/readyz", LOOK_MS))?.status === 200;
+    if (!isFields(member) || !isName(member.id) || !isFields(configuration)) {
+      return fail("runs an earlier release of quartet; upgrade it first");
+    }
+    const { number, identity } = configuration as Pick<SeenServer, "number" | "identity">;
+    const memberCount = view.members.length;
+    return ok({
+      address: own,
+      isEmpty: empty === true,
+      memberCount,
+      member: { ...member, id: member.id },
+      number,
+      identity,
+    });
   }
 
   /** Asks another member to add or remove a server. */
@@ -89,9 +80,7 @@ export class ViewRequests {
     if (answer?.status === 200) {
       return { ok: true, value: { changed: String(node_id), aliveCount: Number(number_of_nodes) } };
     }
-    const message = answer === undefined
-      ? `${through}, which coordinates membership changes, does not answer`
-      : String(msg);
+    const message = answer === undefined ? `${through} does not answer` : String(msg);
     return fail({ code: answer?.status === 409 ? "conflict" : "unavailable", message });
   }
 

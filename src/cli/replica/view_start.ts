@@ -81,7 +81,7 @@ export function parseView(
     },
   });
   if (!parsed.ok) return fail(`VIEW: ${parsed.failure.map(({ message }) => message).join("; ")}`);
-  const config = { ...parsed.value, content: {}, isFromEnvironment: true };
+  const config = { ...parsed.value, isFromEnvironment: true };
   return ok({ config, id, dataDirectory: resolve(join("data", `${self.host}_${self.port}`)) });
 }
 

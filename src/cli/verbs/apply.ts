@@ -20,8 +20,11 @@ all of its writes. apply shows what the change waits for; if you interrupt apply
 
 To change an address, the name of the cluster or the secret, edit the files of all replicas and restart them.
 
-Exits with 0 when the change is in effect; with 2 if it is not possible or not wanted, 3 if the configuration has changed
-meanwhile, 5 if too few replicas are up, and 6 if it is not in effect after --timeout (default 10m).
+If most replicas are lost for good, take them out of the file and add --force. Writes that only they have are lost. Never start
+them again with their old directories.
+
+Exits with 0 when the change is in effect; with 2 if it is not possible or not wanted, 3 if another change came first
+or has undone it, 5 if too few replicas are up, and 6 if it is not in effect after --timeout (default 10m).
 
 EXAMPLES
   quartet client apply --dry-run
@@ -30,10 +33,11 @@ EXAMPLES
   flags: {
     ...CHANGE_FLAGS,
     cancel: { help: "return to the configuration before the current move" },
+    force: { help: "change without a majority; removed replicas that are down count as lost" },
   },
   parse({ words, flags }): Action {
     if (words.length > 0) throw wordCountError(this, words);
-    const options = changeOptions(flags);
+    const options = { ...changeOptions(flags), isForced: flags.has("force") };
     if (!flags.has("cancel")) return (call) => applyFile(call, options);
     return (call) =>
       changeConfiguration(

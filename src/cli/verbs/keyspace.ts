@@ -1,4 +1,5 @@
 /** `keyspace`: creates and drops keyspaces of the running cluster. @module */
+import { ok } from "../../base/failure.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
 import { valueOf, withKeyspace, withoutKeyspace } from "../cluster/edits.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
@@ -12,13 +13,15 @@ export const KEYSPACE: Verb = {
   details:
     `The options are those of [keyspace.NAME] in the cluster file: keys, mode, replication, partitioner and others; see quartet
 help configuration. By default, keys is "text". The data of a dropped keyspace stays on disk, and a later
-keyspace of the same name gets it back.
+keyspace of the same name gets it back. drop --purge deletes the data, also of a keyspace that was dropped earlier; it waits for
+all replicas, and the name is then free for any mode.
 
 EXAMPLES
   quartet client keyspace create carts replication=3 siblings=true
   quartet client keyspace create accounts mode=strong
-  quartet client keyspace drop carts`,
-  flags: CHANGE_FLAGS,
+  quartet client keyspace drop carts
+  quartet client keyspace drop carts --purge`,
+  flags: { ...CHANGE_FLAGS, purge: { help: "with drop: delete the data, and free the disk" } },
   parse({ words, flags }): Action {
     const [word, name, ...given] = words;
     const command = parseCommand("keyspace", word, ["create", "drop"]);
@@ -31,14 +34,26 @@ EXAMPLES
       }
       return [option, valueOf(option, value!)];
     });
-    const agreed = { ...changeOptions(flags), ...(command === "create" && { isAgreed: true }) };
+    const isPurged = flags.has("purge");
+    if (isPurged && command === "create") throw new UsageError("--purge applies only to keyspace drop");
+    const agreed = {
+      ...changeOptions(flags),
+      ...(command === "create" && { isAgreed: true }),
+      ...(isPurged && { purge: [name] }),
+    };
     return (call) =>
       changeConfiguration(
         call,
-        ({ content }) =>
-          command === "drop"
-            ? withoutKeyspace(content, name)
-            : withKeyspace(content, name, { keys: "text", ...Object.fromEntries(options) }),
+        ({ content, dropped = {} }) => {
+          if (command === "create") {
+            return withKeyspace(content, name, {
+              keys: "text",
+              ...Object.fromEntries(options),
+            });
+          }
+          const rest = withoutKeyspace(content, name);
+          return !rest.ok && isPurged && Object.hasOwn(dropped, name) ? ok(content) : rest;
+        },
         agreed,
       );
   },

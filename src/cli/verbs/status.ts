@@ -9,7 +9,7 @@ import { formatTable, widthOf, wrapLine } from "../text/table.ts";
 import { durationText } from "../text/time.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
-import { findMove } from "../cluster/change.ts";
+import { answered, askConfigurations, findMove } from "../cluster/change.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { moveLines, type MoveView } from "../view/change_plan.ts";
 import { askStatuses, explainSilence, statusesIn, type StatusView } from "../view/cluster.ts";
@@ -31,8 +31,8 @@ export const STATUS: Verb = {
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
   on fault       faults injected with the fault verb
 
-Warnings and the progress of any key move follow the first table. A setting of members or keyspaces that differs between replicas causes
-a warning too.
+Warnings and the progress of any key move follow the first table. Members, keyspaces or versions that differ between replicas cause
+a warning too. The last lines name cluster files that differ from the agreed configuration.
 
 --watch refreshes the tables every second until q or Ctrl-C. With --json it prints one object for each refresh.
 
@@ -56,8 +56,16 @@ EXAMPLES
       );
       const isAnyUp = views.some(({ result }) => result.ok);
       const move = isAnyUp ? await findMove(call, views) : undefined;
-      if (output.isJson) output.json(statusObject(views, isAnyUp, move));
-      else for (const line of pageLines(views, output.paintOut, output.widthOut, move)) output.line(line);
+      const files = await differingFiles(call, views);
+      if (output.isJson) {
+        output.json({ ...statusObject(views, isAnyUp, move), ...(files.length > 0 && { files }) });
+      } else {
+        const page = joinTables([
+          pageLines(views, output.paintOut, output.widthOut, move),
+          fileLines(files, output.widthOut),
+        ]);
+        for (const line of page) output.line(line);
+      }
       if (!isAnyUp && !output.isJson && caller.wayOut !== undefined) {
         output.note(`no replica answers; ${caller.wayOut}`);
       }
@@ -65,6 +73,30 @@ EXAMPLES
     };
   },
 };
+
+/** Replicas whose cluster files differ from the agreed configuration in the same way. */
+interface DifferingFiles {
+  readonly replicas: readonly string[];
+  readonly differs: string;
+}
+
+async function differingFiles(call: Call, views: readonly StatusView[]): Promise<DifferingFiles[]> {
+  const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
+  const known = answered(await askConfigurations(call, silent)).filter(({ file_differs }) => file_differs);
+  return Array.from(
+    Map.groupBy(known, ({ file_differs }) => file_differs!),
+    ([differs, same]) => ({ replicas: same.map(({ replica }) => replica), differs }),
+  );
+}
+
+function fileLines(files: readonly DifferingFiles[], widthMax: number | undefined): string[] {
+  return files.map(({ replicas, differs }) => {
+    const text =
+      `${replicas.join(" ")}: the cluster file differs from the agreed configuration in: ${differs}; ` +
+      "quartet client config prints a file to replace it";
+    return wrapLine(printable(text), widthMax);
+  });
+}
 
 /** Refreshes the tables on a terminal, or prints them repeatedly to a pipe or a file. */
 function watch(call: Call, times: ReturnType<typeof refreshTimes>): Promise<number> {

@@ -1,8 +1,10 @@
-/** `wait`: waits until all replicas are up, or until all replicas hold the same data. @module */
+/** `wait`: waits until all replicas are up, hold the same data, or can do without one of them. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { configOf } from "../../config/agreed.ts";
+import { newestConfiguration } from "../cluster/change.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -11,33 +13,40 @@ import { askHoldings, askStatuses, findHolders, pickReplicas, statusesIn } from 
 import { CopyComparison, differText } from "../view/copy_comparison.ts";
 import { disagreements } from "../view/disagreement.ts";
 import { leaderless, voteless } from "../view/groups.ts";
+import { majorityProblems } from "../view/majorities.ts";
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const POLL_INTERVAL_MS = 100;
 
-type Condition = "up" | "converged";
+type Condition = "up" | "converged" | "safe-to-stop";
 
-/** `wait up|converged` */
+/** The `wait` verb. */
 export const WAIT: Verb = {
   name: "wait",
-  words: "up|converged",
-  summary: "waits until all replicas are up, or all copies are equal",
+  words: "up|converged|safe-to-stop ID",
+  summary: "waits for the replicas to be up, equal, or able to spare one",
   details:
-    `  up         every replica answers, is ready, is not recovering, and reaches the others; every strong keyspace has a leader, and all its replicas can vote
-  converged  all replicas of each key hold the same versions
+    `  up               every replica answers, is ready, is not recovering, and reaches the others; every strong keyspace has a leader, and all its replicas can vote
+  converged        all replicas of each key hold the same versions
+  safe-to-stop ID  every key has a majority of its replicas without ID, and no keys move
 
 Exits with 0 as soon as the condition holds. After --timeout (default 10s) it prints why the condition does not hold, and exits
 with 6.
 
 EXAMPLES
   quartet client wait up --timeout 30s
-  quartet client wait converged --replica r1,r3`,
+  quartet client wait converged --replica r1,r3
+  quartet client wait safe-to-stop r2 --timeout 1m`,
   flags: { replica: { value: "IDS", help: "only these replicas, such as r1,r3" } },
   parse({ words, flags }): Action {
     const [condition, ...rest] = words;
+    if (condition === "safe-to-stop" && rest.length === 1) {
+      if (flags.has("replica")) throw new UsageError("--replica does not apply to safe-to-stop");
+      return (call) => waitFor(call, condition, rest[0]);
+    }
     if ((condition !== "up" && condition !== "converged") || rest.length > 0) {
       const given = words.length === 0 ? "nothing" : `"${words.join(" ")}"`;
-      throw new UsageError(`wait takes up or converged, but ${given} was given`);
+      throw new UsageError(`wait takes up, converged or safe-to-stop ID, but ${given} was given`);
     }
     return (call) => waitFor(call, condition, flags.get("replica"));
   },
@@ -99,6 +108,7 @@ async function missingFor(
   if (!cluster.ok) return cluster;
   const { members, config } = cluster.value;
   const replicas = pickReplicas(members, ids);
+  if (condition === "safe-to-stop") return await missingForStop(call, members, replicas.map(({ id }) => id));
   return condition === "up"
     ? await missingForUp(call, replicas, { areAll: ids === undefined })
     : await missingForConverged({ ...call, config }, members, replicas, comparison);
@@ -114,7 +124,11 @@ export async function missingForUp(
   const views = await askStatuses(caller, replicas);
   if (areAll) missing.push(...leaderless(views).map((keyspace) => `${keyspace} has no leader`));
   missing.push(...voteless(views).map(({ id, keyspace }) => `${id} has no vote in ${keyspace} yet`));
-  missing.push(...disagreements(statusesIn(views)));
+  const statuses = statusesIn(views);
+  missing.push(...disagreements(statuses));
+  // When all files have been edited, the change is about to be agreed.
+  const wishes = statuses.flatMap(({ warnings = [] }) => warnings.filter(({ name }) => name === "edit"));
+  if (areAll && wishes.length === views.length) missing.push(...wishes.slice(0, 1).map(({ text }) => text));
   for (const { replica: { id }, result } of views) {
     if (!result.ok) {
       if (isHopeless(result.failure)) return result;
@@ -134,6 +148,18 @@ export async function missingForUp(
     }
   }
   return ok(missing);
+}
+
+async function missingForStop(
+  call: Call,
+  members: readonly ReplicaAddress[],
+  stopping: readonly string[],
+): Promise<Result<string[], Failure>> {
+  const [newest, views] = await Promise.all([newestConfiguration(call), askStatuses(call.caller, members)]);
+  if (!newest.ok) return newest;
+  const config = configOf(newest.value);
+  if (!config.ok || newest.value.step !== undefined) return ok(["keys move; see quartet client config"]);
+  return ok(majorityProblems(config.value, statusesIn(views), stopping));
 }
 
 async function missingForConverged(

@@ -22,7 +22,7 @@ const OPTIONS = [
 /** A planned change. */
 export interface ChangePlan {
   /** Descriptions of the changes, including the percentage of keys that each replica must copy. */
-  readonly changes: readonly string[];
+  readonly changes: string[];
   /** A reason why the change is impossible; undefined if no reason was found. */
   readonly refusal: string | undefined;
 }
@@ -34,8 +34,12 @@ export interface ChangePlan {
 export function planOf(
   before: ClusterConfig,
   after: ClusterConfig,
-  gone: readonly string[] = [],
-  counting = before,
+  { gone = [], counting = before, dropped = {}, purge = [] }: {
+    readonly gone?: readonly string[];
+    readonly counting?: ClusterConfig;
+    readonly dropped?: ConfigStatus["dropped"];
+    readonly purge?: readonly string[];
+  } = {},
 ): ChangePlan {
   const [olds, news] = [before, after].map(({ members }) => members.map(({ id }) => id)) as [
     string[],
@@ -47,7 +51,13 @@ export function planOf(
     ...joining.map((id) => `${id} joins`),
     ...leaving.map((id) => gone.includes(id) ? `${id} is gone` : `${id} leaves`),
     ...gone.filter((id) => !leaving.includes(id)).map((id) => `${id} is forgotten`),
-    ...keyspaceChanges(before, after),
+    ...keyspaceChanges(before, after, purge),
+    ...Object.keys(dropped).filter((name) => after.keyspaces.has(name) && !before.keyspaces.has(name)).map((
+      name,
+    ) =>
+      `keyspace ${name} was dropped earlier, and its old data returns; keyspace drop ${name} --purge deletes it`
+    ),
+    ...purge.map((name) => `the data of keyspace ${name} is deleted on all replicas, for good`),
     ...shareLines(before, after),
   ];
   for (const [name, value] of Object.entries(after.settings)) {
@@ -70,7 +80,7 @@ export function planOf(
   };
 }
 
-function keyspaceChanges(before: ClusterConfig, after: ClusterConfig): string[] {
+function keyspaceChanges(before: ClusterConfig, after: ClusterConfig, purge: readonly string[]): string[] {
   const old = new Map(keyspacesIn(digestOf(before)).map(({ name, text }) => [name, text]));
   const changes = keyspacesIn(digestOf(after)).flatMap(({ name, text }) => {
     const was = old.get(name);
@@ -81,7 +91,9 @@ function keyspaceChanges(before: ClusterConfig, after: ClusterConfig): string[] 
   });
   return [
     ...changes,
-    ...[...old.keys()].map((name) => `keyspace ${name} is removed; its data stays on disk`),
+    ...[...old.keys()].map((name) =>
+      `keyspace ${name} is removed${purge.includes(name) ? "" : "; its data stays on disk"}`
+    ),
   ];
 }
 
@@ -107,9 +119,10 @@ function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
 
 /** One line per replica that will copy keys, with the estimated amount of data and duration. */
 export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
-  return copies.map(({ replica, keys, bytes, keys_per_second, bytes_per_second, takes_ms }) => {
+  return copies.map(({ replica, keys, bytes, keys_per_second, bytes_per_second, takes_ms, at_least }) => {
     const rate = `${keys_per_second} keys/s (${bytesText(bytes_per_second)}/s)`;
-    return `${replica} copies about ${keys} keys (${bytesText(bytes)}), in about ${
+    const about = at_least ? "at least" : "about";
+    return `${replica} copies ${about} ${keys} keys (${bytesText(bytes)}), in ${about} ${
       durationText(takes_ms)
     } at ${rate}`;
   });

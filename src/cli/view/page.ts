@@ -1,4 +1,5 @@
 /** The warnings and tables that `status` and `top` share. @module */
+import { buildText } from "../../base/quartet_version.ts";
 import type { Status } from "../../protocol/reply.ts";
 import { type Paint, printable } from "../text/output.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
@@ -36,7 +37,16 @@ export function warningLines(statuses: readonly Status[], { paint, widthMax }: P
     ...statuses.flatMap(({ reason }) => reason ?? []),
     ...statuses.flatMap(stallText),
     ...disagreements(statuses),
+    ...mixedVersions(statuses),
   ].flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n"));
+}
+
+function mixedVersions(statuses: readonly Status[]): string[] {
+  const builds = Map.groupBy(statuses, ({ version, commit }) => buildText(version, commit));
+  const sides = Array.from(builds, ([build, on]) => `${build} on ${on.map(({ id }) => id).join(" ")}`);
+  return sides.length < 2
+    ? []
+    : [`the replicas run different versions: ${sides.join(", ")}; finish the upgrade`];
 }
 
 /** The warning for a replica whose writes wait for its storage engine; empty if no writes wait. */

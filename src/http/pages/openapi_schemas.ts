@@ -335,11 +335,13 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     address: { ...text, description: "the HTTP address of this member" },
     empty: { ...boolean, description: "whether this member holds no keys" },
     view: object({ at_ms: count, members: replicaIds, "copies?": count }),
+    "member?": object({ id: text, address: text, http: text }),
+    "configuration?": object({ number: count, "identity?": text }),
   }),
   Accepted: object({ accepted: { const: true } }),
   KvWritten: {
     anyOf: [
-      object({ result: success, msg: success, node_id: text, number_of_nodes: count }),
+      object({ result: success, msg: success, node_id: text, number_of_nodes: count, "warning?": text }),
       schemaOf("KvSuccess"),
     ],
   },

@@ -167,6 +167,7 @@ async function updateView(backend: Backend, request: HttpRequest): Promise<HttpR
     msg: "success",
     node_id: changed.value.changed,
     number_of_nodes: changed.value.aliveCount,
+    warning: changed.value.warning,
   });
 }
 

@@ -24,12 +24,6 @@ export const CHANGE_REASONS = {
 const FIXED_REASONS = { 409: "the cluster file lists the members" };
 
 const PEER_RULES: FieldRules = { fields: [{ name: "peer_url" }], body: ["json"] };
-const VIEW_RULES: FieldRules = { fields: [{ name: "view" }, { name: "new" }], body: ["json"] };
-
-/** Whether a request may change the members. Such a request may outlive the replica that received it. */
-export function changesView({ method, path }: HttpRequest): boolean {
-  return method !== "GET" && [VIEW_PATH, PEERS_PATH, UPDATE_PATH].includes(path);
-}
 
 /** The routes that show or change the members. */
 export function memberRoutes(backend: Backend): Route[] {
@@ -72,36 +66,15 @@ export function memberRoutes(backend: Backend): Route[] {
       answer: async () =>
         view === undefined ? errorResponse(FIXED) : jsonResponse(200, await view.describe()),
     },
-    {
-      method: "POST",
+    ...(["POST", "PUT"] as const).map((method): Route => ({
+      method,
       path: VIEW_PATH,
       described: {
-        summary:
-          "Finish the requests in flight, and delay new ones until the members change; for use by other members",
-        responses: responsesWith("Accepted", [409], FIXED_REASONS),
+        summary: "Refuse a change of the members that a member of an earlier release attempts",
+        responses: responsesWith("Accepted", [409], { 409: "always: nothing has changed" }),
       },
-      answer: async () => {
-        if (view === undefined) return errorResponse(FIXED);
-        await view.prepare();
-        return jsonResponse(200, { accepted: true });
-      },
-    },
-    {
-      method: "PUT",
-      path: VIEW_PATH,
-      described: {
-        summary: "Replace the view of this member; for use by other members",
-        responses: responsesWith("Accepted", [400, 409, 413, 415, 503], CHANGE_REASONS),
-      },
-      answer: async (request) => {
-        if (view === undefined) return errorResponse(FIXED);
-        const fields = readFields(request, VIEW_RULES);
-        if (!fields.ok) return fields.failure;
-        const isNew = fields.value.get("new") === true;
-        const isTaken = await view.accept({ view: fields.value.get("view"), isNew });
-        return isTaken ? jsonResponse(200, { accepted: true }) : errorResponse(REFUSED);
-      },
-    },
+      answer: () => Promise.resolve(errorResponse(view === undefined ? FIXED : REFUSED)),
+    })),
   ];
 }
 
@@ -117,7 +90,7 @@ export function changeView(
 
 const REFUSED: Failure = {
   code: "conflict",
-  message: 'this server is changing its members, or belongs to another cluster, or "view" is malformed',
+  message: "this server runs a newer release of quartet; upgrade all members before you change them",
 };
 
 /** With a cluster file, the members are part of the agreed configuration, which `quartet client` changes. */

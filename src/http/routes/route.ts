@@ -14,25 +14,19 @@ export interface ChangedView {
   readonly changed: string;
   /** The number of members that are alive. */
   readonly aliveCount: number;
+  /** What may be lost, if a member was removed that did not answer. */
+  readonly warning?: string;
 }
 
 /** Adds and removes members of a cluster that was started without a cluster file. */
 export interface LiveView {
-  /** Sets the replica that serves requests. Called each time the process starts a new replica. */
+  /** Sets the replica that serves requests. Called again when the configuration changes. */
   serve(backend: Backend): void;
   /**
    * Describes this member to other members: its membership view, its address, and whether the member is
    * empty.
    */
   describe(): Promise<unknown>;
-  /** Finishes the HTTP requests in flight, and makes new ones wait for the next view, for a limited time. */
-  prepare(): Promise<void>;
-  /**
-   * Applies a membership view from another member if that view is newer than the current view. Resolves once
-   * this member uses the view. With `isNew`, this member joins the cluster with an empty directory, even if
-   * the view is older. Resolves to false if the view is malformed or this member cannot join.
-   */
-  accept(given: { readonly view: unknown; readonly isNew: boolean }): Promise<boolean>;
   /** Makes this server and the server at `address` members of the same cluster. */
   add(address: string): Promise<Result<ChangedView, Failure>>;
   /**

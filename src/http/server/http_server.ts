@@ -17,10 +17,7 @@ import { Listener } from "./listener.ts";
 /** Options of `HttpServer`. */
 export interface HttpServerOptions {
   readonly place: Place;
-  /**
-   * Maximum size of a value. Read on each request, because `HttpFront` may switch to a replica with a
-   * different limit.
-   */
+  /** Maximum size of a value. Read on each request. */
   readonly valueBytesMax: number;
   /**
    * Maximum number of concurrent connections; `HTTP_CONNECTIONS_MAX` is the default and the upper bound. The

@@ -71,6 +71,11 @@ export class ClockReadings {
     this.#readings.set(id, reading);
   }
 
+  /** Forgets a replica that has left the cluster. */
+  forget(id: ReplicaId): void {
+    this.#readings.delete(id);
+  }
+
   /** The peer's clock minus the local clock, if known. */
   offsetMs(id: ReplicaId, { monotonicMs, wallMs }: Now): number | undefined {
     const reading = this.#readings.get(id);

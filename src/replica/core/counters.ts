@@ -38,6 +38,8 @@ const RECEIVED: Readonly<Record<Message["type"], string>> = {
   list: "received_list",
   listed: "received_listed",
   give: "received_give",
+  vote: "received_configuration",
+  voted: "received_configuration",
   given: "received_given",
   passed: "received_passed",
   group: "received_group",

@@ -3,6 +3,7 @@
  * their callbacks.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
@@ -15,7 +16,7 @@ import type { Reply } from "../../protocol/reply.ts";
 import { hasValue } from "../../versions/record.ts";
 import { DiskGuard } from "./disk_guard.ts";
 import type { Message } from "./envelope.ts";
-import type { Effect, RequestId, Ticket } from "./event.ts";
+import type { Effect, HostNews, RequestId, Ticket } from "./event.ts";
 import { MemoryGuard } from "./memory_guard.ts";
 import { RequestMeter } from "./request_meter.ts";
 import { Traces } from "./traces.ts";
@@ -62,6 +63,7 @@ export class EffectQueue {
   /** The callbacks passed to `compact`. These calls have their own tickets. */
   readonly #compactions = new Map<Ticket, (result: CompactResult) => void>();
   #compactionCount = 0;
+  #onKept: ((isKept: boolean) => void) | undefined;
 
   /** Sends one message to each of `to`. */
   send(to: readonly ReplicaId[], message: Message): void {
@@ -123,6 +125,24 @@ export class EffectQueue {
     const then = this.#compactions.get(ticket);
     this.#compactions.delete(ticket);
     then?.(result);
+  }
+
+  /** Replaces the file of the configuration. Requires: the previous call has ended. */
+  keep(bytes: Uint8Array, then: (isKept: boolean) => void): void {
+    assert(this.#onKept === undefined, "two writes of the configuration overlap");
+    this.#onKept = then;
+    this.#effects.push({ kind: "keep", bytes });
+  }
+
+  /** Passes the result of `keep` to its callback. */
+  onKept(isKept: boolean): void {
+    const then = this.#onKept!;
+    this.#onKept = undefined;
+    then(isKept);
+  }
+
+  tellHost(news: HostNews): void {
+    this.#effects.push({ kind: "host", news });
   }
 
   /** The number of calls of `apply`. */

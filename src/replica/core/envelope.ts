@@ -1,6 +1,7 @@
 /** A message between replicas, with its recipients. @module */
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Heartbeat } from "../../membership/messages.ts";
+import type { VotedMessage, VoteMessage } from "../messages/configuration.ts";
 import type {
   AnswerMessage,
   AntiEntropyMessage,
@@ -32,7 +33,9 @@ export type Message =
   | ScanMessage
   | ScannedMessage
   | AntiEntropyMessage
-  | GroupMessage;
+  | GroupMessage
+  | VoteMessage
+  | VotedMessage;
 
 /** A message and its recipients. */
 export interface Envelope {
@@ -57,6 +60,7 @@ export function isAnswer(message: Message): boolean {
     case "compared":
     case "listed":
     case "given":
+    case "voted":
       return true;
     case "heartbeat":
     case "write":
@@ -68,6 +72,7 @@ export function isAnswer(message: Message): boolean {
     case "list":
     case "give":
     case "passed":
+    case "vote":
       return false;
     case "group":
       return isGroupAnswer(message);

@@ -32,6 +32,8 @@ export type Event =
   | { readonly kind: "messages"; readonly from: ReplicaId; readonly messages: readonly Message[] }
   | { readonly kind: "request"; readonly id: RequestId; readonly request: Request }
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
+  /** The file of the configuration is on disk, or the disk is full. */
+  | { readonly kind: "kept"; readonly isKept: boolean }
   | { readonly kind: "compacted"; readonly ticket: Ticket; readonly result: CompactResult }
   /**
    * The outgoing connection to `peer` went up or down, or data arrived on any connection with `peer`
@@ -54,4 +56,13 @@ export type Effect =
   /** Writes for the store. Their result arrives as a `stored` event with the same ticket. */
   | { readonly kind: "store"; readonly ticket: Ticket; readonly writes: readonly StoreWrite[] }
   /** A call of `Store.compact`. Its result arrives as a `compacted` event with the same ticket. */
-  | { readonly kind: "compact"; readonly ticket: Ticket };
+  | { readonly kind: "compact"; readonly ticket: Ticket }
+  /** Replaces the file of the configuration. The event `kept` follows before the next such effect. */
+  | { readonly kind: "keep"; readonly bytes: Uint8Array }
+  | { readonly kind: "host"; readonly news: HostNews };
+
+/**
+ * What a new configuration means for the host: the members or settings have changed (`configured`), the replica must
+ * start again to take it, or the cluster has removed the replica.
+ */
+export type HostNews = "configured" | "restart" | "leave";

@@ -1,7 +1,7 @@
 /** Failures for clients and peers, with messages that name the problem and usually the remedy. @module */
 import { counted } from "../../base/counted.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
@@ -85,8 +85,26 @@ export function noHolder(selfId: ReplicaId, keyspace: Keyspace): Failure {
   return {
     code: "unavailable",
     message:
-      `${selfId} has no copy of this key of "${keyspace.name}" and cannot write it; the replicas have ` +
-      "different configurations: give all of them the same file and restart them",
+      `${selfId} has no copy of this key of "${keyspace.name}" and cannot write it; the key has moved, ` +
+      "so try again",
+  };
+}
+
+/** Too few of the next replicas of a moving key can answer. */
+export function nextUnavailable(
+  keyspace: Keyspace,
+  level: Level,
+  { replicas, required }: Quorum,
+  able: readonly ReplicaId[],
+): Failure {
+  const missing = replicas.filter((id) => !able.includes(id));
+  return {
+    code: "unavailable",
+    message:
+      `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their next replicas ` +
+      `(${replicas.join(" ")}); ${missing.join(" ")} cannot answer; try again in a moment`,
+    required,
+    live: replicas.length - missing.length,
   };
 }
 

@@ -6,7 +6,7 @@ import { type ClusterConfig, type Member, placeText } from "../../config/cluster
 import { FailureDetector } from "../../membership/failure_detector.ts";
 import type { CompleteFields, FloorReport, Heartbeat, LineageFields } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { MEMBER_RANGE, memberKey } from "../../placement/store_keys.ts";
+import { memberKey } from "../../placement/store_keys.ts";
 import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
 import type { PeerStatus } from "../../protocol/reply.ts";
@@ -25,7 +25,7 @@ const CLOCK_SET_MS = 10 * 60_000;
 const NONE: readonly ReplicaId[] = [];
 
 interface Peer {
-  readonly member: Member;
+  member: Member;
   /**
    * The newest protocol version that the member supported at its last connection; undefined before the first
    * connection.
@@ -51,7 +51,7 @@ interface Peer {
 type ReachFields = Pick<Heartbeat, "unreached" | "reached">;
 
 /** The heartbeat fields that other parts of the replica supply. */
-type OwnFields = CompleteFields & LineageFields & Pick<Heartbeat, "reason">;
+type OwnFields = CompleteFields & LineageFields & Pick<Heartbeat, "reason" | "configuration">;
 
 /** Tracks the state of the other members, and exchanges heartbeats with them. */
 export class Peers {
@@ -68,7 +68,8 @@ export class Peers {
   readonly #isUninformed: (id: ReplicaId) => boolean;
   readonly #detector: FailureDetector;
   readonly #reach = new Reach();
-  readonly #peers: Map<ReplicaId, Peer>;
+  readonly #selfId: ReplicaId;
+  readonly #peers = new Map<ReplicaId, Peer>();
   /**
    * Whether the known epochs have been read from disk. Why: a heartbeat sent earlier would tell a wiped peer
    * that this replica never knew its old directory.
@@ -130,16 +131,29 @@ export class Peers {
       },
       draw: () => options.entropy.uint32(),
     });
-    this.#peers = new Map(others.map((member) => [member.id, {
-      member,
-      version: undefined,
-      epochs: [],
-      epoch: undefined,
-      isRecovering: false,
-      wasToldRecovering: true,
-      wasAlive: false,
-      changedMs: undefined,
-    }]));
+    for (const member of others) this.#peers.set(member.id, newPeer(member));
+    this.#selfId = options.selfId;
+  }
+
+  /** Follows a change of the members. Returns the peers that have left. */
+  configure(): ReplicaId[] {
+    const before = new Map(this.#peers);
+    const others = this.#config.members.filter(({ id }) => id !== this.#selfId);
+    this.#peers.clear();
+    for (const member of others) {
+      const peer = before.get(member.id) ?? { ...newPeer(member), epochs: this.#storedEpochs(member.id) };
+      this.#peers.set(member.id, Object.assign(peer, { member }));
+    }
+    const left = [...before.keys()].filter((id) => !this.#peers.has(id));
+    if (left.length > 0 || before.size !== others.length) this.#detector.setPeers(this.ids());
+    for (const id of left) this.#clocks.forget(id);
+    this.#leadMs = undefined;
+    return left;
+  }
+
+  /** Whether a replica is another member. */
+  has(id: ReplicaId): boolean {
+    return this.#peers.has(id);
   }
 
   /** Ids of all other members, in id order. */
@@ -149,12 +163,13 @@ export class Peers {
 
   /** Reads the known epochs from disk, so that heartbeats may report them. */
   recover(): void {
-    const { entries } = this.#store.scan({ ...MEMBER_RANGE, countMax: 1024, bytesMax: 1024 * 1024 });
-    for (const { key, value } of entries) {
-      const peer = this.#peers.get(key.slice(1));
-      if (peer) peer.epochs = JSON.parse(decodeText(value)) as string[];
-    }
+    for (const [id, peer] of this.#peers) peer.epochs = this.#storedEpochs(id);
     this.#isRecovered = true;
+  }
+
+  #storedEpochs(id: ReplicaId): readonly string[] {
+    const stored = this.#store.get(memberKey(id));
+    return stored === undefined ? [] : JSON.parse(decodeText(stored));
   }
 
   /** Whether the known epochs have been read, so that heartbeats are accepted. */
@@ -165,6 +180,13 @@ export class Peers {
   /** Whether the peer is likely to answer requests. */
   isAlive(id: ReplicaId): boolean {
     return this.#detector.isAlive(id, this.#queue.now.monotonicMs);
+  }
+
+  /** Whether a peer has not been heard, but has not had the failure timeout to connect either. */
+  isUntried(id: ReplicaId): boolean {
+    const { changedMs = Infinity } = this.#peers.get(id)!;
+    return this.silentMs(id) === Infinity &&
+      this.#queue.now.monotonicMs - changedMs < this.#config.settings.failureTimeoutMs;
   }
 
   /** The last known origin of a peer's writes; undefined if there is none. */
@@ -208,7 +230,8 @@ export class Peers {
 
   /** Sends the peer a heartbeat now. A live peer usually answers it at once. */
   ping(id: ReplicaId): void {
-    this.#sendHeartbeat(this.#peers.get(id)!);
+    const peer = this.#peers.get(id);
+    if (peer !== undefined) this.#sendHeartbeat(peer);
   }
 
   /** Whether the peer has been silent for two heartbeat intervals although a message was due. */
@@ -418,7 +441,7 @@ export class Peers {
   }
 
   #sendHeartbeat(peer: Peer, reach: ReachFields = {}): void {
-    if (!this.#isRecovered) return;
+    if (!this.#isRecovered || !this.has(peer.member.id)) return;
     this.#detector.onSent(peer.member.id, this.#queue.now.monotonicMs);
     peer.wasToldRecovering = this.#isRecovering();
     this.#queue.send([peer.member.id], this.#heartbeat("heartbeat", peer, reach));
@@ -440,4 +463,17 @@ export class Peers {
       ...reach,
     };
   }
+}
+
+function newPeer(member: Member): Peer {
+  return {
+    member,
+    version: undefined,
+    epochs: [],
+    epoch: undefined,
+    isRecovering: false,
+    wasToldRecovering: true,
+    wasAlive: false,
+    changedMs: undefined,
+  };
 }

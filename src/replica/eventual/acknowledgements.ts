@@ -6,7 +6,7 @@
 import { mark } from "../../base/mark.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import { feedLogKey } from "../../placement/store_keys.ts";
 import type { StoreWrite } from "../../ports.ts";
 import type { Level } from "../../protocol/level.ts";
@@ -37,6 +37,8 @@ export interface WriteRequest {
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: Causal;
+  /** Whether another replica has chosen this one as the coordinator. */
+  readonly isForwarded?: boolean;
 }
 
 /** A write in a frame. */
@@ -47,6 +49,8 @@ export interface PendingWrite {
   readonly record: Uint8Array;
   /** The number of acknowledgements that the level needs. */
   readonly required: number;
+  /** During a move, the replicas among which the level is needed, if they are not just those of the frame. */
+  readonly quorums: readonly Quorum[] | undefined;
   isReplied: boolean;
   /** The siblings of the version in the local copy; empty until the version is stored. */
   beside: Held;
@@ -179,17 +183,31 @@ export class Frame {
   }
 
   /** The state of a write. */
-  verdictOf({ required, refusedBy }: PendingWrite): WriteVerdict {
+  verdictOf({ required, quorums, refusedBy }: PendingWrite): WriteVerdict {
+    const own = this.#stateOf(this.self);
+    if (own === "failed") return "failed";
+    if (quorums === undefined) return this.#verdictIn(this.replicas, required, refusedBy, own);
+    const verdicts = quorums.map((quorum) =>
+      this.#verdictIn(quorum.replicas, quorum.required, refusedBy, own)
+    );
+    return verdicts.includes("failed") ? "failed" : verdicts.includes("waiting") ? "waiting" : "done";
+  }
+
+  #verdictIn(
+    replicas: readonly ReplicaId[],
+    required: number,
+    refusedBy: readonly ReplicaId[],
+    own: State | undefined,
+  ): WriteVerdict {
     let acked = 0;
     let open = 0;
-    for (let i = 0; i < this.#states.length; i++) {
-      if (refusedBy.length > 0 && refusedBy.includes(this.replicas[i]!)) continue;
-      const state = this.#states[i];
+    for (let i = 0; i < replicas.length; i++) {
+      if (refusedBy.length > 0 && refusedBy.includes(replicas[i]!)) continue;
+      const state = replicas === this.replicas ? this.#states[i] : this.#stateOf(replicas[i]!);
       if (state === "acked") acked++;
       else if (state === "waiting") open++;
     }
-    const own = this.#stateOf(this.self);
-    if (own === "failed" || acked + open < required) return "failed";
+    if (acked + open < required) return "failed";
     return acked < required || own === "waiting" ? "waiting" : "done";
   }
 

@@ -146,7 +146,10 @@ export class Copies {
     const { kept, selfId } = this.#core;
     const keyspace = this.#keyspaces.get(entry.keyspace);
     const key = keyspace?.parseKey(entry.key);
-    if (keyspace === undefined) return failures.malformed(`unknown keyspace "${entry.keyspace}"`);
+    // This replica may not have learned of a new keyspace yet.
+    if (keyspace === undefined) {
+      return { code: "unavailable", message: `unknown keyspace "${entry.keyspace}"` };
+    }
     if (!key!.ok) return failures.malformed(key!.failure.message);
     let { versions } = entry;
     if (!kept.mayStore(keyspace, versions, cause)) {
@@ -213,7 +216,7 @@ export class Copies {
     if (!target) return;
     const { vector } = message;
     const covered = vector && this.#coverage.coveredOf(vector, target.keyspace);
-    const floor = this.#core.collecting.deletedUntil(target.keyspace);
+    const floor = this.#core.collecting.deletedUntil(target.keyspace, target.key);
     const value = this.#core.collecting.isLeftOut ? undefined : this.#core.store.get(target.storeKey);
     const bytes = value?.length ?? 0;
     if (bytes > SMALL_VALUE_BYTES && bytes > allowance.bytes) {
@@ -308,10 +311,10 @@ export class Copies {
   #find(
     from: ReplicaId,
     message: { readonly keyspace: string; readonly key: WireKey; readonly round: number },
-  ): { readonly keyspace: Keyspace; readonly storeKey: ByteString } | undefined {
+  ): { readonly keyspace: Keyspace; readonly key: ByteString; readonly storeKey: ByteString } | undefined {
     const keyspace = this.#keyspaces.get(message.keyspace);
     const key = keyspace?.parseKey(message.key);
-    if (keyspace && key?.ok) return { keyspace, storeKey: keyspace.storeKey(key.value) };
+    if (keyspace && key?.ok) return { keyspace, key: key.value, storeKey: keyspace.storeKey(key.value) };
     const reason = key && !key.ok ? key.failure.message : `unknown keyspace "${message.keyspace}"`;
     this.#refuse(from, message.round, failures.malformed(reason));
     return undefined;

@@ -103,7 +103,7 @@ export class Forwards {
   readonly #window = new ForwardWindow({ roundsMax: FORWARDS_REMEMBERED });
   readonly #pending = new Set<Pending>();
   /** Round-robin counters for picking coordinators, by keyspace and replica list. */
-  readonly #turns = new Map<Keyspace, Map<readonly ReplicaId[], number>>();
+  readonly #turns = new WeakMap<Keyspace, Map<readonly ReplicaId[], number>>();
   /** Writes that wait for a heartbeat from their coordinator. */
   readonly #held = new Set<Pending>();
   readonly #life: number;

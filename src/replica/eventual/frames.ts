@@ -6,6 +6,7 @@
  * that arrive while the disk is busy join the next frame. This way, many writes share messages and syncs.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { writeBytesMax } from "../../config/cluster.ts";
@@ -79,6 +80,26 @@ export class Frames {
     return Infinity;
   }
 
+  /** Whether a frame is unfinished that was begun before this round. */
+  hasFrameBefore(round: number): boolean {
+    return (this.#frames.keys().next().value ?? Infinity) < round;
+  }
+
+  invariants(): void {
+    let [count, stamp] = [0, 0];
+    for (const frame of this.#frames.values()) {
+      assert(frame.firstStamp > stamp, "the frames are not in the order of their stamps");
+      assert(frame.isClosed !== this.#open.includes(frame), "a frame is neither open nor closed");
+      assert(
+        frame.replicas.includes(frame.self),
+        "a frame is coordinated by a replica that does not store it",
+      );
+      stamp = frame.firstStamp;
+      count += frame.unansweredCount;
+    }
+    assert(count === this.#unansweredCount, "a write without an answer is in no frame");
+  }
+
   /** The peers that have not acknowledged a frame yet. A peer is listed once for each such frame. */
   awaited(): ReplicaId[] {
     return [...this.#frames.values()].flatMap((frame) => frame.awaited);
@@ -117,7 +138,7 @@ export class Frames {
       frame === undefined || !hasRoom(frame, bytes, this.#bytesMax) ||
       // With siblings, a key appears once. Why: each write carries all siblings, so growth is quadratic.
       isStoredFirst &&
-        frame.writes.some(({ request }) => request.key === key && request.keyspace === keyspace) ||
+        frame.writes.some(({ request }) => request.key === key && request.keyspace.name === keyspace.name) ||
       frame.deadlineMs < deadlineMs - JOIN_MS_MAX
     ) {
       frame = new Frame({ number: nextRound(), replicas, self: selfId, isStoredFirst, hasHints });
@@ -383,7 +404,8 @@ export class Frames {
    */
   #finish(frame: Frame): void {
     if (frame.hasHints && !frame.isOnDisk(frame.self)) return this.#delay(frame);
-    const lacking = frame.replicas.filter((id) => frame.isMissedBy(id));
+    const { selfId, peers } = this.#core;
+    const lacking = frame.replicas.filter((id) => frame.isMissedBy(id) && (id === selfId || peers.has(id)));
     if (!frame.hasHints) { for (const id of lacking) this.#positions.onGap(id); }
     else if (lacking.length > 0) this.#keep(frame, lacking);
     else this.#log.release(frame.firstStamp);

@@ -75,11 +75,11 @@ export function blockingFor(held: Held, answered: readonly ReplicaId[], maybeSta
  * are not included.
  */
 export function canReachLevel(
-  { round, required }: PendingRead,
+  { round }: PendingRead,
   { held, asked, repaired, counted, failed }: Blocking,
 ): boolean {
   const open = [...asked].filter((id) => !repaired.has(id) && !failed.has(id));
-  return new Set([...counted, ...open, ...round.holders(held), ...round.waiting()]).size >= required;
+  return round.areEnough(new Set([...counted, ...open, ...round.holders(held), ...round.waiting()]));
 }
 
 /** The replicas that blocking read repair has already brought up to date. */

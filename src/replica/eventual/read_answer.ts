@@ -71,28 +71,6 @@ export function readAnswer(
   return ok({ kind: "value", value: version.value, ...siblingsOf(held), receipt });
 }
 
-/**
- * The failure of a get or scan during a move when too few former replicas can answer. `able` lists the
- * replicas that can answer.
- */
-export function formerUnavailable(
-  keyspace: Keyspace,
-  level: Level,
-  { replicas, required }: Quorum,
-  able: readonly ReplicaId[],
-): Failure {
-  const missing = replicas.filter((id) => !able.includes(id));
-  return {
-    code: "unavailable",
-    message: `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their former ` +
-      `replicas (${replicas.join(" ")}); ${
-        missing.join(" ")
-      } cannot answer; try again, or ask for a lower level`,
-    required,
-    live: replicas.length - missing.length,
-  };
-}
-
 /** Explains why a key has no value. `version` is the key's latest version, if any. */
 function missingText(version: Version | undefined): string {
   if (version === undefined) return "does not exist";

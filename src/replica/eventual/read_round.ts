@@ -38,8 +38,8 @@ export interface ReadRoundOptions {
   readonly resolution?: Resolution;
   /** Whether other replicas may have versions that all replicas in `asked` lack. */
   readonly isHandedOver?: boolean | undefined;
-  /** Former replicas that must answer too. A former replica outside `asked` is never reported as stale. */
-  readonly former?: Quorum | undefined;
+  /** The next replicas of a moving key, among which the level is needed too. */
+  readonly next?: Quorum | undefined;
 }
 
 const ONE_WINNER: Resolution = { siblings: false };
@@ -51,7 +51,7 @@ interface Answer {
 
 /** The answers to one read. Invariant: each replica in `all` has answered, has failed or is pending. */
 export class ReadRound {
-  /** The replicas in `asked`, followed by the other former replicas. */
+  /** The replicas in `asked`, followed by the other next replicas. */
   readonly all: readonly string[];
   readonly #options: ReadRoundOptions;
   readonly #answers = new Map<string, Answer>();
@@ -72,9 +72,9 @@ export class ReadRound {
   #isIncomplete = false;
 
   constructor(options: ReadRoundOptions) {
-    const { asked, former } = options;
+    const { asked, next } = options;
     this.#options = options;
-    this.all = former === undefined ? asked : [...new Set([...asked, ...former.replicas])];
+    this.all = next === undefined ? asked : [...new Set([...asked, ...next.replicas])];
   }
 
   /**
@@ -101,9 +101,7 @@ export class ReadRound {
     if (counts && floor > this.#floor) this.#raiseFloor(floor);
     const kept = this.#withoutDeleted(held);
     this.#answers.set(id, { held: kept, counts });
-    // Answers of former replicas do not add to `#covered`. Why: coordinators no longer send the writes of
-    // this key to former replicas.
-    if (counts && this.#options.asked.includes(id)) { for (const index of covered) this.#covered.add(index); }
+    if (counts) { for (const index of covered) this.#covered.add(index); }
     this.#held = this.#resolve(this.#held, kept);
   }
 
@@ -131,7 +129,7 @@ export class ReadRound {
   askAgain(): string[] {
     const isIn = (held: Held, version: Version): boolean => held.some((other) => descends(other, version));
     const late = this.#held.filter(({ deps }) => deps !== undefined);
-    const ids = this.#options.asked.filter((id) => {
+    const ids = this.all.filter((id) => {
       const answer = this.#answers.get(id);
       const known = this.#knownBefore.get(id) ?? [];
       return answer && late.some((version) => !isIn(answer.held, version) && !isIn(known, version));
@@ -146,11 +144,11 @@ export class ReadRound {
 
   /** The state of the read: waiting, answered or failed. */
   verdict(): ReadVerdict {
-    const { asked, required, self, former } = this.#options;
+    const { asked, required, self, next } = this.#options;
     const answered = this.answered();
     const isOutOfReach = self !== undefined && this.#failed.has(self) ||
       this.able(asked).length < required ||
-      former !== undefined && this.able(former.replicas).length < former.required;
+      next !== undefined && this.able(next.replicas).length < next.required;
     if (isOutOfReach) return { kind: "failed", answered, required };
     const isSelfOpen = self !== undefined && !this.#answers.has(self);
     if (!this.isMet() || isSelfOpen) return { kind: "waiting" };
@@ -161,17 +159,17 @@ export class ReadRound {
     const local = self === undefined ? undefined : this.#answers.get(self);
     // Only the local copy is used. Why: the result of a read at ONE must not depend on which other answers
     // arrive in time.
-    if (required === 1 && former === undefined && local?.counts) {
+    if (required === 1 && next === undefined && local?.counts) {
       return { kind: "answered", held: local.held, answered: [self!] };
     }
     return { kind: "answered", held: this.#held, answered };
   }
 
-  /** Whether enough answers count towards the level, including the answers of former replicas if required. */
+  /** Whether enough answers count towards the level, including the answers of next replicas if required. */
   isMet(): boolean {
-    const { required, former } = this.#options;
+    const { required, next } = this.#options;
     return this.answered().length >= required &&
-      (former === undefined || this.#counting(former.replicas).length >= former.required);
+      (next === undefined || this.#counting(next.replicas).length >= next.required);
   }
 
   /** The given replicas whose answers count towards the level, or are still awaited. */
@@ -201,8 +199,8 @@ export class ReadRound {
    * request and is not recovering.
    */
   isFresh(): boolean {
-    const { asked, isHandedOver = false } = this.#options;
-    return this.#isCovered || !isHandedOver && this.answered().length === asked.length && !this.#isIncomplete;
+    const hasAll = this.#counting(this.all).length === this.all.length && !this.#isIncomplete;
+    return this.#isCovered || !this.#options.isHandedOver && hasAll;
   }
 
   /** The merged versions of all answers so far. */
@@ -212,7 +210,7 @@ export class ReadRound {
 
   /** The replicas whose answers differ from the merged versions, in id order. */
   stale(): string[] {
-    return this.#options.asked.filter((id) => {
+    return this.all.filter((id) => {
       const answer = this.#answers.get(id);
       return answer !== undefined && !isSame(answer.held, this.#held);
     });
@@ -220,10 +218,17 @@ export class ReadRound {
 
   /** The replicas whose answers count towards the level and include or supersede `held`, in id order. */
   holders(held: Held): string[] {
-    return this.#options.asked.filter((id) => {
+    return this.all.filter((id) => {
       const answer = this.#answers.get(id);
       return answer?.counts && isSame(this.#resolve(answer.held, held), answer.held);
     });
+  }
+
+  /** Whether these replicas are enough for the level. */
+  areEnough(ids: ReadonlySet<string>): boolean {
+    const { asked, required, next } = this.#options;
+    return asked.filter((id) => ids.has(id)).length >= required &&
+      (next === undefined || next.replicas.filter((id) => ids.has(id)).length >= next.required);
   }
 
   #counting(ids: readonly string[]): string[] {

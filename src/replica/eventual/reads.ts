@@ -28,7 +28,7 @@ import {
   type PendingRead as Pending,
   type ReadRequest,
 } from "./pending_read.ts";
-import { formerUnavailable, readAnswer, type ReadOutcome } from "./read_answer.ts";
+import { readAnswer, type ReadOutcome } from "./read_answer.ts";
 import { ReadRepair } from "./read_repair.ts";
 import { ReadRound } from "./read_round.ts";
 
@@ -41,6 +41,7 @@ export class Reads {
   readonly #coverage: Coverage;
   /** A list that contains only this replica. */
   readonly #self: readonly ReplicaId[];
+  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #repairs = new Map<string, ReadRepair>();
   #unansweredCount = 0;
   /**
@@ -59,9 +60,17 @@ export class Reads {
     this.#clock = options.clock;
     this.#coverage = options.coverage;
     this.#self = [options.core.selfId];
-    for (const keyspace of options.keyspaces.values()) {
-      if (keyspace.config.readRepair === "off") continue;
-      this.#repairs.set(keyspace.name, new ReadRepair(options.core.config.settings));
+    this.#keyspaces = options.keyspaces;
+    this.configure();
+  }
+
+  /** Follows another configuration. */
+  configure(): void {
+    const repaired = [...this.#keyspaces.values()].filter(({ config }) => config.readRepair !== "off");
+    const before = new Map(this.#repairs);
+    this.#repairs.clear();
+    for (const { name } of repaired) {
+      this.#repairs.set(name, before.get(name) ?? new ReadRepair(this.#core.config.settings));
     }
   }
 
@@ -80,9 +89,10 @@ export class Reads {
     // tombstones are gone.
     const { isLeftOut } = this.#core.collecting;
     const holdsCopy = replicas.includes(selfId) && !isLeftOut;
-    const former = keyspace.formerQuorumOf(key, level);
-    const needsFresh = !this.#isLocalFresh(request, { holdsCopy });
-    const isLocalEnough = !needsFresh && required === 1 && former === undefined && holdsCopy &&
+    const next = keyspace.nextQuorumOf(key, level);
+    // In the joint step, no single copy gets every write: some coordinators may have the next placement already.
+    const needsFresh = !this.#isLocalFresh(request, { holdsCopy: holdsCopy && next === undefined });
+    const isLocalEnough = !needsFresh && required === 1 && next === undefined && holdsCopy &&
       !this.#core.isRecovering() && !this.#isComparisonDue(keyspace, key);
     if (isLocalEnough && request.trace === undefined) return this.#readLocal(request);
     const live = this.#core.counted(replicas);
@@ -93,7 +103,9 @@ export class Reads {
         failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(replicas) }),
       );
     }
-    const vector = needsFresh && !keyspace.config.siblings ? request.causal.session!.vector : undefined;
+    const vector = needsFresh && !keyspace.config.siblings && !next
+      ? request.causal.session!.vector
+      : undefined;
     const round = new ReadRound({
       asked: isLocalEnough ? [selfId] : replicas,
       required,
@@ -102,7 +114,7 @@ export class Reads {
       self: holdsCopy ? selfId : undefined,
       resolution: keyspace.config,
       isHandedOver: keyspace.config.isHandedOver,
-      former,
+      next,
     });
     const others = round.all.filter((id) => id !== selfId);
     const isSelfAsked = others.length < round.all.length && !isLeftOut;
@@ -335,12 +347,17 @@ export class Reads {
   #replyIfRepaired(pending: Pending, { held, answered, repaired, counted }: Blocking): void {
     // Replicas that answered late may already have the versions.
     const holders = new Set([...counted, ...pending.round.holders(held)]);
-    if (holders.size >= pending.required) this.#reply(pending, held, answered, [...repaired].sort());
+    if (pending.round.areEnough(holders)) this.#reply(pending, held, answered, [...repaired].sort());
   }
 
   #reply(pending: Pending, held: Held, answered: readonly ReplicaId[], repaired: readonly ReplicaId[]): void {
     const { request, required } = pending;
     this.#close(pending);
+    const keyspace = this.#keyspaces.get(request.keyspace.name) ?? request.keyspace;
+    if (keyspace.placementHash !== request.keyspace.placementHash) {
+      mark("reads: begun again under another placement");
+      return this.start({ ...request, keyspace });
+    }
     const maybeStale = pending.blocking?.maybeStale ?? (pending.needsFresh && !pending.round.isFresh());
     if (maybeStale) mark("reads: answer may lack versions that the session has seen");
     this.#sendReply(request, { held, required, answered, repaired, maybeStale });
@@ -361,11 +378,11 @@ export class Reads {
     const { request, required, round } = pending;
     const { id, keyspace, key, level } = request;
     this.#close(pending);
-    const former = keyspace.formerQuorumOf(key, level);
-    const able = round.able(former?.replicas ?? []);
-    if (former !== undefined && able.length < former.required) {
-      mark("reads: too few former replicas answer");
-      return this.#core.queue.refuse(id, formerUnavailable(keyspace, level, former, able));
+    const next = keyspace.nextQuorumOf(key, level);
+    const able = round.able(next?.replicas ?? []);
+    if (next !== undefined && able.length < next.required) {
+      mark("reads: too few next replicas answer");
+      return this.#core.queue.refuse(id, failures.nextUnavailable(keyspace, level, next, able));
     }
     this.#core.queue.refuse(
       id,

@@ -29,10 +29,10 @@ export type ScanVerdict =
   /** The scan cannot succeed: too few of `replicas` can still answer, or a replica in `needed` cannot. */
   | { readonly kind: "failed"; readonly replicas: readonly string[]; readonly answered: readonly string[] }
   /**
-   * The scan cannot succeed: too few former replicas can answer. `able` lists the replicas that have answered
+   * The scan cannot succeed: too few next replicas can answer. `able` lists the replicas that have answered
    * or may still answer.
    */
-  | { readonly kind: "former failed"; readonly former: Quorum; readonly able: readonly string[] };
+  | { readonly kind: "next failed"; readonly next: Quorum; readonly able: readonly string[] };
 
 /** The parameters of a scan round. */
 export interface ScanRoundOptions {
@@ -42,8 +42,8 @@ export interface ScanRoundOptions {
   readonly replicas: readonly (readonly string[])[];
   /** The number of answers that the level needs from each replica set. */
   readonly required: number;
-  /** The former replicas of keys in the range, if those replicas must answer too. */
-  readonly former?: readonly Quorum[];
+  /** The next replicas of keys in the range, if those replicas must answer too. */
+  readonly next?: readonly Quorum[];
   /** The replicas whose answers are always required, such as the coordinator when its own copy is read. */
   readonly needed?: readonly string[];
   readonly replicasOf: (key: ByteString) => readonly string[];
@@ -78,7 +78,7 @@ export class ScanRound {
 
   /** The state of the scan: waiting, answered or failed. */
   verdict(): ScanVerdict {
-    const { asked, replicas, required, former = [], needed = [] } = this.#options;
+    const { asked, replicas, required, next = [], needed = [] } = this.#options;
     const answered = asked.filter((id) => this.#pages.has(id));
     const lost = needed.find((id) => this.#failed.has(id) || !asked.includes(id));
     if (lost !== undefined) return { kind: "failed", replicas: [lost], answered };
@@ -88,9 +88,9 @@ export class ScanRound {
       if (countIn(list, able) < required) return { kind: "failed", replicas: list, answered };
       isWaiting ||= countIn(list, answered) < required;
     }
-    for (const quorum of former) {
+    for (const quorum of next) {
       if (countIn(quorum.replicas, able) < quorum.required) {
-        return { kind: "former failed", former: quorum, able };
+        return { kind: "next failed", next: quorum, able };
       }
       isWaiting ||= countIn(quorum.replicas, answered) < quorum.required;
     }

@@ -28,7 +28,6 @@ import {
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
 import type { ScanMessage, ScannedMessage } from "../messages/copies.ts";
-import { formerUnavailable } from "./read_answer.ts";
 import { ScanRound } from "./scan_round.ts";
 
 interface Scan {
@@ -174,7 +173,8 @@ export class Scans {
     this.#isBeginning = false;
   }
 
-  #begin(scan: Scan): void {
+  #begin(waiting: Scan): void {
+    const scan = this.#current(waiting);
     const { queue, store, selfId, config, counted, uncounted, questions } = this.#core;
     const { keyspace, required, range } = scan;
     const replicas = keyspace.replicasAfter(range.after);
@@ -184,9 +184,9 @@ export class Scans {
       const outcome = { replicas: short, live: counted(short), uncounted: uncounted(short) };
       return queue.refuse(scan.id, failures.keysUnavailable(keyspace, scan.level, required, outcome));
     }
-    const former = keyspace.formerQuorumsAfter(range.after, scan.level);
-    const holders = new Set([...replicas, ...former.map((quorum) => quorum.replicas)].flat());
-    const isLocalEnough = required === 1 && former.length === 0 && counted([selfId]).length > 0 &&
+    const next = keyspace.nextQuorumsAfter(range.after, scan.level);
+    const holders = new Set([...replicas, ...next.map((quorum) => quorum.replicas)].flat());
+    const isLocalEnough = required === 1 && next.length === 0 && counted([selfId]).length > 0 &&
       replicas.every((list) => list.includes(selfId));
     const asked = isLocalEnough
       ? [selfId]
@@ -199,9 +199,9 @@ export class Scans {
         asked,
         replicas,
         required,
-        former,
+        next,
         needed: isSelf ? [selfId, ...needed] : needed,
-        replicasOf: (key) => former.length === 0 ? keyspace.replicasOf(key) : keyspace.holdersOf(key),
+        replicasOf: (key) => next.length === 0 ? keyspace.replicasOf(key) : keyspace.holdersOf(key),
         resolution: keyspace.config,
       }),
       questions: [],
@@ -252,14 +252,26 @@ export class Scans {
       mark("scans: level out of reach");
       const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
       this.#fail(running, timedOut(selfId, { ...verdict, level, required, refusal, timeoutMs }));
-    } else if (verdict.kind === "former failed") {
-      this.#fail(running, formerUnavailable(keyspace, level, verdict.former, verdict.able));
+    } else if (verdict.kind === "next failed") {
+      this.#fail(running, failures.nextUnavailable(keyspace, level, verdict.next, verdict.able));
     } else if (verdict.kind === "answered") this.#answer(running);
+  }
+
+  /** The scan under the present configuration. */
+  #current(scan: Scan): Scan {
+    const keyspace = this.#keyspaces.get(scan.keyspace.name) ?? scan.keyspace;
+    return keyspace === scan.keyspace
+      ? scan
+      : { ...scan, keyspace, required: requiredCount(scan.level, keyspace.copies) };
   }
 
   #answer(running: Running): void {
     this.#end(running);
     const { scan, round } = running;
+    if (this.#current(scan).keyspace.placementHash !== scan.keyspace.placementHash) {
+      this.#waiting.unshift(scan);
+      return this.#beginNext();
+    }
     const { queue, selfId, config } = this.#core;
     const { id, keyspace, level, required, range } = scan;
     const { entries, more, last } = round.page(pageBounds(range, config.settings.valueBytesMax));

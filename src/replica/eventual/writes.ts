@@ -15,6 +15,7 @@ import * as failures from "../core/failures.ts";
 import { greatestOf, UNTOLD } from "../sessions/tokens.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import { mayWrite } from "./forwards.ts";
+import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Frames } from "./frames.ts";
 import type { NewVersions } from "./new_versions.ts";
 import type { WriteRequest } from "./acknowledgements.ts";
@@ -26,6 +27,7 @@ export class Writes {
   readonly #clock: Clock;
   readonly #versions: NewVersions;
   readonly #frames: Frames;
+  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /** Requests that wait for a higher clock ceiling. Invariant: none of them is in a frame. */
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
@@ -38,7 +40,9 @@ export class Writes {
     readonly clock: Clock;
     readonly versions: NewVersions;
     readonly frames: Frames;
+    readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
+    this.#keyspaces = options.keyspaces;
     this.#core = options.core;
     this.#clock = options.clock;
     this.#versions = options.versions;
@@ -66,7 +70,10 @@ export class Writes {
    * Starts a write, unless the key would exceed its sibling limits. Parked requests are checked again on
    * resuming.
    */
-  #admit(request: WriteRequest, parkedUntilMs: number): void {
+  #admit(given: WriteRequest, parkedUntilMs: number): void {
+    // The configuration may have changed while the request was parked.
+    const keyspace = this.#keyspaces.get(given.keyspace.name) ?? given.keyspace;
+    const request = keyspace === given.keyspace ? given : { ...given, keyspace, isForwarded: true };
     const refusal = request.keyspace.config.siblings ? this.#versions.checkRoom(request) : undefined;
     if (refusal === undefined) this.#start(request, parkedUntilMs);
     else this.#core.queue.refuse(request.id, refusal);
@@ -79,8 +86,10 @@ export class Writes {
   #start(request: WriteRequest, parkedUntilMs: number): void {
     const { queue, selfId, kept } = this.#core;
     const { keyspace, level } = request;
-    const replicas = keyspace.replicasOf(request.key);
     const required = requiredCount(level, keyspace.copies);
+    const counting = keyspace.replicasOf(request.key);
+    const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: counting, required });
+    const replicas = quorums === undefined ? counting : keyspace.holdersOf(request.key);
     if (queue.isDiskFull) {
       mark("writes: refused for a full disk");
       return queue.refuse(request.id, failures.diskFull(selfId));
@@ -103,12 +112,19 @@ export class Writes {
       mark("writes: refused because siblings may be missing");
       return queue.refuse(request.id, failures.lacksSiblings(selfId));
     }
-    const live = this.#core.counted(replicas);
+    const live = this.#core.counted(counting);
+    const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
+    if (live.length >= required && short !== undefined) {
+      return queue.refuse(
+        request.id,
+        failures.nextUnavailable(keyspace, level, short, this.#core.counted(short.replicas)),
+      );
+    }
     if (live.length < required) {
       mark("writes: refused because too few replicas are live");
       return queue.refuse(
         request.id,
-        failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(replicas) }),
+        failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(counting) }),
       );
     }
     if (!kept.isKnown && collectsTombstones(keyspace.config)) {
@@ -138,12 +154,28 @@ export class Writes {
       version,
       record,
       required,
+      quorums,
       isReplied: false,
       beside: [],
       isNew: false,
       supersededBy: undefined,
       refusedBy: [],
     }, replicas);
+  }
+
+  /**
+   * The quorums of a write that goes to the old and the new replicas of a moving key; undefined if it goes only to
+   * those that count. Around the end of the joint step, a peer may have chosen a coordinator from the other set.
+   */
+  #quorumsOf(
+    { keyspace, key, level, isForwarded }: WriteRequest,
+    counting: Quorum,
+  ): readonly Quorum[] | undefined {
+    const next = keyspace.nextQuorumOf(key, level);
+    if (next !== undefined) return [counting, next];
+    const isFormer = keyspace.config.isHandedOver && isForwarded &&
+      !counting.replicas.includes(this.#core.selfId);
+    return isFormer ? [counting] : undefined;
   }
 
   #lacksSpace({ keyspace, key, value }: WriteRequest): boolean {

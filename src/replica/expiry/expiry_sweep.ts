@@ -26,7 +26,7 @@ export class ExpirySweep {
   readonly #core: Core;
   readonly #index: ExpiryIndex;
   /** The keyspaces, with the most recently searched last. */
-  readonly #keyspaces: Keyspace[];
+  #keyspaces: Keyspace[];
   /**
    * The size limit for a batch of several writes. Invariant: the limit never exceeds the maximum record size.
    * Why: a batch of that size always fits into a log segment.
@@ -44,6 +44,10 @@ export class ExpirySweep {
     this.#index = options.index;
     this.#keyspaces = [...options.keyspaces];
     this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
+  }
+
+  configure(keyspaces: Iterable<Keyspace>): void {
+    this.#keyspaces = [...keyspaces];
   }
 
   /** Removes one batch of expired values. */

@@ -62,8 +62,6 @@ export class CatchUp {
   readonly #log: FeedLog;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #deliveries = new Map<ReplicaId, Delivery>();
-  /** Whether anti-entropy was enabled at startup for every keyspace that uses hinted handoff. */
-  readonly #isCompared: boolean;
 
   constructor(options: {
     readonly core: Core;
@@ -73,9 +71,6 @@ export class CatchUp {
     this.#core = options.core;
     this.#log = options.log;
     this.#keyspaces = options.keyspaces;
-    this.#isCompared = [...options.keyspaces.values()].every(({ config }) =>
-      config.antiEntropy || !config.hintedHandoff
-    );
   }
 
   /** Sends the batches that are due, and warns if many hints were dropped. */
@@ -120,7 +115,10 @@ export class CatchUp {
   }
 
   #awaitsComparison(id: ReplicaId): boolean {
-    if (!this.#isCompared || this.#log.backlogOf(id).size < COMPARED_FIRST) return false;
+    if (this.#log.backlogOf(id).size < COMPARED_FIRST) return false;
+    if ([...this.#keyspaces.values()].some(({ config }) => config.hintedHandoff && !config.antiEntropy)) {
+      return false;
+    }
     if (!this.#core.peers.isAlive(id)) return false;
     const nowMs = this.#core.queue.now.monotonicMs;
     return nowMs < (this.#deliveryTo(id).comparedByMs ??= nowMs + COMPARISON_MS_MAX);
@@ -192,6 +190,9 @@ export class CatchUp {
     // The key may have moved to other replicas.
     if (!keyspace.isStoredBy(id, key)) return "known";
     const copy = this.#core.store.get(keyspace.storeKey(key));
+    if (copy === undefined && own === undefined && !keyspace.isStoredBy(this.#core.selfId, key)) {
+      return "dropped";
+    }
     // Without a copy, the key was deleted everywhere. But a recovering replica may have lost the copy with a
     // damaged table, and then fetches it again.
     if (copy === undefined && own === undefined) return this.#core.isRecovering() ? "later" : "known";

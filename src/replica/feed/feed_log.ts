@@ -45,6 +45,8 @@ const RECORD_BYTES = 32;
 
 const NOTHING = new Uint8Array(0);
 
+const NO_BACKLOG: Backlog = new Map();
+
 /** A record of the log that a backlog needs or has needed. */
 export interface LogRecord {
   readonly storeKey: ByteString;
@@ -83,7 +85,7 @@ export class FeedLog {
   readonly #settings: Settings;
   readonly #counters: Counters;
   readonly #onGap: (id: ReplicaId) => void;
-  readonly #readers: ReadonlyMap<ReplicaId, Reader>;
+  readonly #readers = new Map<ReplicaId, Reader>();
   /** Deletions of records that no reader has missed. */
   readonly #removals: StoreWrite[] = [];
   /** Records that are no longer needed, or that list many keys or a reader needlessly. */
@@ -106,9 +108,19 @@ export class FeedLog {
     this.#settings = options.settings;
     this.#counters = options.counters;
     this.#onGap = options.onGap;
-    this.#readers = new Map(
-      options.peerIds.map((id) => [id, { backlog: new Map(), keyBytes: 0, droppedCount: 0 }]),
-    );
+    this.setReaders(options.peerIds);
+  }
+
+  /** Changes the readers. Those that leave lose their backlogs. */
+  setReaders(ids: readonly ReplicaId[]): void {
+    for (const [id, { backlog }] of this.#readers) {
+      if (ids.includes(id)) continue;
+      for (const [name, record] of backlog) this.remove(id, name, record);
+      this.#readers.delete(id);
+    }
+    for (const id of ids) {
+      if (!this.#readers.has(id)) this.#readers.set(id, { backlog: new Map(), keyBytes: 0, droppedCount: 0 });
+    }
   }
 
   /** Rebuilds the backlogs from the log. `cursorOf` returns the stored cursor of a reader. */
@@ -147,7 +159,7 @@ export class FeedLog {
 
   /** The keys that a peer has missed. */
   backlogOf(id: ReplicaId): Backlog {
-    return this.#readers.get(id)!.backlog;
+    return this.#readers.get(id)?.backlog ?? NO_BACKLOG;
   }
 
   /** The number of hints for a replica, and the approximate disk space that they may take. */
@@ -200,6 +212,7 @@ export class FeedLog {
     };
     const dropped = new Map<ReplicaId, readonly ByteString[]>();
     for (const [id, own] of missed) {
+      if (!this.#readers.has(id)) continue;
       // The record must not list a reader whose cursor stands still. Why: after a restart, that reader would
       // get hints for keys that it has.
       if (own.length === 0 && this.backlogOf(id).size > 0) this.#sparse.add(record);
@@ -213,8 +226,8 @@ export class FeedLog {
 
   /** Removes a key from a backlog, unless the reader has missed a later write of the key. */
   remove(id: ReplicaId, name: ByteString, record: LogRecord): void {
-    const reader = this.#readers.get(id)!;
-    if (reader.backlog.get(name) !== record) return mark("feed log: later write of a delivered key is kept");
+    const reader = this.#readers.get(id);
+    if (reader?.backlog.get(name) !== record) return mark("feed log: later write of a delivered key is kept");
     reader.backlog.delete(name);
     reader.keyBytes -= name.length;
     this.#memoryBytes -= ENTRY_BYTES + name.length;

@@ -72,7 +72,7 @@ interface FloorsOptions {
   readonly spaces: readonly FloorSpace[];
   readonly config: ClusterConfig;
   /** Identifies the members and the placement of keys. */
-  readonly layout: string;
+  readonly layout: () => string;
   readonly selfId: ReplicaId;
   readonly epoch: string;
   readonly peerIds: readonly ReplicaId[];
@@ -103,6 +103,13 @@ export class Floors {
   /** Begins the first view. Requires: the clock has recovered. */
   recover(): void {
     this.#changeView();
+    this.#findForeign();
+  }
+
+  /** Follows another configuration. */
+  configure({ isMoved }: { readonly isMoved: boolean }): void {
+    for (const id of this.#heard.keys()) if (!this.#options.peerIds.includes(id)) this.#heard.delete(id);
+    if (isMoved) this.#changeView();
     this.#findForeign();
   }
 
@@ -177,15 +184,23 @@ export class Floors {
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
     const reports = isRecovering() || !this.#isWanted() ? undefined : this.#reportsInView();
-    if (reports === undefined) return;
+    if (reports === undefined || this.#awaitsAbsent()) return;
     if (isDue && !queue.isDiskFull && peerIds.every(isAlive)) {
       this.#raisedMs = nowMs;
       this.#findForeign();
       this.#raiseLowest();
     }
     for (const space of spaces) {
-      if (this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
+      // While keys move, their new replicas get no frames, and may need versions of any age.
+      const isMoving = space.keyspace.config.also !== undefined;
+      if (!isMoving && this.heldBackBy(space.name).length === 0) this.#raiseFloors(space, reports);
     }
+  }
+
+  /** Whether a removed member may still come back with writes, which higher floors would reject. */
+  #awaitsAbsent(): boolean {
+    const { config: { agreement, settings }, queue } = this.#options;
+    return !!agreement?.absentMs && queue.now.wallMs < agreement.absentMs + settings.hintAgeMaxMs;
   }
 
   /**
@@ -225,8 +240,7 @@ export class Floors {
     const compared = Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0));
     let own = Math.max(kept.of(name).own, compared);
     const doubt = Math.max(this.#doubt, ...Array.from(reports.values(), (report) => report.doubt ?? 0));
-    // While keys move, their new replicas get no frames.
-    if (own >= doubt && keyspace.config.also === undefined) {
+    if (own >= doubt) {
       const reach = Math.min(limit, ...[selfId, ...sharers].map((id) => positions.reach(id, own)));
       if (reach > own) mark("floors: floor follows the feeds");
       own = Math.max(own, reach);
@@ -268,7 +282,7 @@ export class Floors {
   #changeView(): void {
     const { config, layout, selfId, epoch, clock } = this.#options;
     const hash = new TraceHash();
-    hash.add(layout);
+    hash.add(layout());
     for (const { id } of config.members) {
       hash.add(` ${id === selfId ? epoch : this.#heard.get(id)?.heartbeat.epoch}`);
     }

@@ -5,12 +5,13 @@
  * The lowest position is on disk before it is reported, and the kept floor before a tombstone is removed.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { FILLED_KEY, FLOORS_KEY } from "../../placement/store_keys.ts";
-import type { StoreReader } from "../../ports.ts";
+import type { StoreReader, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Version } from "../../versions/version.ts";
@@ -39,7 +40,7 @@ export class KeptFloors {
   readonly #stored: StoreReader;
   readonly #clock: Clock;
   readonly #selfId: ReplicaId;
-  readonly #layout: string;
+  readonly #layout: () => string;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /** The lowest position, which may not be on disk yet. Frames up to this stamp are refused. */
   #lowest: Stamp = 0;
@@ -51,6 +52,8 @@ export class KeptFloors {
   #keptFloors: ByKeyspace = new Map();
   /** Whether there are floors that no pending or finished write stores. */
   #isChanged = false;
+  /** Rises when floors are reset, so that a write from before does not bring them back. */
+  #generation = 0;
 
   constructor(options: {
     readonly queue: EffectQueue;
@@ -58,7 +61,7 @@ export class KeptFloors {
     readonly clock: Clock;
     readonly selfId: ReplicaId;
     /** Identifies the members and the placement of keys. */
-    readonly layout: string;
+    readonly layout: () => string;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
     this.#queue = options.queue;
@@ -78,23 +81,46 @@ export class KeptFloors {
     const { promise: lowest, keyspaces } = decodeFloors(bytes);
     this.#lowest = this.#keptLowest = lowest;
     this.#clock.observe(lowest);
-    const layout = this.#layout;
+    this.#floors = this.#keptFloors = new Map(Object.entries(keyspaces)) as ByKeyspace;
+    this.configure();
+  }
+
+  /** Resets the floors that another placement or other members make invalid. */
+  configure(): void {
+    const layout = this.#layout();
     let isMoved = false;
-    this.#floors = this.#keptFloors = new Map(
-      Object.entries(keyspaces).map(([name, kept]) => {
+    const follow = (floors: ReadonlyMap<string, StoredFloors>): ByKeyspace =>
+      new Map(Array.from(floors, ([name, kept]) => {
         const holding = this.#keyspaces.get(name)?.holdingOf(this.#selfId) ?? "";
         const isSame = holding === kept.holding;
-        // The floor is reset to 0 if the placement has changed. Why: for keys that are new to this replica,
-        // the old floor would reject versions that only other replicas have.
+        // For keys that are new to this replica, the old floor would reject versions that only others have.
         const floor = isSame ? kept.floor : 0;
         const { proven = 0, own = proven } = layout === kept.layout ? kept : NONE;
         isMoved ||= !isSame || layout !== kept.layout;
         return [name, { floor, most: kept.most, holding, proven, own, layout }];
-      }),
-    );
-    // The reset floors are stored at once. Why: keys that this replica no longer holds are deleted. If these
-    // keys return later, the old floor must not apply to them.
+      }));
+    this.#floors = follow(this.#floors);
+    this.#keptFloors = follow(this.#keptFloors);
+    this.#generation++;
+    // Keys that this replica no longer holds are deleted. If they return later, the old floor must not apply to them.
     if (isMoved) this.#store(() => {});
+  }
+
+  /** Makes a directory without data wait for the floors of its peers again. Returns the write that stores this. */
+  forget(): StoreWrite {
+    this.#isNew = true;
+    this.#floors = this.#keptFloors = new Map();
+    this.#generation++;
+    return { key: FLOORS_KEY, value: new Uint8Array() };
+  }
+
+  invariants(): void {
+    assert(this.#keptLowest <= this.#lowest, "the lowest position has fallen");
+    for (const [name, { floor, most, proven, own }] of this.#floors) {
+      assert(floor <= most && proven <= own, () => `the floors of ${name} are out of order`);
+      assert(own <= this.#lowest, () => `the floor of ${name} is above the lowest position`);
+      assert(this.removableUntil(name) <= floor, () => `tombstones of ${name} are removed above the floor`);
+    }
   }
 
   /** Forgets all floors, so that the oldest versions are accepted again. The lowest position stays. */
@@ -234,20 +260,21 @@ export class KeptFloors {
   }
 
   #set(keyspace: Keyspace, floors: KeyspaceFloors): void {
-    const stored = { ...floors, holding: keyspace.holdingOf(this.#selfId), layout: this.#layout };
+    const stored = { ...floors, holding: keyspace.holdingOf(this.#selfId), layout: this.#layout() };
     this.#floors = new Map(this.#floors).set(keyspace.name, stored);
     this.#isChanged = true;
   }
 
   #store(done: (begun: Begun) => void): void {
     const lowest = this.#lowest;
-    const floors = this.#floors;
+    const [floors, generation] = [this.#floors, this.#generation];
     this.#isChanged = false;
     const value = encodeFloors({ promise: lowest, keyspaces: Object.fromEntries(floors) });
     this.#queue.apply([{ key: FLOORS_KEY, value }], ({ kind }) => {
       if (kind === "applied") {
         this.#keptLowest = Math.max(this.#keptLowest, lowest);
-        this.#keptFloors = floors;
+        if (generation === this.#generation) this.#keptFloors = floors;
+        else this.#isChanged = true;
         return done("kept");
       }
       mark("kept floors: floors could not be stored");

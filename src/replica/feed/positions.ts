@@ -21,6 +21,7 @@
  * its data directory.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { CompleteFields, Heartbeat } from "../../membership/messages.ts";
@@ -67,7 +68,7 @@ interface PositionsOptions {
   readonly epoch: string;
   readonly peerIds: readonly ReplicaId[];
   /** Whether any local key has a copy on another replica. */
-  readonly isShared: boolean;
+  readonly isShared: () => boolean;
   /** The first stamp of the oldest unfinished frame that a replica may lack; `Infinity` if there is none. */
   readonly oldestMissing: (id: ReplicaId) => Stamp;
 }
@@ -76,7 +77,7 @@ interface PositionsOptions {
 export class Positions {
   readonly #options: PositionsOptions;
   readonly #origin: Origin;
-  readonly #members: ReadonlyMap<ReplicaId, Member>;
+  readonly #members = new Map<ReplicaId, Member>();
   readonly #spans: Spans;
   #run: Stamp = 0;
   #gapsUntil: Stamp = 0;
@@ -92,14 +93,32 @@ export class Positions {
     const { selfId, epoch, peerIds } = options;
     this.#origin = originOf(selfId, epoch);
     this.#spans = new Spans({ memberCount: peerIds.length + 1 });
-    this.#members = new Map([selfId, ...peerIds].map((id) => [id, {
-      epoch: id === selfId ? epoch : undefined,
-      hasAcked: false,
-      cursor: 0,
-      told: 0,
-      gapUntil: 0,
-      position: 0,
-    }]));
+    this.configure();
+    this.#members.get(selfId)!.epoch = epoch;
+  }
+
+  /** Follows a change of `peerIds`. A new reader has missed all earlier writes. */
+  configure(): void {
+    const { selfId, peerIds } = this.#options;
+    const ids = [selfId, ...peerIds];
+    for (const id of this.#members.keys()) if (!ids.includes(id)) this.#members.delete(id);
+    for (const id of ids.filter((id) => !this.#members.has(id))) {
+      const member = { epoch: undefined, hasAcked: false, cursor: 0, told: 0, gapUntil: 0, position: 0 };
+      this.#members.set(id, member);
+      this.#openGap(member);
+    }
+    this.#spans.setMemberCount(ids.length);
+  }
+
+  invariants(): void {
+    const { clock, peerIds, oldestMissing } = this.#options;
+    assert(this.#members.size === peerIds.length + 1, "the feed has other readers than the members");
+    for (const [id, { cursor, told, gapUntil }] of this.#members) {
+      assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
+      assert(cursor < oldestMissing(id), () => `the cursor of ${id} has passed a frame that it lacks`);
+      assert(cursor <= clock.last, () => `the cursor of ${id} is beyond the clock`);
+      assert(gapUntil <= this.#gapsUntil, () => `a gap of ${id} is not counted`);
+    }
   }
 
   /** Reads the spans, the cursors and the log. Requires: called once, after the clock has recovered. */
@@ -126,7 +145,7 @@ export class Positions {
     const { now, writeCount, isDiskFull } = queue;
     if (writeCount !== this.#writeCount) this.#writtenMs = now.monotonicMs;
     this.#writeCount = writeCount;
-    if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared || isDiskFull) return;
+    if (now.monotonicMs - this.#storedMs < STORE_INTERVAL_MS || !isShared() || isDiskFull) return;
     // Without a backlog the log has only unfinished frames, and no cursor is needed to skip the others.
     const hasMoved = log.hasBacklog && log.changeCount !== this.#storedChangeCount;
     if (!hasMoved && this.#writtenMs < this.#storedMs - SETTLE_MS) return;
@@ -170,7 +189,7 @@ export class Positions {
     mark("positions: gap after a missed write");
     // Record this replica's own span now. Why: the span is about to end, and no heartbeat reports it.
     if (id === this.#options.selfId) this.#readOwnFeed();
-    this.#openGap(this.#members.get(id)!);
+    if (this.#members.has(id)) this.#openGap(this.#members.get(id)!);
   }
 
   /** Opens a gap for all readers, because the directory has forgotten its writes up to this stamp. */

@@ -50,10 +50,14 @@ const ORIGINS_PER_MEMBER_MAX = 8;
 
 /** The spans for which one replica has all writes. */
 export class Spans {
-  readonly #originsMax: number;
+  #originsMax = 0;
   #known = new Map<Origin, Known>();
 
   constructor({ memberCount }: { readonly memberCount: number }) {
+    this.setMemberCount(memberCount);
+  }
+
+  setMemberCount(memberCount: number): void {
     this.#originsMax = ORIGINS_PER_MEMBER_MAX * memberCount;
   }
 

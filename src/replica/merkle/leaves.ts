@@ -19,7 +19,7 @@ import { type ByteString, decodeText, encodeText } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { HASH_CELLS } from "../../membership/partitioner.ts";
+import { BYTE_CELLS, HASH_CELLS, hashCellOf } from "../../membership/partitioner.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import {
   cellKey,
@@ -64,10 +64,13 @@ const EVERYTHING: KeyRange = { begin: "" as ByteString, end: "\xff" as ByteStrin
 /** The value of an index entry. */
 const NOTHING = new Uint8Array();
 
+const BYTE_KEYS = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte) as ByteString);
+
 /** The part of `Keyspace` that assigns keys to cells. */
 export interface CellSpace {
   readonly name: string;
   readonly cellCount: number;
+  readonly hasByteKeys?: boolean;
   cellOf(key: ByteString): number;
 }
 
@@ -219,10 +222,32 @@ export class KeyspaceLeaves {
   keysOf(cell: number): ByteString[] {
     const keys: ByteString[] = [];
     if (!this.hasKeys(cell)) return keys;
+    // The cells of byte keys can change while the replica runs (`Leaves.configure`), and their index does not follow.
+    if (this.space.hasByteKeys) return this.#byteKeys((key) => this.space.cellOf(key) === cell);
     for (const { key } of entriesOf(this.#store(), cellRange(this.space.name, cell))) {
       keys.push(keyOfCellKey(key));
     }
     return keys;
+  }
+
+  #byteKeys(isWanted = (_key: ByteString): boolean => true): ByteString[] {
+    return BYTE_KEYS.filter((key) =>
+      isWanted(key) && this.#store().get(this.prefix + key as ByteString) !== undefined
+    );
+  }
+
+  /** The same records in other cells. Requires: byte keys. */
+  inCellsOf(space: CellSpace): KeyspaceLeaves {
+    const leaves = new KeyspaceLeaves(space, this.#store);
+    for (const key of this.#byteKeys()) {
+      leaves.change(
+        this.prefix + key as ByteString,
+        undefined,
+        this.#store().get(this.prefix + key as ByteString),
+        () => {},
+      );
+    }
+    return leaves;
   }
 
   /** The stamp at which the first tombstone becomes removable; undefined if there is no tombstone. */
@@ -294,14 +319,26 @@ export class KeyspaceLeaves {
 
 /** The leaves for all eventual keyspaces of a configuration. */
 export function leavesOf(config: ClusterConfig, log: Log): Leaves {
-  const keyspaces = [...keyspacesOf(config).values()];
-  return new Leaves(keyspaces.filter(({ config: { mode } }) => mode === "eventual"), log);
+  return new Leaves(spacesOf(config), log);
+}
+
+/** Dropped keyspaces keep their leaves, so that they can be created again without reading all their keys. */
+function spacesOf(config: ClusterConfig): CellSpace[] {
+  const dropped = Object.entries(config.dropped ?? {}).filter(([, kind]) => !kind.startsWith("strong"));
+  return [
+    ...[...keyspacesOf(config).values()].filter(({ config: { mode } }) => mode === "eventual"),
+    ...dropped.map(([name, kind]): CellSpace =>
+      kind.startsWith("byte")
+        ? { name, cellCount: BYTE_CELLS, hasByteKeys: true, cellOf: (key) => key.charCodeAt(0) }
+        : { name, cellCount: HASH_CELLS, cellOf: hashCellOf }
+    ),
+  ];
 }
 
 /** All leaves of one replica. */
 export class Leaves implements Derivation {
-  readonly #keyspaces: ReadonlyMap<string, KeyspaceLeaves>;
-  readonly #list: readonly KeyspaceLeaves[];
+  #keyspaces: ReadonlyMap<string, KeyspaceLeaves> = new Map();
+  #list: readonly KeyspaceLeaves[] = [];
   readonly #log: Log;
   /** The keys that expire, including those of strong keyspaces. */
   readonly expiries = new ExpiryIndex();
@@ -310,13 +347,27 @@ export class Leaves implements Derivation {
   #invalid: readonly KeyspaceLeaves[] = [];
 
   constructor(spaces: Iterable<CellSpace>, log: Log) {
+    this.#log = log;
+    this.#setSpaces(spaces);
+  }
+
+  /** Follows another configuration. Requires: a keyspace that is new here has no records. */
+  configure(config: ClusterConfig): void {
+    this.#setSpaces(spacesOf(config));
+  }
+
+  #setSpaces(spaces: Iterable<CellSpace>): void {
     const store = (): StoreReader => {
       assert(this.#store !== undefined, "leaves read before the store was opened");
       return this.#store;
     };
-    this.#list = Array.from(spaces, (space) => new KeyspaceLeaves(space, store));
+    this.#list = Array.from(spaces, (space) => {
+      const leaves = this.#keyspaces.get(space.name);
+      const isSameKind = leaves !== undefined && !leaves.space.hasByteKeys === !space.hasByteKeys;
+      if (!isSameKind) return new KeyspaceLeaves(space, store);
+      return leaves.space.cellCount === space.cellCount ? leaves : leaves.inCellsOf(space);
+    });
     this.#keyspaces = new Map(this.#list.map((leaves) => [leaves.space.name, leaves]));
-    this.#log = log;
   }
 
   /** The leaves of one keyspace. Requires: an eventual keyspace of the configuration. */
@@ -434,7 +485,9 @@ export class Leaves implements Derivation {
         return `the number of tombstones of ${space.name} is wrong`;
       }
     }
-    const wrong = [...held.symmetricDifference(isIndexed)][0];
+    const isRead = (key: ByteString): boolean =>
+      key[0] !== "i" || !this.of(key.slice(1, key.indexOf("\0"))).space.hasByteKeys;
+    const wrong = [...held.symmetricDifference(isIndexed)].find(isRead);
     return wrong === undefined ? undefined : `the index is wrong at ${JSON.stringify(wrong)}`;
   }
 

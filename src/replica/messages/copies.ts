@@ -206,6 +206,8 @@ export interface CompareMessage {
   readonly type: "compare";
   readonly round: number;
   readonly keyspace: string;
+  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  readonly placed?: string;
   readonly width: number;
   readonly parts: number;
   readonly ranges: readonly number[];
@@ -233,6 +235,8 @@ export interface ListMessage extends WithFloor {
   readonly type: "list";
   readonly round: number;
   readonly keyspace: string;
+  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  readonly placed?: string;
   /** The first cell of each span, and the cell after its last one. */
   readonly spans: readonly number[];
   /** The list starts after this key, or at the first key if absent. */
@@ -268,6 +272,8 @@ export interface GiveMessage extends WithFloor {
   readonly type: "give";
   readonly round: number;
   readonly keyspace: string;
+  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  readonly placed?: string;
   readonly entries: readonly Entry[];
   /**
    * The expected epoch of the receiver's data directory. A receiver with a different epoch cannot tell which

@@ -135,11 +135,15 @@ export class RepairAnswers {
 
   #find(
     from: ReplicaId,
-    { keyspace: name, round }: CompareMessage | ListMessage | GiveMessage,
+    { keyspace: name, round, placed }: CompareMessage | ListMessage | GiveMessage,
   ): Keyspace | undefined {
     const keyspace = this.#keyspaces.get(name);
     if (keyspace === undefined) {
       this.refuse(from, round, failures.malformed(`the replica has no keyspace "${name}"`));
+    } else if (placed !== undefined && placed !== keyspace.placementHash) {
+      mark("repairs: peer with another placement refused");
+      this.refuse(from, round, failures.repairing(this.#repair.core.selfId));
+      return undefined;
     } else if (this.#repair.core.collecting.isPeerLeftOut(from)) {
       mark("repairs: peer refused because it missed a tombstone collection");
       this.refuse(from, round, failures.leftOut(from));

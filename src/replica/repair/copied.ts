@@ -1,6 +1,6 @@
 /**
  * Counts the keys that this replica copies during a move, while its copies of them do not count towards
- * consistency levels. Each step of a move restarts the replica, so the counts are stored on disk. The counts
+ * consistency levels. The counts are stored on disk, and
  * are kept until this replica has such copies in a later step.
  * @module
  */
@@ -35,7 +35,7 @@ export class Copied {
    * Identifies the current step of the move; undefined if all copies on this replica count towards
    * consistency levels.
    */
-  readonly #move: string | undefined;
+  #move: string | undefined;
   #counts: Counts = { move: "", keys: 0, bytes: 0, ms: 0 };
   #countedMs: number | undefined;
   #savedMs = -Infinity;
@@ -50,10 +50,20 @@ export class Copied {
     this.#queue = queue;
     this.#store = store;
     this.#selfId = selfId;
-    const gaining = keyspaces.filter((keyspace) => keyspace.gainsKeys(selfId));
-    this.#move = gaining.length === 0 ? undefined : contentHash(
+    this.configure(keyspaces);
+  }
+
+  /** Follows another configuration. */
+  configure(keyspaces: readonly Keyspace[]): void {
+    const gaining = keyspaces.filter((keyspace) =>
+      !keyspace.config.isHandedOver && keyspace.gainsKeys(this.#selfId)
+    );
+    const move = this.#move = gaining.length === 0 ? undefined : contentHash(
       Object.fromEntries(gaining.map(({ name, config: { also } }) => [name, also])),
     );
+    if (move === undefined || move === this.#counts.move) return;
+    this.#counts = { move, keys: 0, bytes: 0, ms: 0 };
+    this.#countedMs = undefined;
   }
 
   /** Reads the stored counts. */
@@ -62,7 +72,7 @@ export class Copied {
     const counts = stored && JSON.parse(decodeText(stored)) as Counts;
     if (counts !== undefined && (this.#move === undefined || this.#move === counts.move)) {
       this.#counts = counts;
-    } else if (this.#move !== undefined) this.#counts = { ...this.#counts, move: this.#move };
+    }
   }
 
   /** Counts a new record from a peer, if the local copy of its key does not count towards any level. */

@@ -50,7 +50,7 @@ export class RepairCore {
   /** Called after the clock has observed the stamps of a peer. */
   readonly #onObserved: () => void;
   /** Merkle trees over the cells that this replica shares with a peer, by keyspace and peer. */
-  readonly #trees = new Map<Keyspace, Map<ReplicaId, MerkleTree>>();
+  readonly #trees = new WeakMap<Keyspace, Map<ReplicaId, MerkleTree>>();
   #isTooLargeNoted = false;
   #isLostNoted = false;
 

@@ -30,7 +30,9 @@
  * are fetched too.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
+import type { Agreement } from "../../config/cluster.ts";
 import type { Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -38,6 +40,7 @@ import {
   coversQuorums,
   decodeLayout,
   encodeLayout,
+  followed,
   isLaidOutSo,
   type Layout,
   layoutOf,
@@ -93,6 +96,16 @@ interface Source {
   passed: "agreed" | "unmended" | undefined;
 }
 
+/** The part of the configuration that decides which keys a replica needs. */
+export interface Placing {
+  readonly memberIds: readonly ReplicaId[];
+  /** See `ClusterConfig.formerMembers`. */
+  readonly formerIds: readonly ReplicaId[] | undefined;
+  readonly keyspaces: readonly Keyspace[];
+  readonly agreement?: Agreement | undefined;
+  readonly purging?: readonly string[] | undefined;
+}
+
 /** The recovery of one replica. */
 export class Filling {
   /** Counts the keys that this replica copies during a move. */
@@ -101,8 +114,11 @@ export class Filling {
   readonly #store: StoreReader;
   readonly #epoch: string;
   readonly #selfId: ReplicaId;
-  readonly #memberIds: readonly ReplicaId[];
-  readonly #formerIds: readonly ReplicaId[];
+  #memberIds: readonly ReplicaId[];
+  #formerIds: readonly ReplicaId[];
+  #agreement: Agreement | undefined;
+  #purging: readonly string[];
+  readonly #isBehind: () => boolean;
   readonly #nextRound: () => number;
   readonly #isAlive: (id: ReplicaId) => boolean;
   readonly #settle: Settle;
@@ -111,10 +127,14 @@ export class Filling {
   readonly #recordBytesMax: number;
   readonly #leaves: Leaves;
   #isTooLargeNoted = false;
-  readonly #layout: Layout;
-  readonly #keyspaces: readonly Keyspace[];
-  /** The layout that was on disk at startup; undefined if there was none. */
+  #layout: Layout;
+  #keyspaces: readonly Keyspace[];
+  /** The layout from which the present fetch began; undefined in a new directory. */
   #before: Layout | undefined;
+  /** The last layout that was read or handed to the store, and the last one that is known to be on disk. */
+  #latest: Layout | undefined;
+  #durable: Layout | undefined;
+  #isKeeping = false;
   #isSettled = false;
   /** Keyspaces in which this replica can lack only writes that no quorum has acknowledged. */
   readonly #late = new Set<Keyspace>();
@@ -130,27 +150,30 @@ export class Filling {
   /** The members that do not know a keyspace, for each keyspace that may be new. */
   readonly #unknownTo = new Map<Keyspace, Set<ReplicaId>>();
   #state: "unknown" | "undecided" | "filling" | "storing" | "filled" = "unknown";
+  /** The state to which a failed `storing` returns. */
+  #stateBefore: "undecided" | "filling" = "undecided";
+  #isFounder = false;
   #keysFilled = 0;
   #cause = "lacks keys after a change of members, damage or a restore";
 
-  constructor(options: {
-    readonly queue: EffectQueue;
-    readonly store: StoreReader;
-    readonly selfId: ReplicaId;
-    readonly epoch: string;
-    readonly memberIds: readonly ReplicaId[];
-    /** See `ClusterConfig.formerMembers`. */
-    readonly formerIds: readonly ReplicaId[] | undefined;
-    readonly keyspaces: readonly Keyspace[];
-    readonly nextRound: () => number;
-    /** Whether a peer can be asked for pages. */
-    readonly isAlive: (id: ReplicaId) => boolean;
-    readonly settle: Settle;
-    readonly clock: Clock;
-    readonly log: Log;
-    readonly recordBytesMax: number;
-    readonly leaves: Leaves;
-  }) {
+  constructor(
+    options: Placing & {
+      readonly queue: EffectQueue;
+      readonly store: StoreReader;
+      readonly selfId: ReplicaId;
+      readonly epoch: string;
+      /** Whether there is a newer configuration. It may have keyspaces whose keys this replica has lost too. */
+      readonly isBehind?: () => boolean;
+      readonly nextRound: () => number;
+      /** Whether a peer can be asked for pages. */
+      readonly isAlive: (id: ReplicaId) => boolean;
+      readonly settle: Settle;
+      readonly clock: Clock;
+      readonly log: Log;
+      readonly recordBytesMax: number;
+      readonly leaves: Leaves;
+    },
+  ) {
     this.#leaves = options.leaves;
     this.#clock = options.clock;
     this.#log = options.log;
@@ -160,6 +183,9 @@ export class Filling {
     this.#epoch = options.epoch;
     this.#memberIds = options.memberIds;
     this.#formerIds = options.formerIds ?? options.memberIds;
+    this.#agreement = options.agreement;
+    this.#purging = options.purging ?? [];
+    this.#isBehind = options.isBehind ?? (() => false);
     this.#nextRound = options.nextRound;
     this.#isAlive = options.isAlive;
     this.#settle = options.settle;
@@ -195,8 +221,74 @@ export class Filling {
     this.copied.recover();
     const layout = this.#store.get(FILLED_KEY);
     if (layout === undefined) this.#state = "undecided";
-    else this.#goOn(this.#layoutIn(layout));
+    else this.#follow(this.#durable = this.#layoutIn(layout), { isWhole: true });
     this.#decide();
+  }
+
+  /** Follows another configuration. A fetch that is under way begins again. */
+  configure({ memberIds, formerIds = memberIds, keyspaces, agreement, purging = [] }: Placing): void {
+    this.#memberIds = memberIds;
+    this.#formerIds = formerIds;
+    this.#keyspaces = keyspaces;
+    this.#agreement = agreement;
+    this.#purging = purging;
+    this.#layout = layoutOf(memberIds, keyspaces);
+    this.copied.configure(keyspaces);
+    this.#restart();
+    if (this.#latest !== undefined) return this.#follow(this.#latest, { isWhole: this.#state === "filled" });
+    if (this.#state === "storing") this.#state = this.#stateBefore;
+  }
+
+  /** Makes a directory without data fetch all keys, like one that was lost. Returns the write that stores this. */
+  forget(): StoreWrite {
+    this.#before = this.#latest = this.#durable = undefined;
+    this.#restart();
+    this.#state = "filling";
+    this.#cause = "is a new member";
+    this.#counts = false;
+    return { key: FILLED_KEY, value: new Uint8Array() };
+  }
+
+  #restart(): void {
+    this.#sources = this.#allSources();
+    this.#moves = new Map();
+    this.#isPartial = false;
+    this.#late.clear();
+    this.#unknownTo.clear();
+  }
+
+  /** Goes on from a stored layout. Without an agreed change, only `moveOf` can tell what is missing. */
+  #follow(stored: Layout, { isWhole }: { readonly isWhole: boolean }): void {
+    const agreement = this.#agreement;
+    if (agreement?.identity === undefined) return this.#goOn(this.#latest = stored);
+    const layout = followed(stored, this.#layout, { agreement, purging: this.#purging, isWhole });
+    if (stored.number === agreement.number) this.#latest = stored;
+    else this.#keep(layout, () => {});
+    this.#goOn(layout);
+  }
+
+  /** Whether the directory has all its keys, and has stored that it runs the present configuration. */
+  get isComplete(): boolean {
+    return this.#state === "filled" && this.#durable?.number === this.#agreement?.number;
+  }
+
+  /** Whether the directory is one of those with which the cluster was founded; see the head of this file. */
+  get standing(): "undecided" | "founder" | "member" {
+    if (this.#state === "undecided" || this.#state === "storing" && this.#stateBefore === "undecided") {
+      return "undecided";
+    }
+    return this.#isFounder || this.#durable?.founding ? "founder" : "member";
+  }
+
+  invariants(): void {
+    assert(this.#state !== "filled" || this.#counts, "a complete directory does not count");
+    assert(this.#state !== "undecided" || !this.#counts, "a new directory counts before it has decided");
+    assert(
+      this.#sources.every(({ peer, keyspace }) =>
+        this.#memberIds.includes(peer) && this.#keyspaces.includes(keyspace)
+      ),
+      "keys are fetched under an earlier configuration",
+    );
   }
 
   /**
@@ -206,12 +298,12 @@ export class Filling {
   refill(cause: string): StoreWrite {
     const held = this.#keyspaces.filter((keyspace) => keyspace.isHeldBy(this.#selfId));
     const left = this.#before === undefined ? {} : leftOf(this.#before, this.#layout).keyspaces;
-    const known = { ...this.#layout, keyspaces: { ...left, ...this.#layout.keyspaces } };
-    const layout = outdate(known, new Set(held.map(({ name }) => name)));
+    // Dropped keyspaces are outdated too, in case they are created again.
+    const dropped = Object.keys(left).filter((name) => !Object.hasOwn(this.#layout.keyspaces, name));
+    const known = { ...this.#layout, keyspaces: { ...left, ...this.#layout.keyspaces }, ...this.#numbered };
+    const layout = this.#latest = outdate(known, new Set([...held.map(({ name }) => name), ...dropped]));
     this.#cause = cause;
-    this.#sources = this.#allSources();
-    this.#late.clear();
-    this.#unknownTo.clear();
+    this.#restart();
     this.#goOn(layout);
     return { key: FILLED_KEY, value: encodeLayout(layout) };
   }
@@ -314,8 +406,14 @@ export class Filling {
   /** Requests the pages that are due. */
   tick(): void {
     this.#decide();
+    if (
+      this.#state === "filled" && this.#durable !== this.#latest && !this.#isKeeping &&
+      !this.#queue.isDiskFull
+    ) {
+      this.#keep(this.#latest!, () => {});
+    }
     if (this.#state !== "filling") return;
-    if (this.#sources.every(({ isDone }) => isDone)) return this.#finish();
+    if (this.#sources.every(({ isDone }) => isDone)) return this.#isBehind() ? undefined : this.#finish();
     const nowMs = this.#queue.now.monotonicMs;
     for (const source of this.#sources) {
       const isWaiting = source.rounds.size > 0 && nowMs - source.askedMs < PAGE_TIMEOUT_MS;
@@ -514,6 +612,7 @@ export class Filling {
   #finish(): void {
     const before = this.#state;
     if (before === "filling") mark("rebuild: finished");
+    this.#stateBefore = before as "undecided" | "filling";
     this.#state = "storing";
     const sources = this.#sources;
     const isOvertaken = (): boolean => sources !== this.#sources;
@@ -526,6 +625,7 @@ export class Filling {
       const left = this.#before === undefined ? {} : leftOf(this.#before, this.#layout).keyspaces;
       const founding = before === "undecided" ? { founding: true as const } : {};
       const keyspaces = { ...left, ...this.#layout.keyspaces };
+      this.#isFounder ||= before === "undecided";
       this.#keep({ ...this.#layout, keyspaces, ...founding }, (isKept) => {
         if (isOvertaken()) return;
         this.#state = isKept ? "filled" : before;
@@ -536,9 +636,16 @@ export class Filling {
   }
 
   #keep(layout: Layout, done: (isKept: boolean) => void): void {
-    this.#queue.apply(
-      [{ key: FILLED_KEY, value: encodeLayout(layout) }],
-      (result) => done(result.kind === "applied"),
-    );
+    const numbered = this.#latest = { ...layout, ...this.#numbered };
+    this.#isKeeping = true;
+    this.#queue.apply([{ key: FILLED_KEY, value: encodeLayout(numbered) }], ({ kind }) => {
+      this.#isKeeping = false;
+      if (kind === "applied") this.#durable = numbered;
+      done(kind === "applied");
+    });
+  }
+
+  get #numbered(): Pick<Layout, "number"> {
+    return this.#agreement?.identity === undefined ? {} : { number: this.#agreement.number };
   }
 }

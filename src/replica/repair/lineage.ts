@@ -57,7 +57,14 @@ export interface LineageRecord {
    * The strong keyspaces of which this replica may have had a copy before its directory was `replaced`, or
    * `went back`.
    */
-  readonly doubted?: { readonly keyspaces: readonly string[]; readonly cause: Doubt };
+  readonly doubted?: {
+    readonly keyspaces: readonly string[];
+    readonly cause: Doubt;
+    /** The number of a configuration that may have further such keyspaces, until the replica runs it. */
+    readonly until?: number | undefined;
+  };
+  /** The number of the start at which the directory last went back. */
+  readonly wentBack?: number | undefined;
 }
 
 export type Doubt = "replaced" | "went back";
@@ -83,6 +90,9 @@ export class Lineage {
   #stored: Omit<Start, "epoch"> | undefined;
   #peers: Record<ReplicaId, Start> = {};
   #doubted: LineageRecord["doubted"];
+  #wentBack: number | undefined;
+  /** The greatest number of a configuration that a peer has reported. */
+  #newest = 0;
   /** Whether this is the first start of the directory, which then has forgotten nothing. */
   #isFirst = true;
   #startedMs = 0;
@@ -114,9 +124,22 @@ export class Lineage {
     this.#stored = record.starts.at(-1);
     this.#peers = { ...record.peers };
     this.#doubted = record.doubted;
+    this.#wentBack = record.wentBack;
+    this.configure();
     const start = this.#newStart((this.#stored?.number ?? 0) + 1);
     this.#starts = [...record.starts, start].slice(-STARTS_MAX);
     this.#store();
+  }
+
+  /** Follows another configuration. */
+  configure(): void {
+    for (const peer of this.#met.keys()) if (!this.#options.core.peers.has(peer)) this.#met.delete(peer);
+    if (this.#doubted?.until !== undefined) this.#doubt(this.#doubted.cause);
+  }
+
+  /** Changes when the directory is replaced or goes back, and so has forgotten its votes. */
+  get life(): string {
+    return `${this.#options.core.epoch}.${this.#wentBack ?? 0}`;
   }
 
   /** Treats the directory as an old copy, because an operator says so. */
@@ -138,11 +161,16 @@ export class Lineage {
     return this.#doubted?.keyspaces.includes(keyspace) ? this.#doubted.cause : undefined;
   }
 
-  /** Whether every live peer has had the time to tell a new directory of an earlier one. */
+  /**
+   * Whether every live peer has had the time to tell a new directory of an earlier one. A replica whose file names no
+   * peers may have some all the same, and waits until they would have dialled it.
+   */
   get hasListened(): boolean {
-    const { config: { members, settings }, queue } = this.#options.core;
-    return !this.#isFirst || this.#met.size === members.length - 1 ||
-      queue.now.monotonicMs - this.#startedMs >= settings.redialCapMs + settings.failureTimeoutMs;
+    const { config: { members, settings, agreement }, queue } = this.#options.core;
+    const runMs = queue.now.monotonicMs - this.#startedMs;
+    if (!this.#isFirst) return true;
+    if (members.length === 1) return agreement === undefined || runMs >= 2 * settings.redialCapMs;
+    return this.#met.size === members.length - 1 || runMs >= settings.redialCapMs + settings.failureTimeoutMs;
   }
 
   /** The fields of a heartbeat to a peer. */
@@ -157,6 +185,7 @@ export class Lineage {
   }
 
   onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
+    this.#newest = Math.max(this.#newest, heartbeat.configuration?.number ?? 0);
     this.#checkOwn(peer, heartbeat);
     this.#follow(peer, heartbeat);
   }
@@ -215,6 +244,7 @@ export class Lineage {
     // starts once a millisecond, so all their numbers are lower.
     const number = Math.max(known.number + 1, this.#starts.at(-1)!.number + 1, Math.floor(wallMs));
     this.#starts = [this.#newStart(number)];
+    this.#wentBack = number;
     this.#doubt("went back");
     // If all directories went back and the wall clock did too, nobody knows the stamps that were issued after the copy.
     // Clients may still have them as versions, so the clock goes on at a random point.
@@ -224,8 +254,11 @@ export class Lineage {
   }
 
   #doubt(cause: Doubt): void {
-    const strong = [...this.#options.core.config.keyspaces.values()].filter(({ mode }) => mode === "strong");
-    this.#doubted = { keyspaces: strong.map(({ name }) => name), cause };
+    const { keyspaces, agreement } = this.#options.core.config;
+    const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong");
+    const until = Math.max(this.#newest, this.#doubted?.until ?? 0);
+    const isBehind = until > (agreement?.number ?? Infinity);
+    this.#doubted = { keyspaces: strong.map(({ name }) => name), cause, until: isBehind ? until : undefined };
     this.#isChanged = true;
   }
 
@@ -247,7 +280,12 @@ export class Lineage {
   #store(): void {
     const { queue, peers } = this.#options.core;
     const [start, unstored] = [this.#starts.at(-1)!, this.#unstored];
-    const record: LineageRecord = { starts: this.#starts, peers: this.#peers, doubted: this.#doubted };
+    const record: LineageRecord = {
+      starts: this.#starts,
+      peers: this.#peers,
+      doubted: this.#doubted,
+      wentBack: this.#wentBack,
+    };
     this.#isChanged = false;
     this.#storedMs = queue.now.monotonicMs;
     queue.apply(

@@ -243,7 +243,7 @@ export class RepairPass {
     if (split !== undefined) {
       if (split.parts > 1) this.#hasSplit = true;
       const hashes = this.#repair.treeWith(this.peer, stage.keyspace).hashesOf(split);
-      return this.#ask({ type: "compare", round: 0, keyspace: stage.keyspace.name, ...split, hashes });
+      return this.#ask({ type: "compare", round: 0, ...named(stage.keyspace), ...split, hashes });
     }
     if (stage.listed === undefined) this.#sortFound(stage, stage.walk.found());
     // The rate limit is checked only after the walk. Why: the limit applies to keys, not to the comparison of
@@ -298,7 +298,7 @@ export class RepairPass {
     this.#ask({
       type: "list",
       round: 0,
-      keyspace: keyspace.name,
+      ...named(keyspace),
       spans: page.spans.flatMap(({ begin, end }) => [begin, end]),
       after: page.after === undefined ? undefined : keyspace.wireKey(page.after),
       until: page.until === undefined ? undefined : keyspace.wireKey(page.until),
@@ -384,7 +384,7 @@ export class RepairPass {
     this.#repair.core.counters.add("anti_entropy_keys_sent", entries.length);
     if (entries.length === 0) return this.#advance();
     const floor = this.#repair.floorOf(keyspace);
-    this.#ask({ type: "give", round: 0, keyspace: keyspace.name, entries, epoch: this.#epoch, floor });
+    this.#ask({ type: "give", round: 0, ...named(keyspace), entries, epoch: this.#epoch, floor });
   }
 
   #onGiven(message: GivenMessage): void {
@@ -424,4 +424,8 @@ export class RepairPass {
     this.#askedMs = this.#nowMs;
     this.#bytes += this.#repair.send(this.peer, { ...question, round: this.#round });
   }
+}
+
+function named({ name, placementHash }: Keyspace): { readonly keyspace: string; readonly placed: string } {
+  return { keyspace: name, placed: placementHash };
 }

@@ -6,7 +6,7 @@
  */
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import { REPAIR_REQUESTS_MAX } from "../../protocol/limits.ts";
 import type { PeerStatus } from "../../protocol/reply.ts";
@@ -25,7 +25,6 @@ import type { Filling } from "./filling.ts";
 import { Gauges } from "./gauges.ts";
 import { type BegunPass, type PassResult, RepairPass } from "./pass.ts";
 import { AntiEntropy, HalfPace } from "./schedule.ts";
-import { Surplus } from "./surplus.ts";
 import { Volumes } from "./volumes.ts";
 
 /** The counter for each outcome of a pass. A successful dry run has a separate counter. */
@@ -42,14 +41,18 @@ export class Repairs {
   readonly #repair: RepairCore;
   readonly #answers: RepairAnswers;
   readonly #schedule: AntiEntropy;
-  readonly #surplus: Surplus;
   readonly #gauges: Gauges;
-  readonly #volumes: Volumes;
-  readonly #keyspaces: readonly Keyspace[];
+  #volumes: Volumes;
+  readonly #leaves: Leaves;
+  readonly #byName: ReadonlyMap<string, Keyspace>;
+  /** The peers with which a move still needs a pass. A running pass counts only for the set that it began with. */
+  #owed = new Set<ReplicaId>();
   /** Cache of `#sharedWith`, by peer. */
   readonly #shared = new Map<ReplicaId, readonly Keyspace[]>();
   /** The running pass that this replica has started, either on schedule or for a client. */
   #pass: RepairPass | undefined;
+  /** The keyspaces of that pass. */
+  #passed: readonly Keyspace[] = [];
   readonly #filling: Filling;
   readonly #positions: Pick<Positions, "ownUntil">;
   readonly #onAgreed: (peer: ReplicaId, until: Stamp) => void;
@@ -83,20 +86,45 @@ export class Repairs {
     this.#filling = options.filling;
     const { core, clock, leaves, log, keyspaces, onObserved } = options;
     this.#core = core;
-    const { moved = [] } = core.config;
-    this.#surplus = new Surplus({
-      ...core,
-      leaves,
-      keyspaces: [...keyspacesOf(core.config).values()].filter(({ name }) => moved.includes(name)),
-    });
-    this.#keyspaces = [...keyspaces.values()];
+    this.#leaves = leaves;
+    this.#byName = keyspaces;
     this.#repair = new RepairCore({ core, clock, leaves, log, onObserved, copied: options.filling.copied });
     this.#gauges = new Gauges(core.counters);
-    this.#volumes = new Volumes({ ...core, gauges: this.#gauges, leaves, keyspaces: this.#keyspaces });
+    this.#volumes = this.#newVolumes();
     this.#answers = new RepairAnswers({ repair: this.#repair, keyspaces });
     this.#schedule = new AntiEntropy({
       settings: core.config.settings,
       draw: () => options.entropy.uint32(),
+    });
+  }
+
+  /** Follows another configuration. */
+  configure(): void {
+    const isCurrent = ({ name, placementHash }: Keyspace): boolean =>
+      this.#byName.get(name)?.placementHash === placementHash;
+    const isOutdated = !this.#passed.every(isCurrent);
+    this.#shared.clear();
+    this.#owed = new Set();
+    this.#volumes = this.#newVolumes();
+    if (isOutdated) this.#pass?.end("busy", "the placement of the keys has changed");
+  }
+
+  /** Starts a pass with each of these peers soon. A peer leaves the result when the copies have been made equal. */
+  compareWith(peers: readonly ReplicaId[]): ReadonlySet<ReplicaId> {
+    for (const peer of peers) this.#schedule.onReturned(peer, this.#nowMs);
+    return this.#owed = new Set(peers);
+  }
+
+  get #keyspaces(): Keyspace[] {
+    return [...this.#byName.values()];
+  }
+
+  #newVolumes(): Volumes {
+    return new Volumes({
+      ...this.#core,
+      gauges: this.#gauges,
+      leaves: this.#leaves,
+      keyspaces: this.#keyspaces,
     });
   }
 
@@ -116,7 +144,6 @@ export class Repairs {
     const nowMs = this.#nowMs;
     this.#volumes.tick(nowMs);
     this.#filling.copied.tick(this.#gauges);
-    if (!this.#core.isRecovering()) this.#surplus.tick();
     const obstacle = this.#pass && this.#obstacleTo(this.#pass.peer);
     if (obstacle !== undefined) this.#pass!.end("failed", obstacle);
     this.#pass?.tick();
@@ -233,7 +260,7 @@ export class Repairs {
     const { peers, selfId, isRecovering } = this.#core;
     return peers.ids().filter((peer) =>
       this.#schedule.isDue(peer, this.#nowMs) &&
-      (isRecovering() || this.#isFilledBy(peer) ||
+      (isRecovering() || this.#isFilledBy(peer) || this.#owed.has(peer) ||
         (selfId < peer || this.#isAwaited(peer)) && peers.isCounted(peer)) &&
       this.#obstacleTo(peer) === undefined && this.#comparedWith(peer).length > 0
     );
@@ -278,8 +305,12 @@ export class Repairs {
     const isMoving = isFilling && options.keyspaces.some((keyspace) => keyspace.gainsKeys(this.#core.selfId));
     const pace = isMoving ? new HalfPace() : undefined;
     const until = this.#positions.ownUntil;
+    const owed = this.#owed;
+    // A client's request may date from an earlier configuration.
+    this.#passed = options.keyspaces.flatMap(({ name }) => this.#byName.get(name) ?? []);
     this.#pass = new RepairPass({
       ...options,
+      keyspaces: this.#passed,
       repair: this.#repair,
       bucketCount: this.#core.config.settings.merkleBuckets,
       mayMove: () => pace?.mayMove(this.#nowMs) ?? (isFilling || this.#schedule.mayMove(this.#nowMs)),
@@ -288,7 +319,8 @@ export class Repairs {
         if (!isFilling) this.#schedule.onMoved(count);
       },
       onEnded: (result) => {
-        this.#onEnded(options, result);
+        if (isComplete(options) && result.end === "agreed") owed.delete(options.peer);
+        this.#onEnded({ ...options, keyspaces: this.#passed }, result);
         if (isComplete(options) && result.end === "agreed") this.#onAgreed(options.peer, until);
         options.onEnded(result);
       },
@@ -312,8 +344,10 @@ export class Repairs {
     if (!isDryRun) this.#filling.onPassEnded(peer, keyspaces, result.end, result.received);
     this.#filling.copied.save();
     if (!isComplete(options)) return;
-    const isUrgent = result.end === "failed" && this.#isFilledBy(peer);
-    this.#schedule.onEnded(peer, isUrgent ? { ...result, end: "busy" } : result, this.#nowMs);
+    const isUrgent = result.end === "failed" && this.#isFilledBy(peer) ||
+      result.end !== "unmended" && this.#owed.has(peer);
+    this.#schedule.onEnded(peer, result, this.#nowMs);
+    if (isUrgent) this.#schedule.onEnded(peer, { ...result, end: "busy" }, this.#nowMs);
   }
 
   /** Whether a peer may continue its pass with this replica. Refuses the message if not. */

@@ -1,13 +1,15 @@
 /**
- * After a move, deletes the keys that now belong to other replicas. Requires: those replicas have all the
- * writes that this replica stores. The last step of the move ensures this (`config/agreed.ts`).
+ * Deletes the keys that a finished move has given to other replicas (`replica/configuration/mover.ts`), and the
+ * keyspaces that a person has purged.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
-import { dataRange, groupKey, groupRange } from "../../placement/store_keys.ts";
+import { kindRemoval } from "../../placement/key_kinds.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
+import { dataRange, groupKey, groupRange, KEYS_KEY } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
@@ -50,6 +52,8 @@ interface Place {
 /** A range of entries that belong to other replicas, and the key at which the next batch begins. */
 interface Stretch extends KeyRange {
   readonly keyspace: string;
+  /** The value that removes an entry. */
+  readonly value: Uint8Array;
   next: ByteString;
 }
 
@@ -59,32 +63,58 @@ export class Surplus {
   readonly #store: StoreReader;
   readonly #leaves: Leaves;
   readonly #places: readonly Place[];
-  /** The entries of strong keyspaces. */
+  /** The entries of strong keyspaces and of purged ones. */
   readonly #stretches: readonly Stretch[];
+  readonly #purging: readonly string[];
+  #isChecked = false;
   #isDeleting = false;
   /** The earliest time for a search for keys. */
   #searchMs = -Infinity;
 
-  constructor({ queue, store, leaves, keyspaces, selfId }: {
+  constructor({ queue, store, leaves, config, selfId }: {
     readonly queue: EffectQueue;
     readonly store: StoreReader;
     readonly leaves: Leaves;
-    /** The keyspaces whose move has ended. */
-    readonly keyspaces: readonly Keyspace[];
+    readonly config: ClusterConfig;
     readonly selfId: ReplicaId;
   }) {
+    const { moved = [], purging = [], dropped = {} } = config;
+    const keyspaces = [...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));
     this.#queue = queue;
     this.#store = store;
     this.#leaves = leaves;
+    this.#purging = purging;
     this.#places = keyspaces.filter(({ config }) => config.mode === "eventual")
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
-    this.#stretches = keyspaces.filter(({ config }) => config.mode === "strong")
-      .filter((keyspace) => !keyspace.isHeldBy(selfId))
-      .flatMap(({ name }) => {
-        // The range ends before "x", which is the last kind of Raft state and must be kept.
-        const state = { begin: groupRange(name, "").begin, end: groupKey(name, "x") };
-        return [state, dataRange(name)].map((range) => ({ ...range, keyspace: name, next: range.begin }));
-      });
+    const left = keyspaces.filter((keyspace) =>
+      keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId)
+    );
+    this.#stretches = [
+      ...left.flatMap(({ name }) => stretchesOf(name, { isStrong: true })),
+      ...purging.flatMap((name) => stretchesOf(name, { isStrong: dropped[name]!.startsWith("strong") })),
+    ];
+  }
+
+  /**
+   * Goes on with the purge, and returns a keyspace that has not disappeared yet. Requires: nothing writes to these
+   * keyspaces any more.
+   */
+  unpurged(): string | undefined {
+    const kinds = this.#store.get(KEYS_KEY);
+    const name = this.#purging.find((name) => kindRemoval(kinds, name) !== undefined);
+    const stretches = this.#stretches.filter(({ keyspace }) => keyspace === name);
+    if (name === undefined || this.#isDeleting || stretches.some(({ next, end }) => next !== end)) {
+      return name;
+    }
+    // A write may have been under way when its key was passed.
+    if (!this.#isChecked) { for (const stretch of this.#stretches) stretch.next = stretch.begin; }
+    else if (!this.#queue.isDiskFull) {
+      this.#isDeleting = true;
+      this.#queue.apply([kindRemoval(kinds, name)!], () => this.#isDeleting = false);
+      this.#queue.compact(() => {});
+    }
+    this.#isChecked = true;
+    return name;
   }
 
   /** Deletes a batch of entries. */
@@ -135,9 +165,17 @@ export class Surplus {
       // keys again.
       stretch.next = endOf(page, end);
       if (page.more || page.entries.length > 0) {
-        return page.entries.map(({ key }) => ({ key, value: NOTHING }));
+        return page.entries.map(({ key }) => ({ key, value: stretch.value }));
       }
     }
     return [];
   }
+}
+
+/** All entries of a keyspace. */
+function stretchesOf(keyspace: string, { isStrong }: { readonly isStrong: boolean }): Stretch[] {
+  // The range ends before "x", which is the last kind of Raft state and must be kept.
+  const state = { begin: groupRange(keyspace, "").begin, end: groupKey(keyspace, "x") };
+  const ranges = isStrong ? [state, dataRange(keyspace)] : [dataRange(keyspace)];
+  return ranges.map((range) => ({ ...range, keyspace, value: isStrong ? NOTHING : DROP, next: range.begin }));
 }

@@ -20,16 +20,16 @@ export class Coverage {
   readonly #origin: Origin;
   readonly #kept: KeptFloors;
   readonly #positions: Positions;
-  readonly #keyspaces: readonly Keyspace[];
+  readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #lacksKeysOf: (keyspace: Keyspace) => boolean;
-  /** The keyspaces whose local keys have no copies on other replicas. */
-  readonly #unshared: ReadonlySet<Keyspace>;
+  /** Whether the local keys of a keyspace have copies on other replicas. */
+  readonly #isShared = new WeakMap<Keyspace, boolean>();
 
   constructor({ core, kept, positions, keyspaces, lacksKeysOf }: {
     readonly core: Core;
     readonly kept: KeptFloors;
     readonly positions: Positions;
-    readonly keyspaces: readonly Keyspace[];
+    readonly keyspaces: ReadonlyMap<string, Keyspace>;
     /** Whether this replica is still fetching lost or newly assigned keys of a keyspace. */
     readonly lacksKeysOf: (keyspace: Keyspace) => boolean;
   }) {
@@ -39,9 +39,14 @@ export class Coverage {
     this.#positions = positions;
     this.#keyspaces = keyspaces;
     this.#lacksKeysOf = lacksKeysOf;
-    this.#unshared = new Set(
-      keyspaces.filter((keyspace) => !core.peers.ids().some((id) => keyspace.isSharedBy(core.selfId, id))),
-    );
+  }
+
+  #shares(keyspace: Keyspace): boolean {
+    const { peers, selfId } = this.#core;
+    const isShared = this.#isShared.get(keyspace) ??
+      (!keyspace.isHeldBy(selfId) || peers.ids().some((id) => keyspace.isSharedBy(selfId, id)));
+    this.#isShared.set(keyspace, isShared);
+    return isShared;
   }
 
   /**
@@ -51,7 +56,7 @@ export class Coverage {
   coveredOf(vector: Vector, keyspace: Keyspace): readonly number[] {
     const lacksKeys = this.#lacksKeysOf(keyspace);
     if (lacksKeys) mark("coverage: only own writes covered while keys are fetched");
-    const floor = this.#unshared.has(keyspace) ? Infinity : this.#kept.of(keyspace.name).own;
+    const floor = this.#shares(keyspace) ? this.#kept.of(keyspace.name).own : Infinity;
     const covered: number[] = [];
     let index = 0;
     for (const name in vector) {
@@ -78,7 +83,7 @@ export class Coverage {
       // had seen.
       joined = joinVectors(joinVectors(joined, { [name]: stamp }), joinVectors(seen, deps));
     }
-    const common = Math.min(...this.#keyspaces.map(({ name }) => this.#kept.of(name).proven));
+    const common = Math.min(...Array.from(this.#keyspaces.keys(), (name) => this.#kept.of(name).proven));
     joined = foldOlder(joined);
     if (common === 0) return joined;
     const isNeeded = ([name, until]: [string, Stamp]): boolean =>

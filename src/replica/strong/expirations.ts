@@ -41,7 +41,7 @@ export class Expirations {
   readonly #core: Core;
   readonly #groups: Groups;
   readonly #index: ExpiryIndex;
-  readonly #sweeps = new Map<Group, Sweep>();
+  readonly #sweeps = new WeakMap<Group, Sweep>();
 
   constructor(options: { readonly core: Core; readonly groups: Groups; readonly expiries: ExpiryIndex }) {
     this.#core = options.core;

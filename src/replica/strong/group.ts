@@ -58,11 +58,10 @@ import { memberStatus, outsideStatus } from "./status.ts";
 
 /** One group on one replica. */
 export class Group {
-  readonly keyspace: Keyspace;
+  /** Changes with the configuration, but keeps its name and kind. */
+  keyspace: Keyspace;
   readonly #options: GroupOptions;
   readonly #core: GroupOptions["core"];
-  readonly #replicas: readonly ReplicaId[];
-  readonly #others: readonly ReplicaId[];
   readonly #store: GroupStore;
   readonly #applied: AppliedState;
   readonly #copies: CopyWatch;
@@ -95,8 +94,6 @@ export class Group {
     this.#catchUp = new CatchUpCheck(settings.electionTimeoutMs);
     this.#logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.#identity });
     this.#space = new MemberSpace(core);
-    this.#replicas = keyspace.replicasOfCell(0);
-    this.#others = replicasToAsk(keyspace, core.selfId);
     this.#store = new GroupStore(core, keyspace, batchBytesMax);
     this.#applied = new AppliedState({
       queue: core.queue,
@@ -133,6 +130,34 @@ export class Group {
     return this.#identity.self;
   }
 
+  get #replicas(): readonly ReplicaId[] {
+    return this.keyspace.replicasOfCell(0);
+  }
+
+  /** The other members that may have a copy. */
+  get #others(): readonly ReplicaId[] {
+    return replicasToAsk(this.keyspace, this.#core.selfId).filter((id) => this.#core.peers.has(id));
+  }
+
+  /** Ends this member, because the keyspace was dropped or has moved away. */
+  close(): void {
+    this.#store.close();
+    this.#sender.stop();
+    this.#raft = undefined;
+    this.#waits.abandonReads();
+    this.#proposals.abandon();
+  }
+
+  invariants(): void {
+    const raft = this.#raft;
+    if (raft === undefined || this.#isReplacing) return;
+    assert(raft.commit <= raft.log.lastIndex, "an entry is committed that the log does not have");
+    assert(this.appliedIndex <= raft.commit, "an entry is applied that is not committed");
+    assert(!this.#identity.isDamaged || !raft.isComplete, "an excluded member may become the leader");
+    const ids = raft.log.membership.voters.map(replicaOf);
+    assert(new Set(ids).size === ids.length, "a replica has two votes");
+  }
+
   get state(): StateMachine {
     return this.#applied.state;
   }
@@ -161,6 +186,11 @@ export class Group {
   /** Whether a start with `--restore` has not had its effect yet. */
   get isRestoring(): boolean {
     return this.#restoring !== undefined || this.#isRecoveryDue && !this.#options.acceptsLoss;
+  }
+
+  /** Whether this replica has neither joined a group nor begun to create one. */
+  get isUnfounded(): boolean {
+    return this.#raft === undefined && !this.#founding.isUnderWay;
   }
 
   get leaderId(): ReplicaId | undefined {
@@ -385,7 +415,9 @@ export class Group {
 
   /** Creates the group if this replica is the first replica and all others have reported having no group. */
   #createGroup(): void {
-    if (this.#core.selfId !== this.#replicas[0] || !this.#options.lineage.hasListened) return;
+    const { selfId, peers } = this.#core;
+    const first = this.#replicas.find((id) => id === selfId || peers.has(id));
+    if (selfId !== first || !this.#options.lineage.hasListened) return;
     this.#founding.onFree(this.#core.selfId, this.#self, this.#freeAnswer);
     const names = new Map(this.#others.map((id) => [id, directoryOf(this.#options, id)]));
     const next = this.#founding.next(names, this.#core.queue.now.monotonicMs);

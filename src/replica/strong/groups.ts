@@ -15,55 +15,74 @@ import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
+interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage"> {
+  readonly core: Core;
+  readonly clock: Clock;
+  /** All keyspaces of the cluster, including eventual keyspaces. */
+  readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  readonly entropy: Entropy;
+  readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
+  /** The keyspaces to recover from this replica alone. */
+  readonly acceptLoss: readonly string[];
+  readonly log: Log;
+}
+
 /** The groups, by keyspace. */
 export class Groups {
-  readonly #groups: ReadonlyMap<string, Group>;
+  readonly #groups = new Map<string, Group>();
   /** The recent changes of each keyspace, for watches. */
-  readonly #histories: ReadonlyMap<string, History>;
+  readonly #histories = new Map<string, History>();
+  readonly #options: GroupsOptions;
   readonly #core: Core;
 
-  constructor(
-    options: {
-      readonly core: Core;
-      readonly clock: Clock;
-      /** All keyspaces of the cluster, including eventual keyspaces. */
-      readonly keyspaces: Iterable<Keyspace>;
-      readonly entropy: Entropy;
-      readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
-      /** The keyspaces to recover from this replica alone. */
-      readonly acceptLoss: readonly string[];
-      readonly log: Log;
-    } & Pick<GroupOptions, "isRestored" | "lineage">,
-  ) {
-    const { core, clock, entropy, witness, acceptLoss, isRestored, lineage, log } = options;
-    this.#core = core;
-    // Former replicas keep their group too. Why: the group needs their votes until those replicas are
-    // replaced.
-    const held = [...options.keyspaces].filter((keyspace) =>
+  constructor(options: GroupsOptions) {
+    this.#options = options;
+    this.#core = options.core;
+    for (const keyspace of this.#held()) this.#add(keyspace, options);
+  }
+
+  /** Follows another configuration. A group that stays keeps its leader and its history. */
+  configure(): void {
+    const held = this.#held();
+    for (const [name, group] of this.#groups) {
+      if (held.some((keyspace) => keyspace.name === name)) continue;
+      this.#groups.delete(name);
+      this.#histories.delete(name);
+      group.close();
+    }
+    for (const keyspace of held) {
+      const group = this.#groups.get(keyspace.name);
+      if (group !== undefined) group.keyspace = keyspace;
+      else this.#add(keyspace, { acceptLoss: [], isRestored: false }).recover();
+    }
+  }
+
+  /** Former replicas keep their group too, because it needs their votes until they are replaced. */
+  #held(): Keyspace[] {
+    const { selfId, config, store } = this.#core;
+    return [...this.#options.keyspaces.values()].filter((keyspace) =>
       keyspace.config.mode === "strong" &&
-      (keyspace.isHeldBy(core.selfId) || keyspace.formerReplicas.includes(core.selfId) ||
-        !core.config.moved?.includes(keyspace.name) &&
-          core.store.get(groupKey(keyspace.name, "m")) !== undefined)
+      (keyspace.isHeldBy(selfId) || keyspace.formerReplicas.includes(selfId) ||
+        !config.moved?.includes(keyspace.name) && store.get(groupKey(keyspace.name, "m")) !== undefined)
     );
-    const bytesMax = historyBytesMax(core.config.keyspaces.size);
-    this.#histories = new Map(held.map(({ name }) => [name, new History({ bytesMax })]));
-    this.#groups = new Map(held.map((keyspace) => {
-      const { name } = keyspace;
-      const acceptsLoss = acceptLoss.includes(name);
-      const group = {
-        core,
-        clock,
-        keyspace,
-        seed: entropy.uint32(),
-        acceptsLoss,
-        isRestored,
-        lineage,
-        log,
-        history: this.#histories.get(name)!,
-        witness: witness?.(name),
-      };
-      return [name, new Group(group)];
-    }));
+  }
+
+  #add(
+    keyspace: Keyspace,
+    { acceptLoss, isRestored }: Pick<GroupsOptions, "acceptLoss" | "isRestored">,
+  ): Group {
+    const { core, clock, entropy, witness, lineage, log } = this.#options;
+    const { name } = keyspace;
+    const history = new History({ bytesMax: historyBytesMax(core.config.keyspaces.size) });
+    const group = new Group({
+      ...{ core, clock, keyspace, isRestored, lineage, log, history },
+      seed: entropy.uint32(),
+      acceptsLoss: acceptLoss.includes(name),
+      witness: witness?.(name),
+    });
+    this.#histories.set(name, history);
+    this.#groups.set(name, group);
+    return group;
   }
 
   get(keyspace: string): Group | undefined {

@@ -11,7 +11,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { FORWARD_ROOM_MS } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
@@ -206,11 +206,14 @@ export class StrongRequests {
 
   /** Picks a replica to ask while no leader is known: the last one to answer, or any other live one. */
   #pickReplica({ asked: { keyspace } }: Pending): ReplicaId | undefined {
-    const { selfId, peers } = this.#core;
+    const { selfId, peers, config } = this.#core;
     const last = this.#lastAnswered.get(keyspace.name);
     this.#lastAnswered.delete(keyspace.name);
     if (last !== undefined && peers.isAlive(last)) return last;
-    const others = keyspace.replicasOfCell(0).filter((id) => id !== selfId && peers.isAlive(id));
+    // The group may have moved since the request arrived, or may not have moved yet.
+    const placed = keyspacesOf(config).get(keyspace.name) ?? keyspace;
+    const others = [...new Set([...placed.formerReplicas, ...placed.replicasOfCell(0)])]
+      .filter((id) => id !== selfId && peers.isAlive(id));
     return others[this.#lastRound % Math.max(1, others.length)];
   }
 
@@ -220,7 +223,7 @@ export class StrongRequests {
       this.#names.onRegistered(keyspace, result.ok);
       if (!result.ok) return mark("strong requests: this replica could not be registered in time");
       for (const pending of this.#pending.values()) {
-        if (pending.asked.keyspace === keyspace && pending.sent === undefined && !pending.isLocal) {
+        if (pending.asked.keyspace.name === keyspace.name && pending.sent === undefined && !pending.isLocal) {
           this.#attempt(pending);
         }
       }

@@ -12,6 +12,7 @@
  * runs anti-entropy with that replica.
  * @module
  */
+import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
@@ -98,14 +99,21 @@ export class Collecting {
    * If this replica has no copy of a key, all versions of the key up to the returned stamp were deleted, even
    * if other replicas still have them (HAZARD H30).
    */
-  deletedUntil({ name, config }: Keyspace): Stamp {
-    const { isRecovering, kept } = this.#options;
+  deletedUntil(keyspace: Keyspace, key?: ByteString): Stamp {
+    const { isRecovering, kept, selfId } = this.#options;
+    const { name, config } = keyspace;
+    // A coordinator with another placement may ask for a key of other replicas.
+    if (key !== undefined && !keyspace.isStoredBy(selfId, key)) return 0;
     return isRecovering() || !collectsTombstones(config) ? 0 : kept.removableUntil(name);
   }
 
-  /** Restores the state. Requires: the kept floors have been read. */
+  /** Restores the state, or follows another configuration. Requires: the kept floors are up to date. */
   recover(): void {
-    for (const { name } of this.#options.spaces) this.#most.set(name, this.#options.kept.of(name).most);
+    const { spaces, kept, peerIds } = this.#options;
+    for (const { name } of spaces) {
+      this.#most.set(name, Math.max(kept.of(name).most, this.#most.get(name) ?? 0));
+    }
+    for (const id of this.#heard.keys()) if (!peerIds.includes(id)) this.#heard.delete(id);
   }
 
   /** Handles the report in a peer's heartbeat. */

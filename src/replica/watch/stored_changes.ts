@@ -30,7 +30,7 @@ export class StoredChanges implements ChangeSource {
   clientMs = -Infinity;
   askedMs = -Infinity;
   readonly #core: Core;
-  readonly #keyspace: Keyspace;
+  #keyspace: Keyspace;
   readonly #begin: string;
   #following: Following | undefined;
   /**
@@ -58,6 +58,15 @@ export class StoredChanges implements ChangeSource {
   /** See `ChangeSource`. */
   get problem(): Failure | undefined {
     return this.#following?.problem;
+  }
+
+  /** Takes the keyspace of another configuration. False if the history does not cover the keys of that one. */
+  goesOnIn(keyspace: Keyspace): boolean {
+    const hasAll = (each: Keyspace): boolean =>
+      each.cellsCountedOn(this.#core.selfId).length === each.cellCount;
+    const before = this.#keyspace;
+    this.#keyspace = keyspace;
+    return keyspace.countingName === before.countingName || hasAll(before) && hasAll(keyspace);
   }
 
   /** See `ChangeSource`. */

@@ -82,9 +82,9 @@ export class Watches {
   readonly #core: Core;
   readonly #groups: WatchedGroups;
   readonly #bytesMax: number;
-  readonly #watched = new Map<Keyspace, Watched>();
+  readonly #watched = new Map<string, Watched>();
   /** The eventual keyspaces in `#watched`. */
-  readonly #stored = new Map<Keyspace, StoredChanges>();
+  readonly #stored = new Map<string, StoredChanges>();
   readonly #open = new Set<Watch>();
   #due: Watch[] = [];
   #isLeaving = false;
@@ -146,7 +146,7 @@ export class Watches {
    * undefined if the cursor is not valid on this replica.
    */
   neededFor(keyspace: Keyspace, cursor: string): readonly ReplicaId[] | undefined {
-    const source = this.#stored.get(keyspace);
+    const source = this.#stored.get(keyspace.name);
     const name = source?.nameFor(undefined);
     return name !== undefined && parseCursor(cursor)?.history === name ? source!.followed : undefined;
   }
@@ -158,7 +158,7 @@ export class Watches {
     this.#due = [];
     for (const watch of due) {
       if (!this.#open.has(watch)) continue;
-      this.#watched.get(watch.keyspace)!.waiting.delete(watch);
+      this.#watched.get(watch.keyspace.name)!.waiting.delete(watch);
       watch.isDue = false;
       this.#serve(watch);
     }
@@ -180,9 +180,28 @@ export class Watches {
         if (nowMs >= watch.endMs || hasTurned) this.#makeDue(watch, source.history.revision);
       }
     }
-    for (const [keyspace, stored] of this.#stored) {
+    for (const [name, stored] of this.#stored) {
       if (nowMs - stored.clientMs > IDLE_MS) stored.unfollow();
-      if (nowMs - stored.askedMs > IDLE_MS) this.#forget(keyspace);
+      if (nowMs - stored.askedMs > IDLE_MS) this.#forget(name);
+    }
+  }
+
+  /** Follows another configuration. Watches go on unless the copies whose changes they count have moved. */
+  configure(keyspaces: ReadonlyMap<string, Keyspace>): void {
+    for (const [name, { source }] of this.#watched) {
+      const [keyspace, stored] = [keyspaces.get(name), this.#stored.get(name)];
+      const goesOn = stored === undefined
+        ? source.history === this.#groups.historyOf(name)
+        : keyspace !== undefined && stored.goesOnIn(keyspace);
+      if (goesOn) continue;
+      mark("watch: the copies have moved");
+      const isElsewhere = stored === undefined && keyspace !== undefined;
+      const failure = isElsewhere
+        ? noState(this.#core.selfId, keyspace)
+        : compacted(this.#core.selfId, undefined);
+      for (const watch of this.#open) if (watch.keyspace.name === name) this.#refuse(watch, failure);
+      stored?.unfollow();
+      this.#forget(name);
     }
   }
 
@@ -204,17 +223,17 @@ export class Watches {
       if (watch.isDue || watch.after === undefined || watch.asked.length > 0) continue;
       mark("watch: the oldest one ended, to make room");
       watch.endMs = nowMs;
-      this.#makeDue(watch, this.#watched.get(watch.keyspace)!.source.history.revision);
+      this.#makeDue(watch, this.#watched.get(watch.keyspace.name)!.source.history.revision);
       return true;
     }
     return false;
   }
 
   #storedOf(keyspace: Keyspace): StoredChanges {
-    let stored = this.#stored.get(keyspace);
+    let stored = this.#stored.get(keyspace.name);
     if (stored !== undefined) return stored;
     stored = new StoredChanges(this.#core, keyspace, { bytesMax: this.#bytesMax });
-    this.#stored.set(keyspace, stored);
+    this.#stored.set(keyspace.name, stored);
     this.#add(keyspace, stored);
     this.#core.queue.onApplied = (writes, changes) => this.#onApplied(writes, changes);
     return stored;
@@ -224,16 +243,16 @@ export class Watches {
     for (const stored of this.#stored.values()) stored.onStored(writes, changes);
   }
 
-  #forget(keyspace: Keyspace): void {
-    this.#stored.delete(keyspace);
-    this.#watched.delete(keyspace);
+  #forget(name: string): void {
+    this.#stored.delete(name);
+    this.#watched.delete(name);
     if (this.#stored.size === 0) this.#core.queue.onApplied = undefined;
   }
 
   #add(keyspace: Keyspace, source: ChangeSource): Watched {
     const waiting = new Waiting<Watch>();
     const watched = { source, waiting, wasStale: source.isStale(this.#core.queue.now.monotonicMs) };
-    this.#watched.set(keyspace, watched);
+    this.#watched.set(keyspace.name, watched);
     source.history.onChange = (change) => {
       if (waiting.isEmpty) return;
       for (const watch of waiting.wanting(change.storeKey)) {
@@ -258,7 +277,7 @@ export class Watches {
 
   /** The changes of a keyspace; undefined for a strong keyspace without a local `Group`. */
   #watchedIn(keyspace: Keyspace): Watched | undefined {
-    const known = this.#watched.get(keyspace);
+    const known = this.#watched.get(keyspace.name);
     if (known !== undefined) return known;
     const history = this.#groups.historyOf(keyspace.name);
     return history &&
@@ -310,7 +329,7 @@ export class Watches {
       const { problem = notFollowing(selfId, keyspace) } = source;
       const isLate = queue.now.monotonicMs >= endMs;
       if (source.problem === undefined && !isLate) return waiting.add(watch);
-      this.#stored.get(keyspace)!.unfollow();
+      this.#stored.get(keyspace.name)!.unfollow();
       return this.#refuse(watch, problem);
     }
     if (name === undefined || after.history !== name) {
@@ -409,7 +428,7 @@ export class Watches {
 
   #refuse(watch: Watch, failure: Failure): void {
     this.#open.delete(watch);
-    this.#watched.get(watch.keyspace)?.waiting.delete(watch);
+    this.#watched.get(watch.keyspace.name)?.waiting.delete(watch);
     this.#core.queue.refuse(watch.id, failure);
   }
 }

@@ -30,6 +30,7 @@ const DESCRIPTIONS: Readonly<Record<string, { readonly as: string; readonly way?
   wipe: { as: "down" },
   rot: { as: "down" },
   restore: { as: "down" },
+  edit: { as: "down" },
   pause: { as: "paused" },
   partition: { as: "cut", way: "from" },
   one_way: { as: "cut one way", way: "to" },

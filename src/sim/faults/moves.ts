@@ -1,113 +1,114 @@
-/** Moves keys between simulated replicas, in the steps that `config/agreed.ts` describes. @module */
-import { assert } from "../../base/assert.ts";
+/** An operator who changes the configuration by requests, and starts the replicas that it gains. @module */
 import type { Random } from "../../base/random.ts";
-import { type Agreed, type ClusterTable, configOf, votersOf } from "../../config/agreed.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { type ClusterTable, membersOf, memberTables, votersOf } from "../../config/agreed.ts";
+import { parseClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { afterChange, afterStep, stepProblem } from "../../placement/changes.ts";
+import type { Change } from "../../placement/changes.ts";
+import type { ConfigurationWatch } from "../configuration_watch.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
-/** Interval between two checks for the end of a step. */
-const LOOK_MS = 200;
+const RETRY_MS = 300;
 
-/** Longest delay before a running replica is restarted with the next configuration. */
-const CHANGE_MS_MAX = 400;
+/** The longest time until a new member is started. */
+const START_MS_MAX = 600;
 
-/** Additional delay for a replica that was down. */
-const DOWN_MS = 1000;
+/** The ids of the operator's requests count down from here, so that they differ from those of clients. */
+const FIRST_REQUEST = -1;
 
-/** The agreed configuration of a simulated cluster. */
 export class Moves {
   readonly #world: SimWorld;
   readonly #replicas: readonly SimReplica[];
+  readonly #watch: ConfigurationWatch;
   readonly #random: Random;
-  readonly #onConfig: (config: ClusterConfig) => void;
-  #agreed: Agreed;
-  #number = 0;
-  #problem: string | undefined;
-  #changedMs = -Infinity;
+  /** The replicas whose machines are lost. They start again, empty, if a change wants them back. */
+  readonly #gone = new Set<ReplicaId>();
+  #members: readonly ReplicaId[];
+  /** The change that is repeated until it is made or refused. */
+  #open: Change | undefined;
+  #requestId = FIRST_REQUEST;
 
-  constructor(options: {
-    readonly world: SimWorld;
-    readonly replicas: readonly SimReplica[];
-    readonly content: ClusterTable;
-    /** Called with each new configuration before any replica runs with it. */
-    readonly onConfig: (config: ClusterConfig) => void;
-  }) {
-    this.#world = options.world;
-    this.#replicas = options.replicas;
-    this.#random = options.world.draw("moves");
-    this.#onConfig = options.onConfig;
-    this.#agreed = { content: options.content };
+  constructor(world: SimWorld, replicas: readonly SimReplica[], watch: ConfigurationWatch) {
+    this.#world = world;
+    this.#replicas = replicas;
+    this.#watch = watch;
+    this.#random = world.draw("moves");
+    this.#members = membersOf(watch.newest.value);
   }
 
-  /**
-   * The reason why the current step of a move was unfinished at the last check; undefined if nothing blocked
-   * the step.
-   */
+  /** Why the cluster has not come to rest; undefined if it has. */
   get problem(): string | undefined {
-    return this.#problem;
+    if (this.#open !== undefined) return "a change has no answer";
+    const { number, value } = this.#watch.newest;
+    const late = this.#replicas.find((replica) =>
+      replica.isMember && replica.config.agreement?.number !== number
+    );
+    if (late !== undefined) return `${late.id} does not run configuration ${number}`;
+    return value.step && `configuration ${number} is in the step ${value.step}`;
   }
 
-  /** The time of the last configuration change. */
-  get changedMs(): number {
-    return this.#changedMs;
-  }
-
-  /**
-   * Whether a new member is still copying keys, so that its answers do not count towards any consistency
-   * level. Requires: `id` is a member.
-   */
+  /** Whether a member is new, and no request depends on it yet. */
   isJoining(id: ReplicaId): boolean {
-    return this.#agreed.step === "copy" && !votersOf(this.#agreed).includes(id);
+    const { value } = this.#watch.newest;
+    return value.step === "copy" && !value.joint && !votersOf(value).includes(id);
   }
 
-  /** Changes the configuration, if the new configuration is valid and the current move allows the change. */
-  change(content: ClusterTable): void {
-    const next = afterChange(this.#agreed, { content });
-    if (next.ok) this.#take(next.value);
-    else this.#world.trace(`change refused: ${next.failure}`);
+  get hasGone(): boolean {
+    return this.#gone.size > 0 && this.problem !== undefined;
   }
 
-  /**
-   * Restarts the cluster with a new configuration. All replicas stop before any of them starts again. Why:
-   * replicas with different placements reject each other in the handshake, which the simulator does not run.
-   */
-  #take(agreed: Agreed): void {
-    const config = configOf(agreed);
-    assert(config.ok, () => `the configuration of a move is invalid: ${JSON.stringify(config)}`);
-    this.#agreed = agreed;
-    this.#problem = undefined;
-    this.#changedMs = this.#world.queue.nowMs;
-    const number = ++this.#number;
-    this.#world.trace(`configuration ${number}: ${agreed.step ?? "stable"}`);
-    this.#onConfig(config.value);
-    for (const replica of this.#replicas) {
-      const wasDown = replica.isDown && replica.isMember;
-      // A new member starts with an empty directory.
-      replica.crash(replica.isMember ? "kill" : "wipe");
-      replica.config = config.value;
-      const { life } = replica;
-      // The crash above has cancelled any pending restart, so a new restart is scheduled.
-      const delayMs = 1 + this.#random.below(CHANGE_MS_MAX) + (wasDown ? DOWN_MS : 0);
-      this.#world.queue.after(delayMs, () => {
-        if (replica.life === life) replica.start();
-      });
+  isGone(id: ReplicaId): boolean {
+    return this.#gone.has(id);
+  }
+
+  /** Asks for a change. The request for the previous one may still be under way, as if two operators were at work. */
+  change({ content, gone = [], purge }: Change): void {
+    for (const id of gone) this.#gone.add(id);
+    for (const { id } of memberTables(content)) if (this.#gone.delete(id)) this.#start(id);
+    this.#ask(this.#open = { content, purge, gone: [...this.#gone] });
+  }
+
+  /** Starts the replicas that the newest configuration has gained, with a file that lists old and new members. */
+  onChosen(): void {
+    const { value } = this.#watch.newest;
+    const before = this.#members;
+    this.#members = membersOf(value);
+    for (
+      const replica of this.#replicas.filter(({ id }) => this.#members.includes(id) && !before.includes(id))
+    ) {
+      const tables = [value.former ?? value.content, value.content].flatMap(memberTables);
+      const replicas = [...new Map(tables.map((table) => [table.id, table])).values()];
+      const file = parseClusterConfig({ ...value.content, replica: replicas } satisfies ClusterTable);
+      if (file.ok) replica.file = file.value;
+      this.#start(replica.id);
     }
-    if (agreed.step !== undefined) this.#look(number, config.value);
   }
 
-  #look(number: number, config: ClusterConfig): void {
-    this.#world.queue.after(LOOK_MS, () => {
-      if (number !== this.#number) return;
-      const statuses = new Map(this.#replicas.flatMap((replica) => {
-        const { status } = replica;
-        return status === undefined ? [] : [[replica.id, status] as const];
-      }));
-      this.#problem = stepProblem(this.#agreed, config, statuses);
-      if (this.#problem === undefined) this.#take(afterStep(this.#agreed));
-      else this.#look(number, config);
+  #start(id: ReplicaId): void {
+    const replica = this.#replicas.find((each) => each.id === id)!;
+    this.#world.queue.after(this.#random.below(START_MS_MAX), () => replica.isDown && replica.start());
+  }
+
+  #ask(change: Change): void {
+    if (change !== this.#open) return;
+    const retry = (): void => this.#world.queue.after(RETRY_MS, () => this.#ask(change));
+    const ready = this.#replicas.filter(({ isReady, isMember }) => isReady && isMember);
+    if (ready.length === 0) return retry();
+    const { number, value } = this.#watch.newest;
+    const purge = change.purge?.filter((name) =>
+      Object.hasOwn({ ...value.dropped, ...value.content.keyspace as object }, name)
+    );
+    const request = { op: "configure", number, ...change, purge } as const;
+    const isSent = this.#random.pick(ready).request(this.#requestId--, request, {
+      onLost: retry,
+      onReply: (result) => {
+        this.#world.trace(`change: ${result.ok ? "made" : result.failure.message}`);
+        // A lost machine must be removed, even if a move has to end first.
+        const isRefused = !result.ok && result.failure.code === "malformed_request" && !change.gone?.length;
+        if (!result.ok && !isRefused) retry();
+        else if (change === this.#open) this.#open = undefined;
+      },
     });
+    if (!isSent) retry();
   }
 }

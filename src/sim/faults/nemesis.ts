@@ -2,7 +2,8 @@
 import { unreachable } from "../../base/assert.ts";
 import { Random } from "../../base/random.ts";
 import type { DiskLoss, HistoryFault } from "../../checker/history/history.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
+import { withEdits } from "../../config/edits.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
 import type { Death, SimReplica } from "../world/sim_replica.ts";
@@ -26,12 +27,16 @@ export interface NemesisOptions {
   readonly network: SimNetwork;
   readonly replicas: readonly SimReplica[];
   readonly disturbances: Disturbances;
-  /** Returns the configuration after a change. Changes are numbered from 1. */
-  readonly configAfter: (change: number) => ClusterConfig;
-  /** Asks the running cluster to move to the configuration after the given change. */
-  readonly move: (change: number) => void;
+  /** Returns the cluster file after a change. Changes are numbered from 1. */
+  readonly fileAfter: (change: number) => ClusterConfig;
+  /** Asks the running cluster for the configuration after a change. The machines of `gone` are lost. */
+  readonly move: (change: number, gone: readonly string[]) => void;
   /** Whether a member is new and still copying keys. */
   readonly isJoining: (id: string) => boolean;
+  /** Whether members or keys are moving. */
+  readonly isMoving: () => boolean;
+  /** Whether a lost machine has not been replaced yet. */
+  readonly hasGone: () => boolean;
   /** Whether a fault other than a configuration change may start now. */
   readonly mayStrike: () => boolean;
   /** Called when several members go back in time, so that strong keyspaces may begin another history. */
@@ -240,17 +245,33 @@ export class Nemesis {
           { ...fault, replicas: [] },
           `stopped, then started with configuration change ${fault.change}`,
         );
-        const config = this.#options.configAfter(fault.change);
+        const file = this.#options.fileAfter(fault.change);
         for (const replica of this.#options.replicas) {
           replica.crash("kill");
-          replica.config = config;
+          // A replica that the edit removes keeps its file.
+          if (file.members.some(({ id }) => id === replica.id)) replica.file = file;
           this.#startAfter(replica, fault.forMs);
         }
         return;
       }
-      case "move":
+      case "edit":
+        for (const replica of victims) {
+          const { content, settings: { failureTimeoutMs } } = replica.file;
+          const edit = { path: ["settings", "failure_timeout_ms"], value: failureTimeoutMs + 1 };
+          const file = parseClusterConfig(withEdits(content, [edit]));
+          if (file.ok) replica.file = file.value;
+          this.#crash(replica, "kill", fault);
+        }
+        return;
+      case "move": {
         this.#note({ ...fault, replicas: [] }, `configuration change ${fault.change} requested`);
-        return this.#options.move(fault.change);
+        const lost = !this.#options.isMoving() && this.#mayLose(victims) ? victims : [];
+        for (const replica of lost) {
+          this.#lose(replica);
+          replica.crash("wipe");
+        }
+        return this.#options.move(fault.change, lost.map(({ id }) => id));
+      }
       default:
         unreachable(fault.kind);
     }
@@ -270,7 +291,7 @@ export class Nemesis {
     const members = this.#options.replicas.filter(({ id, isMember }) =>
       isMember && !this.#options.isJoining(id)
     );
-    return victims.every(({ isMember }) => isMember) &&
+    return victims.every(({ isMember }) => isMember) && !this.#options.hasGone() &&
       members.every((each) =>
         each.isUp && !each.isRecovering && (victims.includes(each) || !each.hasHiddenDamage)
       );

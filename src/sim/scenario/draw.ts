@@ -37,7 +37,7 @@ export interface DrawOptions {
   readonly coordination?: Coordination;
   readonly siblings?: boolean;
   readonly mode?: KeyspaceConfig["mode"];
-  /** Whether replicas join and leave, and keys move, while clients send requests. */
+  /** Whether replicas join and leave, and keys move. By default never with `faults`, `expiry` or `restores`. */
   readonly moves?: boolean;
   /** Whether a directory is put back from an older copy. */
   readonly restores?: boolean;
@@ -69,6 +69,9 @@ const SESSIONS_PER_MILLE = 400;
 
 /** Share of seeds with an additional strong keyspace. */
 const STRONG_PER_MILLE = 400;
+
+/** Share of seeds in which members, keyspaces and replication factors change. */
+const MOVES_PER_MILLE = 300;
 
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
@@ -106,7 +109,12 @@ interface DrawnKeyspace extends StepKeyspace {
 }
 
 /** Generates the scenario for a seed. */
-export function drawScenario(seed: number, options: DrawOptions = {}): Scenario {
+export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
+  const mayMove = given.faults === undefined && !given.expiry && !given.restores;
+  const options = {
+    ...given,
+    moves: given.moves ?? (mayMove && Random.of(seed, "has moves").chance(MOVES_PER_MILLE)),
+  };
   const scenario = drawWithoutExpiry(seed, options);
   const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
   return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
@@ -117,10 +125,14 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
   const sessions = options.sessions ?? Random.of(seed, "sessions").chance(SESSIONS_PER_MILLE);
   const drawn = drawCluster(Random.of(seed, "cluster"), seed, options);
   const { replicas: count } = drawn.cluster;
-  const keyspaces = drawn.keyspaces.filter(({ fromMs }) => !options.moves || fromMs === 0);
+  const { keyspaces } = drawn;
+  const added = {
+    ...keyspaces.at(-1)!,
+    table: (drawn.changes.at(-1)!.keyspace as Record<string, unknown>).added,
+  };
   const moves = options.moves
-    ? drawMoves(Random.of(seed, "moves"), { count, keyspaces })
-    : { spares: 0, changes: drawn.changes, faults: [] };
+    ? drawMoves(Random.of(seed, "moves"), { count, keyspaces: keyspaces.slice(0, -1), added })
+    : { spares: 0, changes: drawn.changes, faults: [], addedMs: Infinity };
   const { changes } = moves;
   const cluster = { ...drawn.cluster, spares: moves.spares };
   const names = Array.from({ length: count + moves.spares }, (_, index) => replicaName(index));
@@ -140,7 +152,7 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     skewMsMax,
     endMs: PHASES.faultsMs,
     changeCount: changes.length,
-    moveTimesMs: moves.faults.map(({ atMs }) => atMs),
+    moveTimesMs: moves.faults.filter(({ kind }) => kind !== "edit").map(({ atMs }) => atMs),
   });
   const mayRestore = options.faults === undefined && !options.moves &&
     Random.of(seed, "restores").chance(300);
@@ -166,6 +178,8 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
         // Clients use a keyspace only after the change that adds it.
         fromMs: keyspace.fromMs === 0
           ? 0
+          : options.moves
+          ? moves.addedMs + 200
           : (faults.find(({ kind, change }) => kind === "reconfigure" && change === keyspace.fromMs)?.atMs ??
             Infinity) + 4000,
       })),

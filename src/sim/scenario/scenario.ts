@@ -174,8 +174,13 @@ export const FAULT_KINDS = [
    * different keyspaces reject each other in the handshake, which the simulator does not run.
    */
   "reconfigure",
-  /** Like `reconfigure`, but follows the steps in `config/agreed.ts`, which move keys between replicas. */
+  /**
+   * An operator asks for the configuration after `change`. The machines of `replicas` are lost and declared gone, under
+   * the conditions of `wipe`.
+   */
   "move",
+  /** `replicas` restart with the files that they have, in which one timeout is changed. */
+  "edit",
 ] as const;
 
 /** A kind of fault. */
@@ -292,7 +297,8 @@ export function contentOf(
   };
   for (const change of changes) {
     for (const [name, table] of Object.entries(tablesIn(change["keyspace"]))) {
-      tables.keyspace[name] = { ...tablesIn(tables.keyspace[name]), ...tablesIn(table) };
+      if (table === false) delete tables.keyspace[name];
+      else tables.keyspace[name] = { ...tablesIn(tables.keyspace[name]), ...tablesIn(table) };
     }
     tables.settings = { ...tables.settings, ...tablesIn(change["settings"]) };
   }

@@ -1,5 +1,6 @@
 /** Halts a simulated process if one of its steps reads from a damaged or failing disk. @module */
 import type { Effect } from "../../replica/core/event.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Machine } from "../../replica/runner.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { SimDiskError } from "./sim_disk.ts";
@@ -15,6 +16,17 @@ export function haltingMachine(machine: Machine, halt: (cause: unknown) => void)
         halt(cause);
         return [];
       }
+    },
+  };
+}
+
+/** Checks the invariants of a replica after each step. */
+export function checkedMachine(replica: Replica): Machine {
+  return {
+    step(now, event): readonly Effect[] {
+      const effects = replica.step(now, event);
+      replica.invariants();
+      return effects;
     },
   };
 }

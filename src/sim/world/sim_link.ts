@@ -137,8 +137,8 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
  * order, and exactly one step must say whether the request succeeded.
  */
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
-  // A replica with a wrong clock may take a token for malformed, and refuses it before the trace begins.
-  const isParsed = result.ok || result.failure.code !== "malformed_request";
+  // Before the trace begins, a replica may refuse a keyspace that it does not know yet, or a token if its clock is wrong.
+  const isParsed = result.ok || !["malformed_request", "unknown_keyspace"].includes(result.failure.code);
   const isTraced = isParsed && "trace" in request && request.trace === true;
   const steps = receiptOf(result).trace;
   const ends = steps?.filter(({ what }) => what === "level_met" || what === "failed");

@@ -1,8 +1,11 @@
 /** The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. @module */
 import type { Random } from "../../base/random.ts";
+import { isSameContent } from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../replica/core/envelope.ts";
 import { carryLine, joinMessages } from "../../transport/codec/message.ts";
+import { digestOf, isReconcilable, standingOf } from "../../transport/hello.ts";
 import type { NetworkProfile } from "../scenario/scenario.ts";
 import type { SimWorld } from "./sim_world.ts";
 
@@ -11,6 +14,8 @@ export interface SimEndpoint {
   readonly isUp: boolean;
   /** Identifies the current incarnation of the process. Incremented when the process starts or exits. */
   readonly life: number;
+  /** The running configuration. The process dials only its members. Without it, the process dials everyone. */
+  readonly config?: ClusterConfig;
   /** Receives messages. `line` is their encoded text. */
   onMessages(from: ReplicaId, messages: readonly Message[], line: string): void;
   onLink(peer: ReplicaId, state: "up" | "down"): void;
@@ -87,6 +92,15 @@ export class SimNetwork {
     link.isUp = false;
     link.resetCount++;
     this.#endpoints.get(from)!.onLink(to, "down");
+  }
+
+  /** Closes the connections of a process to former members, and dials new ones. */
+  onConfigured(id: ReplicaId): void {
+    const { members } = this.#endpoints.get(id)!.config!;
+    for (const link of this.#links.get(id)?.values() ?? []) {
+      if (!members.some((member) => member.id === link.to)) this.reset(id, link.to);
+      else if (!link.isUp) this.#world.queue.after(2 * link.delayMsMax, () => this.#attempt(link));
+    }
   }
 
   /** Whether the connection from one process to another is open, as far as the first process knows. */
@@ -228,7 +242,7 @@ export class SimNetwork {
     if (!source.isUp || this.#isCut(link)) return;
     const isStale = link.isUp && (link.toLife !== target.life || !target.isUp);
     if (isStale) this.#drop(link);
-    if (link.isUp || !target.isUp) return;
+    if (link.isUp || !target.isUp || !mayLink(source, target, link.to)) return;
     link.isUp = true;
     link.fromLife = source.life;
     link.toLife = target.life;
@@ -261,4 +275,11 @@ export class SimNetwork {
     const siteOf = (index: number): string | undefined => sites[Math.min(index, sites.length - 1)];
     return siteOf(a) === siteOf(b) ? nearMs : farMs;
   }
+}
+
+/** Whether a process dials another one, and the handshake succeeds. */
+function mayLink({ config: own }: SimEndpoint, { config: other }: SimEndpoint, to: ReplicaId): boolean {
+  if (own === undefined || other === undefined) return true;
+  return own.members.some(({ id }) => id === to) &&
+    (isReconcilable(standingOf(own), standingOf(other)) || isSameContent(digestOf(own), digestOf(other)));
 }

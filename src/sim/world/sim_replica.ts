@@ -7,8 +7,10 @@ import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { writesForLost } from "../../placement/lost_keys.ts";
-import { dataRange } from "../../placement/store_keys.ts";
+import { dataRange, keyspaceOfDataKey } from "../../placement/store_keys.ts";
+import { entriesOf } from "../../placement/store_pages.ts";
 import {
+  type Disk,
   DiskFullError,
   type Entropy,
   type KeyRange,
@@ -20,8 +22,18 @@ import {
 import type { Failure } from "../../protocol/failure.ts";
 import type { GroupStatus, Reply, Status } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
+import {
+  CONFIGURATION_FILE,
+  type ConfigurationStart,
+  decodeStored,
+  runningConfig,
+  startOf,
+} from "../../replica/configuration/stored.ts";
+import type { Known } from "../../replica/messages/configuration.ts";
+import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
+import { MANIFEST } from "../../storage/manifest.ts";
 import type { Message } from "../../replica/core/envelope.ts";
-import type { Event, RequestId } from "../../replica/core/event.ts";
+import type { Event, HostNews, RequestId } from "../../replica/core/event.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { type Leaves, leavesOf } from "../../replica/merkle/leaves.ts";
 import type { Command } from "../../replica/messages/command.ts";
@@ -31,7 +43,7 @@ import { Runner } from "../../replica/runner.ts";
 import { Engine } from "../../storage/engine.ts";
 import { openIdentity } from "../../storage/identity.ts";
 import type { DiskProfile } from "../scenario/scenario.ts";
-import { haltingMachine } from "./halting_machine.ts";
+import { checkedMachine, haltingMachine } from "./halting_machine.ts";
 import { heldIn } from "./held_copies.ts";
 import { SimBackup } from "./sim_backup.ts";
 import type { SimClock } from "./sim_clock.ts";
@@ -52,7 +64,13 @@ export interface SimReplicaOptions {
   readonly id: ReplicaId;
   readonly world: SimWorld;
   readonly network: SimNetwork;
-  readonly config: ClusterConfig;
+  readonly file: ClusterConfig;
+  /** Whether the newest configuration of the cluster lists this replica, and its machine exists. */
+  readonly isMember: () => boolean;
+  /** Called before a configuration is written to the disk. */
+  readonly onChosen: (chosen: Known) => void;
+  /** Called with the running configuration before the replica acknowledges a write. */
+  readonly onUsed: (config: ClusterConfig) => void;
   readonly disk: DiskProfile;
   readonly clock: SimClock;
   /** Returns the observer of a strong keyspace's Raft group. */
@@ -93,8 +111,11 @@ export interface Asker {
 export class SimReplica implements SimEndpoint {
   readonly id: ReplicaId;
   readonly clock: SimClock;
-  /** The configuration that the next start uses. */
+  /** The cluster file that the next start uses. */
+  file: ClusterConfig;
+  /** The configuration that the process runs, or ran last. */
   config: ClusterConfig;
+  #usedNumber: number | undefined;
   readonly #options: SimReplicaOptions;
   readonly #world: SimWorld;
   readonly #random: Random;
@@ -130,7 +151,7 @@ export class SimReplica implements SimEndpoint {
   constructor(options: SimReplicaOptions) {
     this.id = options.id;
     this.clock = options.clock;
-    this.config = options.config;
+    this.config = this.file = options.file;
     this.#options = options;
     this.#world = options.world;
     this.#random = options.world.draw(`replica ${options.id}`);
@@ -156,9 +177,9 @@ export class SimReplica implements SimEndpoint {
     return this.#life;
   }
 
-  /** Whether the configuration lists this replica as a member. If not, `start` has no effect. */
+  /** Whether the cluster lists this replica as a member. If not, `start` has no effect. */
   get isMember(): boolean {
-    return this.config.members.some(({ id }) => id === this.id);
+    return this.#options.isMember();
   }
 
   /** The status of the process; undefined if the process is not running. */
@@ -411,6 +432,11 @@ export class SimReplica implements SimEndpoint {
     });
   }
 
+  /** Whether the store has any record of a keyspace, which need not be configured. */
+  hasDataOf(keyspace: string): boolean {
+    return this.#engine !== undefined && [...entriesOf(this.#engine.reader, dataRange(keyspace))].length > 0;
+  }
+
   /** Reports a violation if the leaves of the Merkle trees do not match the stored data. */
   verifyLeaves(): void {
     if (this.#engine === undefined) return;
@@ -428,7 +454,6 @@ export class SimReplica implements SimEndpoint {
 
   async #boot(life: number): Promise<void> {
     const { queue } = this.#world;
-    const { config } = this;
     const isAlive = (): boolean => life === this.#life;
     const log: Log = { write: (_level, text) => this.#onLogged(text) };
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
@@ -436,6 +461,11 @@ export class SimReplica implements SimEndpoint {
     if (this.#restoring !== undefined) await this.#restoring.writeTo(disk);
     if (isAlive()) this.#restoring = undefined;
     this.#isUnaware = this.#isOldCopy;
+    const start = await this.#readConfiguration(disk);
+    if (!isAlive()) return;
+    // The replica was removed, and has been added again.
+    if (start === undefined) return this.#rebuild();
+    const config = runningConfig(start);
     const leaves = leavesOf(config, log);
     const { cluster } = config;
     const { epoch } = await openIdentity(disk, { cluster, id: this.id, entropy, derive: leaves });
@@ -469,18 +499,19 @@ export class SimReplica implements SimEndpoint {
       halt,
     });
     if (!isAlive()) return;
-    const logged = [...config.keyspaces.values()].filter(({ mode }) => mode === "strong")
-      .map(({ name }) => dataRange(name).begin);
+    this.config = config;
+    this.#usedNumber = undefined;
     const store = new SimStore({
       store: engine,
       queue,
       isAlive,
       shown: this.#shown,
       onRegression: (sentence) => this.#world.violate("regression", `${this.id}: ${sentence}`),
-      isLogged: (key) => logged.some((prefix) => key.startsWith(prefix)),
+      isLogged: (key) => config.keyspaces.get(keyspaceOfDataKey(key))?.mode !== "eventual",
     });
     const machine = new Replica({
       config,
+      start,
       id: this.id,
       epoch,
       entropy,
@@ -492,7 +523,7 @@ export class SimReplica implements SimEndpoint {
       ...this.#flags,
       witness: (keyspace) => this.#witnessOf(keyspace),
     });
-    const runner = new Runner(haltingMachine(machine, halt), store, {
+    const runner = new Runner(haltingMachine(checkedMachine(machine), halt), store, {
       now: () => this.#now(),
       send: (envelope) => this.#outbox.add(envelope),
       reply: (id, result) => this.#reply(id, result),
@@ -500,6 +531,12 @@ export class SimReplica implements SimEndpoint {
         if (isAlive()) this.#outbox.flush();
       },
       wake: () => queue.after(0, flush),
+      keep: (bytes, done) => {
+        this.#options.onChosen(decodeStored(bytes)!.vote.chosen);
+        queue.needsSettling = true;
+        keepConfiguration(disk, bytes).then((isKept) => isAlive() && done(isKept), halt);
+      },
+      onNews: (news) => queue.after(0, () => isAlive() && this.#onNews(news)),
     });
     const flush = (): void => {
       if (isAlive()) runner.flush();
@@ -524,6 +561,26 @@ export class SimReplica implements SimEndpoint {
     tick();
   }
 
+  /** What the replica starts with; undefined if the directory says that it was removed. */
+  async #readConfiguration(disk: Disk): Promise<ConfigurationStart | undefined> {
+    const names = await disk.list();
+    const stored = names.includes(CONFIGURATION_FILE) ? await readConfiguration(disk) : undefined;
+    const start = startOf({ id: this.id, file: this.file, stored, isNew: !names.includes(MANIFEST) });
+    return start.ok ? start.value : undefined;
+  }
+
+  #rebuild(): void {
+    this.crash("wipe");
+    this.start();
+  }
+
+  #onNews(news: HostNews): void {
+    if (news === "configured") return this.#options.network.onConfigured(this.id);
+    this.#world.trace(`${this.id} ${news === "leave" ? "leaves" : "restarts for a new configuration"}`);
+    this.#end("kill");
+    this.start();
+  }
+
   #feed(event: Event): void {
     if (this.#isPaused) this.#missed.push(() => this.#runner?.feed(event));
     else this.#runner?.feed(event);
@@ -533,7 +590,11 @@ export class SimReplica implements SimEndpoint {
     const asker = this.#askers.get(id);
     this.#askers.delete(id);
     asker?.onReply(result);
-    if (result.ok && result.value.kind === "written") this.#options.onAcknowledged(this);
+    if (!result.ok || result.value.kind !== "written") return;
+    const { number } = this.config.agreement!;
+    if (number !== this.#usedNumber) this.#options.onUsed(this.config);
+    this.#usedNumber = number;
+    this.#options.onAcknowledged(this);
   }
 
   #now(): Now {

@@ -5,7 +5,7 @@ import type { Disk, Merge, StoreChange } from "../../ports.ts";
 import { checkpointName, readCheckpoint } from "./checkpoint.ts";
 import { CorruptionError, type Damage, missingFile } from "../corruption.ts";
 import { Entries } from "../entries.ts";
-import { IDENTITY_FILES, type Owner, parseOwner } from "../identity.ts";
+import { IDENTITY_FILES, IDENTITY_FORMAT, type Owner, parseOwner } from "../identity.ts";
 import type { Manifest } from "../manifest.ts";
 import { recover, replayLog } from "./recovery.ts";
 import { readSealed } from "../sealed_file.ts";
@@ -37,7 +37,9 @@ export async function readOwners(
 ): Promise<Map<string, Result<Owner, Damage>>> {
   const owners = new Map<string, Result<Owner, Damage>>();
   for (const file of IDENTITY_FILES) {
-    if (names.includes(file)) owners.set(file, parseOwner(file, await readSealed(disk, file, "identity")));
+    if (names.includes(file)) {
+      owners.set(file, parseOwner(file, await readSealed(disk, file, "identity", IDENTITY_FORMAT)));
+    }
   }
   return owners;
 }

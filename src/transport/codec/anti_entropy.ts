@@ -31,11 +31,11 @@ const HASHES = /^(?:[A-Za-z0-9_-]{11})*$/;
 
 /** Parses an anti-entropy message; undefined if the message is malformed. */
 export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessage | undefined {
-  const { floor } = input;
-  if (!isOptional(floor, isStamp)) return undefined;
+  const { floor, placed } = input;
+  if (!isOptional(placed, isView) || !isOptional(floor, isStamp)) return undefined;
   switch (input.type) {
     case "compare":
-      return parseCompare(round, input);
+      return withPlaced(parseCompare(round, input), placed);
     case "compared": {
       const { differ, lacking, epoch, promise } = input;
       if (!isCountList(differ, REPAIR_COMPARISONS_MAX) || !isCountList(lacking, REPAIR_COMPARISONS_MAX)) {
@@ -45,7 +45,7 @@ export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessa
       return present({ type: "compared", round, differ, lacking, epoch, promise });
     }
     case "list":
-      return parseList(round, floor, input);
+      return withPlaced(parseList(round, floor, input), placed);
     case "listed":
       return parseListed(round, floor, input);
     case "give": {
@@ -54,7 +54,7 @@ export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessa
       if (!isName(keyspace) || entries === undefined) return undefined;
       if (entries.some(({ versions }) => versions.length === 0)) return undefined;
       if (!isOptional(epoch, isEpoch)) return undefined;
-      return present({ type: "give", round, keyspace, entries, epoch, floor });
+      return present({ type: "give", round, keyspace, placed, entries, epoch, floor });
     }
     case "given": {
       const entries = parseEntries(input.entries, REPAIR_KEYS_MAX);
@@ -70,6 +70,10 @@ export function parseAntiEntropy(round: number, input: Fields): AntiEntropyMessa
     default:
       return undefined;
   }
+}
+
+function withPlaced<Asked>(message: Asked | undefined, placed: string | undefined): Asked | undefined {
+  return message && placed !== undefined ? { ...message, placed } : message;
 }
 
 function parseCompare(round: number, input: Fields): CompareMessage | undefined {

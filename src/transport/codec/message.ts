@@ -7,11 +7,12 @@
  */
 import { assert } from "../../base/assert.ts";
 import { encodeText } from "../../base/bytes.ts";
-import type { Heartbeat, Lives, Start } from "../../membership/messages.ts";
+import type { ConfigurationReport, Heartbeat, Lives, Start } from "../../membership/messages.ts";
 import { isErrorCode } from "../../protocol/error_codes.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import { TOKEN_ORIGINS_MAX } from "../../protocol/tokens.ts";
 import type { Message } from "../../replica/core/envelope.ts";
+import { isKnown, isQuestion, isVoterAnswer } from "../../replica/messages/configuration.ts";
 import type { FilledMessage } from "../../replica/messages/copies.ts";
 import { isStamp } from "../../versions/stamp.ts";
 import { isDependence, parseVector } from "../../versions/version.ts";
@@ -170,6 +171,15 @@ export function parseMessage(input: unknown): Message | undefined {
     }
     case "filled":
       return parseFilled(round, input);
+    case "vote": {
+      const { chosen, question } = input;
+      if (!isKnown(chosen) || !isOptional(question, isQuestion) || question?.kind === "learn") {
+        return undefined;
+      }
+      return present({ type: "vote", round, chosen, question });
+    }
+    case "voted":
+      return isVoterAnswer(input.answer) ? { type: "voted", round, answer: input.answer } : undefined;
     case "forward":
       return parseForward(round, input);
     case "forwarded":
@@ -195,7 +205,8 @@ function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | und
   const { lives, unreached, reached } = input;
   if (!isOptional(lives, isLives)) return undefined;
   if (!isOptional(unreached, isNameList) || !isOptional(reached, isNameList)) return undefined;
-  const { start, known_start, checked, reason } = input;
+  const { start, known_start, checked, reason, configuration } = input;
+  if (!isOptional(configuration, isConfigurationReport)) return undefined;
   if (!isOptional(start, isStart) || !isOptional(known_start, isStart)) return undefined;
   if (!isOptional(checked, isCount) || !isOptional(reason, isString)) return undefined;
   return present({
@@ -206,6 +217,7 @@ function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | und
     known_start,
     checked,
     reason,
+    configuration,
     wall_ms: wall_ms as number,
     recovering,
     settled: flag(input.settled),
@@ -216,6 +228,13 @@ function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | und
     unreached,
     reached,
   });
+}
+
+function isConfigurationReport(value: unknown): value is ConfigurationReport {
+  return isFields(value) && isCount(value.number) && isCount(value.running) &&
+    isOptional(value.settled, isCount) &&
+    [value.identity, value.waits, value.edit, value.wish].every((text) => isOptional(text, isString)) &&
+    (value.drained === undefined || value.drained === true);
 }
 
 function isLives(value: unknown): value is Lives {

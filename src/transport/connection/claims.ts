@@ -5,11 +5,11 @@
  * answers at the configured address, each replica accepts that process and rejects the other.
  * @module
  */
-import { placeText } from "../../config/cluster.ts";
+import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Caller, Hmac, Self } from "../handshake.ts";
-import { digestOf } from "../hello.ts";
+import { digestOf, standingOf } from "../hello.ts";
 import type { LinkContext, PeerLink } from "../peer_link.ts";
 import type { TransportOptions } from "../transport_options.ts";
 import type { InboundContext } from "./inbound_connection.ts";
@@ -46,9 +46,7 @@ export class Claims {
     },
   };
   /** The identity of this replica in handshakes. */
-  readonly self: Self;
-  /** See `ClaimsOptions`. `TcpTransport.serve` reuses this id when switching to a new replica instance. */
-  readonly runId: string;
+  self: Self;
   readonly #options: TransportOptions;
   readonly #connected: Connected;
   /** The last accepted hello of each peer. */
@@ -57,7 +55,6 @@ export class Claims {
 
   constructor({ options, runId, hmacOf, nowMs }: ClaimsOptions, connected: Connected) {
     const { config, selfId, epoch, peerRefusal } = options;
-    this.runId = runId;
     this.#options = options;
     this.#connected = connected;
     const address = placeText(config.members.find((member) => member.id === selfId)!);
@@ -66,15 +63,19 @@ export class Claims {
       id: selfId,
       cluster: config.cluster,
       epoch,
-      digest: digestOf(config),
+      ...sharedOf(config),
       isFromEnvironment: config.isFromEnvironment === true,
-      memberIds: new Set(config.members.map((member) => member.id)),
       claim: () => {
         if (this.isRejected || peerRefusal !== undefined) return { address };
         return { address, run_id: runId, uptime_ms: Math.round(nowMs() - startedMs) };
       },
       hmac: config.secret === undefined ? undefined : hmacOf(config.secret),
     };
+  }
+
+  /** Follows another configuration. */
+  configure(): void {
+    this.self = { ...this.self, ...sharedOf(this.#options.config) };
   }
 
   /** Whether a peer has rejected this replica. */
@@ -89,7 +90,7 @@ export class Claims {
     if (this.#rejection !== undefined) {
       return { code: "unavailable", message: `this replica was rejected: ${this.#rejection}` };
     }
-    if (problem === undefined) this.#callers.set(id, caller);
+    if (problem === undefined && this.#connected.links.has(id)) this.#callers.set(id, caller);
     return problem;
   }
 
@@ -124,4 +125,12 @@ export class Claims {
     for (const connection of this.#connected.inbound.values()) connection.close("this replica was rejected");
     this.#options.onRejected?.(reason);
   }
+}
+
+function sharedOf(config: ClusterConfig): Pick<Self, "digest" | "standing" | "memberIds"> {
+  return {
+    digest: digestOf(config),
+    standing: standingOf(config),
+    memberIds: new Set(config.members.map(({ id }) => id)),
+  };
 }

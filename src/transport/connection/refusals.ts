@@ -28,12 +28,6 @@ export const CHANGED: Failure = {
   message: "this replica has just changed its configuration; connect again",
 };
 
-/** The failure for requests that do not fit in the queue while a replica is replaced. */
-export const HELD_TOO_MANY: Failure = {
-  code: "overloaded",
-  message: "this replica is changing its configuration, and too many requests are already waiting; try again",
-};
-
 /** Whether an answer with values must be replaced by `OVERLOADED`, because the client reads too slowly. */
 export function isTooMuch(result: Result<Reply, Failure>, waitingChars: number): boolean {
   if (waitingChars <= CLIENT_ANSWER_BYTES_MAX || !result.ok) return false;

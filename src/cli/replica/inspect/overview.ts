@@ -18,8 +18,8 @@ import { logNumbers, SPARE } from "../../../storage/log/wal.ts";
 import { type Output, printable } from "../../text/output.ts";
 import { formatTable, wrapLine } from "../../text/table.ts";
 import { bytesText } from "../../view/machines.ts";
-import { CONFIGURATION_FILE } from "../configuration_file.ts";
-import { VIEW_FILE } from "../live_members.ts";
+import { CONFIGURATION_FILE } from "../../../replica/configuration/stored.ts";
+import { VIEW_FILE } from "../view.ts";
 import { readKinds } from "./entry_source.ts";
 import { keyView, type Kinds } from "./entry_view.ts";
 import type { Finding } from "../finding.ts";
@@ -157,7 +157,9 @@ function contentOf(name: string, manifest: Manifest | undefined): string {
   if (name === IDENTITY_FILES[1]) return "a copy of identity";
   if (name === LOCK_FILE) return "locked while a replica runs";
   if (name === CONFIGURATION_FILE) return "the agreed configuration";
-  if (name === VIEW_FILE) return "the members of a cluster without a cluster file";
+  if (name === VIEW_FILE) {
+    return "the members of a cluster without a cluster file, as an earlier release kept them";
+  }
   const [segment] = logNumbers([name]);
   if (name === SPARE || segment !== undefined && segment < (manifest?.segment ?? 0)) {
     return "an old log segment, kept for reuse";

@@ -99,6 +99,7 @@ export class GroupStore {
   readonly #name: string;
   /** The maximum size of an atomic write, in bytes. */
   readonly #batchBytesMax: number;
+  #isClosed = false;
   /** The records of the current log. Invariant: ascending, without gaps. */
   #records: { readonly first: number; last: number }[] = [];
   /** Saves that wait until the log is truncated. */
@@ -112,6 +113,15 @@ export class GroupStore {
     this.#keyspace = keyspace;
     this.#name = keyspace.name;
     this.#batchBytesMax = batchBytesMax;
+  }
+
+  /** Ends all writing, as a crash would. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #apply(writes: readonly StoreWrite[], then: Parameters<EffectQueue["apply"]>[1]): void {
+    if (!this.#isClosed) this.#queue.apply(writes, (result) => this.#isClosed || then(result));
   }
 
   /** Reads the stored state, and loads it into `state`. Undefined if the directory has no member. */
@@ -283,7 +293,7 @@ export class GroupStore {
 
   /** Stores the state atomically. */
   saveState({ writes, needless }: StateWrites, then: (isStored: boolean) => void): void {
-    this.#queue.apply(writes, ({ kind }) => {
+    this.#apply(writes, ({ kind }) => {
       // Old outcomes are deleted only now. Why: until the state is stored, a restart applies entries again
       // and needs the old outcomes.
       if (kind === "applied") this.#applyAll(needless, () => {});
@@ -293,7 +303,7 @@ export class GroupStore {
 
   /** Stores the member record. */
   saveMember(member: MemberRecord, then: (isStored: boolean) => void): void {
-    this.#queue.apply([this.memberWrite(member)], ({ kind }) => then(kind === "applied"));
+    this.#apply([this.memberWrite(member)], ({ kind }) => then(kind === "applied"));
   }
 
   /** Marks the state as incomplete until a whole snapshot is stored. `clear` deletes old data. */
@@ -301,7 +311,7 @@ export class GroupStore {
     this.#incompleteCount++;
     this.#records = [];
     const writes = [this.memberWrite(member), this.#appliedWrite({ ...applied, isTorn: true })];
-    this.#queue.apply(writes, ({ kind }) => then(kind === "applied"));
+    this.#apply(writes, ({ kind }) => then(kind === "applied"));
   }
 
   /** Deletes all values, clients, outcomes and log records. Requires: the state is marked as incomplete. */
@@ -344,7 +354,7 @@ export class GroupStore {
 
   /** Marks the stored state as complete. */
   saveApplied(applied: AppliedRecord, then: (isStored: boolean) => void): void {
-    this.#queue.apply([this.#appliedWrite(applied)], ({ kind }) => then(kind === "applied"));
+    this.#apply([this.#appliedWrite(applied)], ({ kind }) => then(kind === "applied"));
   }
 
   memberWrite(member: MemberRecord): StoreWrite {
@@ -390,7 +400,7 @@ export class GroupStore {
       bytes += size;
     }
     openCount = batches.length;
-    for (const batch of batches) this.#queue.apply(batch, onEnd);
+    for (const batch of batches) this.#apply(batch, onEnd);
   }
 }
 

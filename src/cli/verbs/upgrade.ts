@@ -1,0 +1,37 @@
+/** `upgrade`: ends an upgrade from an earlier release. @module */
+import { fail, ok } from "../../base/failure.ts";
+import { membersOf } from "../../config/agreed.ts";
+import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
+import { parseCommand, wordCountError } from "../text/arguments.ts";
+import type { Action, Verb } from "../text/verb.ts";
+
+/** The `upgrade` verb. */
+export const UPGRADE: Verb = {
+  name: "upgrade",
+  words: "finish",
+  summary: "ends an upgrade, and closes the way back",
+  details:
+    `Replicas are upgraded one after the other, and each can go back to the previous release. upgrade finish gives the cluster
+the new format when all replicas run the new release. The first change of the configuration does so too.
+
+EXAMPLES
+  quartet client upgrade finish
+  quartet client upgrade finish --gone r3    r3 is down, and never returns with the previous release`,
+  flags: {
+    ...CHANGE_FLAGS,
+    gone: { value: "IDS", help: "replicas that need not be upgraded first, such as r3,r4" },
+  },
+  parse({ words, flags }): Action {
+    parseCommand("upgrade", words[0], ["finish"]);
+    if (words.length > 1) throw wordCountError(this, words);
+    const gone = flags.get("gone")?.split(",") ?? [];
+    return (call) =>
+      changeConfiguration(call, (current) => {
+        const members = membersOf(current);
+        const wrong = gone.find((id) => !members.includes(id));
+        return wrong === undefined
+          ? ok(current.content)
+          : fail(`"${wrong}" is not a replica; known: ${members.join(" ")}`);
+      }, { ...changeOptions(flags), isAgreed: true, isUpgrade: true, gone });
+  },
+};

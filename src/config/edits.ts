@@ -1,0 +1,95 @@
+/**
+ * The difference between two cluster files, as a list of edits. Applied to a third file, the edits change only what
+ * they mention. The order of tables means nothing.
+ * @module
+ */
+import type { ClusterTable } from "./agreed.ts";
+
+/**
+ * One changed value, or `undefined` for a removed one. The path is `[field]`, `["settings", name]`, or `["replica", id]`
+ * and `["keyspace", name]` with an optional field. Without that field, the edit adds (`true`) or removes the table.
+ */
+export interface Edit {
+  readonly path: readonly string[];
+  readonly value: unknown;
+}
+
+/** The options of a keyspace on which all replicas must agree. */
+const PLACING = ["partitioner", "replication", "mode", "keys", "siblings"];
+
+/** The edits that turn `before` into `after`. */
+export function editsBetween(before: ClusterTable, after: ClusterTable): Edit[] {
+  const [olds, news] = [flatten(before), flatten(after)];
+  return [...new Set([...olds.keys(), ...news.keys()])]
+    .filter((name) => olds.get(name) !== news.get(name))
+    .map((name) => ({ path: JSON.parse(name), value: news.get(name) }));
+}
+
+/** Applies edits. Those inside a table that does not exist have no effect. */
+export function withEdits(content: ClusterTable, edits: readonly Edit[]): ClusterTable {
+  if (edits.length === 0) return content;
+  const values = flatten(content);
+  for (const { path, value } of edits) {
+    if (value === undefined) values.delete(JSON.stringify(path));
+    else values.set(JSON.stringify(path), value);
+  }
+  return unflatten(values);
+}
+
+/** The edits that change members, keyspaces or the placement of keys. */
+export function placingEdits(edits: readonly Edit[]): Edit[] {
+  const tables = edits.filter(({ path }) => isTable(path)).map(({ path }) => path.join());
+  const changesKeyspaces = tables.some((table) => table.startsWith("keyspace,"));
+  return edits.filter(({ path: [kind = "", name, field = ""] }) =>
+    tables.includes([kind, name].join()) || kind === "keyspace" && PLACING.includes(field) ||
+    changesKeyspaces && kind.endsWith("_keyspace")
+  );
+}
+
+/** Names what the edits change, such as `replica r4, settings.request_timeout_ms`. */
+export function editsText(edits: readonly Edit[]): string {
+  const tables = edits.filter(({ path }) => isTable(path)).map(({ path }) => path.join());
+  return edits.filter(({ path }) => isTable(path) || !tables.includes(path.slice(0, 2).join()))
+    .map(({ path, value }) => isTable(path) ? `${value ? "" : "no "}${path.join(" ")}` : path.join("."))
+    .join(", ");
+}
+
+function isTable(path: readonly string[]): boolean {
+  return path.length === 2 && path[0] !== "settings";
+}
+
+/** The values of a valid cluster file, by their paths as JSON. */
+function flatten({ replica = [], keyspace = {}, settings = {}, ...top }: ClusterTable): Map<string, unknown> {
+  const values = new Map<string, unknown>();
+  const add = (path: readonly string[], table: unknown): void => {
+    if (isTable(path)) values.set(JSON.stringify(path), true);
+    for (const [name, value] of Object.entries(table as ClusterTable)) {
+      values.set(JSON.stringify([...path, name]), value);
+    }
+  };
+  add([], top);
+  for (const member of replica as ClusterTable[]) add(["replica", String(member.id)], member);
+  for (const [name, table] of Object.entries(keyspace as ClusterTable)) add(["keyspace", name], table);
+  add(["settings"], settings);
+  return values;
+}
+
+function unflatten(values: ReadonlyMap<string, unknown>): ClusterTable {
+  const entries = Array.from(values, ([name, value]) => ({ path: JSON.parse(name) as string[], value }));
+  const tableAt = (...parent: string[]): ClusterTable =>
+    Object.fromEntries(
+      entries.filter(({ path }) =>
+        path.length === parent.length + 1 && parent.every((name, at) => path[at] === name)
+      )
+        .map(({ path, value }) => [path.at(-1), value]),
+    );
+  const tablesOf = (kind: string): [string, ClusterTable][] =>
+    Object.keys(tableAt(kind)).map((name) => [name, tableAt(kind, name)]);
+  const settings = tableAt("settings");
+  return {
+    ...tableAt(),
+    replica: tablesOf("replica").map(([, table]) => table),
+    keyspace: Object.fromEntries(tablesOf("keyspace")),
+    ...(Object.keys(settings).length > 0 && { settings }),
+  };
+}

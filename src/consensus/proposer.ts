@@ -1,0 +1,122 @@
+/**
+ * The proposer of the register (`register.ts`), and the recovery of a lost vote. Both are generators that yield one
+ * poll after the other. The caller sends the question, repeats it, and resumes the generator with the answers that it
+ * has when `isDecided` holds or its patience ends.
+ * @module
+ */
+import {
+  type Answer,
+  type Ballot,
+  isBefore,
+  type Proposal,
+  type Question,
+  type VoterState,
+} from "./register.ts";
+
+/** A question to some voters, of which `needed` must agree. */
+export interface Poll<Value> {
+  readonly voters: readonly string[];
+  readonly question: Exclude<Question<Value>, { readonly kind: "learn" }>;
+  readonly needed: number;
+}
+
+/** The answers to a poll, by voter. Requires: all these voters know the same chosen value as the proposer. */
+export type Answers<Value> = ReadonlyMap<string, Answer<Value>>;
+
+/** A sequence of polls with a result. */
+export type Polls<Value, Result> = Generator<Poll<Value>, Result, Answers<Value>>;
+
+/** The outcome of one ballot. */
+export type Outcome<Value> =
+  /** A majority has accepted this value, which may be that of another proposer. */
+  | { readonly kind: "chosen"; readonly value: Value }
+  /** `round` is the greatest one that a voter has promised. With `mayHappen`, some voters may have accepted. */
+  | {
+    readonly kind: "failed";
+    readonly granted: readonly string[];
+    readonly round: number;
+    readonly mayHappen: boolean;
+  };
+
+/**
+ * The ballot that restores a vote is this many rounds above all known promises. The voter may have promised a greater
+ * ballot that the others do not know yet; if that promise still counted, the ballot could win although another value
+ * is chosen.
+ */
+const RECOVERY_ROUNDS = 1000;
+
+/** Whether further answers to a poll are not worth waiting for. */
+export function isDecided<Value>(
+  { voters, question, needed }: Poll<Value>,
+  answers: Answers<Value>,
+): boolean {
+  const isOutbid = needed < voters.length &&
+    [...answers.values()].some(({ promised }) => promised && isBefore(question.ballot, promised));
+  return grantedIn(answers).length >= needed || answers.size === voters.length || isOutbid;
+}
+
+/** Proposes `value` as change `number`. */
+export function* propose<Value>(
+  { number, ballot, voters, value }: Proposal<Value> & {
+    readonly number: number;
+    readonly voters: readonly string[];
+  },
+): Polls<Value, Outcome<Value>> {
+  const needed = Math.floor(voters.length / 2) + 1;
+  const failed = (answers: Answers<Value>, mayHappen: boolean): Outcome<Value> => ({
+    kind: "failed",
+    granted: grantedIn(answers),
+    round: Math.max(ballot.round, roundIn(answers)),
+    mayHappen,
+  });
+  const promises = yield { voters, needed, question: { kind: "prepare", number, ballot } };
+  if (grantedIn(promises).length < needed) return failed(promises, false);
+  const proposed = lastAccepted(promises)?.value ?? value;
+  const votes = yield { voters, needed, question: { kind: "accept", number, ballot, value: proposed } };
+  return grantedIn(votes).length < needed ? failed(votes, true) : { kind: "chosen", value: proposed };
+}
+
+/**
+ * Restores the vote of a voter that has lost its disk. Returns its new state, or undefined if the vote cannot be
+ * restored now.
+ *
+ * Every other voter must first promise a ballot or abstain. A forgotten vote can then no longer make a proposal win,
+ * unless one of the others has accepted that proposal.
+ */
+export function* recoverVote<Value>(
+  { chosen }: VoterState<Value>,
+  { by, others }: { readonly by: string; readonly others: readonly string[] },
+): Polls<Value, VoterState<Value> | undefined> {
+  const prepare = (ballot: Ballot): Poll<Value> => ({
+    voters: others,
+    needed: others.length,
+    question: { kind: "prepare", number: chosen.number + 1, ballot },
+  });
+  // This ballot is the lowest, so a voter with any other promise refuses it and reports that promise.
+  const known = yield prepare({ round: 0, by: "" });
+  if (known.size < others.length) return undefined;
+  const ballot = { round: roundIn(known) + RECOVERY_ROUNDS, by };
+  const promises = yield prepare(ballot);
+  const isSafe = (id: string): boolean => promises.get(id)?.isGranted || promises.get(id)?.abstains === true;
+  if (!others.every(isSafe)) return undefined;
+  const accepted = lastAccepted(promises);
+  // An accepted value may have been chosen. This voter may then have learned it, voted on later changes, and forgotten
+  // those votes too. So the vote is restored only for the next change.
+  return { chosen, promised: ballot, ...(accepted && { accepted, abstainsLater: true }) };
+}
+
+function grantedIn<Value>(answers: Answers<Value>): string[] {
+  return [...answers].filter(([, { isGranted }]) => isGranted).map(([id]) => id).sort();
+}
+
+function roundIn<Value>(answers: Answers<Value>): number {
+  return Math.max(0, ...Array.from(answers.values(), ({ promised }) => promised?.round ?? 0));
+}
+
+/** The accepted proposal with the greatest ballot. */
+function lastAccepted<Value>(answers: Answers<Value>): Proposal<Value> | undefined {
+  return [...answers.values()].flatMap(({ accepted }) => accepted ?? []).reduce<Proposal<Value> | undefined>(
+    (last, each) => last === undefined || isBefore(last.ballot, each.ballot) ? each : last,
+    undefined,
+  );
+}

@@ -1,0 +1,611 @@
+/**
+ * The configuration of the cluster, as one replica knows it, votes on it and follows it.
+ *
+ * **One authority.** The members choose each configuration by Paxos (`consensus/register.ts`). Requests, edited files
+ * (`stored.ts`) and the steps of a move (`mover.ts`) only propose the next one. A replica stores a chosen
+ * configuration, and then takes it while it runs.
+ *
+ * **Nobody polls.** Heartbeats carry the number of the configuration, and whoever is ahead sends it, also to replicas
+ * that it does not know. So a replica with an old file, or one that was removed while it was down, learns at its first
+ * contact. Until then its other messages are ignored if it has missed a move.
+ *
+ * **Identity.** The first change gives the cluster a random identity. A wiped replica with the file of its first days
+ * may have founded a cluster of its own. It joins the real one if it has stored nothing, and otherwise stops serving.
+ *
+ * **Force.** A change without a majority gets the time as its number, so that the later one wins when two branches
+ * meet. Replicas of the losing branch fetch all keys again.
+ *
+ * **Earlier releases** vote through client requests. While a member runs one, this replica votes with them and
+ * proposes nothing.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { mark } from "../../base/mark.ts";
+import {
+  type Agreed,
+  configOf,
+  contentHash,
+  FORMAT,
+  isWithout,
+  membersOf,
+  memberTables,
+  votersOf,
+} from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { editsBetween, editsText, placingEdits, withEdits } from "../../config/edits.ts";
+import { needsRestart } from "../../config/live.ts";
+import { problemsText } from "../../config/table.ts";
+import type { ConfigurationReport, Heartbeat } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import {
+  addressProblem,
+  afterChange,
+  afterForce,
+  afterReturn,
+  type Change,
+} from "../../placement/changes.ts";
+import { keysProblem, keysWrite } from "../../placement/key_kinds.ts";
+import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
+import type { Entropy, Log } from "../../ports.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { ConfigStatus } from "../../protocol/reply.ts";
+import type { ConfigRequest } from "../../protocol/request.ts";
+import type { Core } from "../core/core.ts";
+import type { RequestId } from "../core/event.ts";
+import { isQuestion, type Known, type VotedMessage, type VoteMessage } from "../messages/configuration.ts";
+import { Mover, type MoverOptions } from "./mover.ts";
+import { changedMeanwhile, Proposals } from "./proposals.ts";
+import { type ConfigurationStart, openEdits, runningConfig, startProblem } from "./stored.ts";
+import { Voter } from "./voter.ts";
+
+/** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
+const REPORT_MS = 250;
+
+/** The longest wait for the members with lower ids, if a change needs a restart. */
+const TURN_MS = 15_000;
+
+const PROPOSALS_MAX = 16;
+
+/** The parts of the replica that the configuration uses. */
+export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "reportOf"> {
+  readonly core: Core;
+  readonly start: ConfigurationStart;
+  readonly entropy: Entropy;
+  readonly log: Log;
+  /** See `Lineage.life`. */
+  readonly life: () => string;
+  /** What the directory has turned out to be; a `founder` has had no predecessor. */
+  readonly standing: () => "undecided" | "founder" | "member";
+  /** Makes a directory without any data begin like a new one. False if it has data. */
+  readonly beginAgain: () => boolean;
+  /** Makes all parts of the replica use another configuration. */
+  readonly take: (config: ClusterConfig) => void;
+}
+
+/** The last heartbeat of a member, or of a replica that this one does not know. */
+interface Heard {
+  /** Undefined for an earlier release. */
+  readonly report: ConfigurationReport | undefined;
+  /** Whether the sender knew this replica before this directory existed. */
+  readonly knewEarlier: boolean;
+}
+
+/** What an edited cluster file asks for: the content with all its edits, and with those that place keys. */
+interface Wish {
+  readonly whole: Agreed["content"];
+  readonly placing: Agreed["content"] | undefined;
+  readonly report: Pick<ConfigurationReport, "edit" | "wish">;
+}
+
+export class Configuration {
+  readonly #options: ConfigurationOptions;
+  readonly #core: Core;
+  readonly #voter: Voter;
+  readonly #proposals: Proposals;
+  readonly #heard = new Map<ReplicaId, Heard>();
+  #running: Known;
+  /** The same as `#running`, or the configuration that has removed this replica. */
+  #followed: Known;
+  #mover: Mover | undefined;
+  #wish: Wish | undefined;
+  /** Set while the replica waits for its turn to restart: the members that go first, and until when. */
+  #turn: { readonly earlier: readonly ReplicaId[]; readonly endMs: number } | undefined;
+  /** A former member that has just called. */
+  #returned: ReplicaId | undefined;
+  #refusal: Failure | undefined;
+  /** The configuration for which the store is being prepared, and the last one for which it is. */
+  #preparing: Known | undefined;
+  #prepared: Known | undefined;
+  #isOver = false;
+  #reported = "";
+  #reportedMs = -Infinity;
+
+  constructor(options: ConfigurationOptions) {
+    this.#options = options;
+    this.#core = options.core;
+    this.#voter = new Voter(options.core.queue, options.start);
+    this.#proposals = new Proposals(options.core, this.#voter, options.entropy);
+    this.#running = this.#followed = this.#voter.chosen;
+  }
+
+  /** Stores what the start has changed. Requires: the other parts have recovered. */
+  recover(): void {
+    const { older = this.#core.peers.ids(), voter = this.#options.life() } = this.#voter.latest;
+    this.#voter.change({ older, voter });
+    this.#begin();
+  }
+
+  /** Why this replica serves no clients; undefined if it does. */
+  get refusal(): Failure | undefined {
+    if (this.#followed === this.#running) return this.#refusal;
+    return { code: "unavailable", message: `the cluster has removed ${this.#core.selfId}`, elsewhere: true };
+  }
+
+  /** Whether a newer configuration is known, here or at a peer. It may have further keyspaces. */
+  get isBehind(): boolean {
+    return this.#voter.chosen !== this.#running ||
+      this.#core.peers.ids().some((id) => (this.#reportOf(id)?.number ?? 0) > this.#running.number);
+  }
+
+  /** Whether the replica is about to take a change that needs nobody else, such as an edit in a cluster of one. */
+  get isChangingAlone(): boolean {
+    return this.#core.peers.ids().length === 0 &&
+      (this.#proposals.count > 0 || this.isBehind || !!this.#mover);
+  }
+
+  /** The field of a heartbeat. */
+  get report(): ConfigurationReport {
+    const { number, value: { identity, settled } } = this.#voter.durable.stored.vote.chosen;
+    return {
+      number,
+      running: this.#running.number,
+      identity,
+      settled,
+      ...this.#mover?.report,
+      ...this.#wish?.report,
+    };
+  }
+
+  /** Whether messages about data may be exchanged with a member: neither has missed a move that the other knows. */
+  accepts(from: ReplicaId): boolean {
+    const { number, value: { identity, settled = 0 } } = this.#running;
+    const heard = this.#heard.get(from);
+    if (heard === undefined) return true;
+    if (heard.report === undefined) return identity === undefined;
+    return !this.#isForeign(heard.report) && heard.report.running >= settled &&
+      number >= (heard.report.settled ?? 0);
+  }
+
+  /** Handles the heartbeat of any replica. Returns whether it belongs to this cluster. */
+  onHeartbeat(from: ReplicaId, { type, configuration: report, known_epochs: [first] }: Heartbeat): boolean {
+    const { epoch, peers, queue } = this.#core;
+    const isMember = peers.has(from);
+    // Only the last stranger is remembered, so that they take no memory.
+    if (!isMember) { for (const id of this.#heard.keys()) if (!peers.has(id)) this.#heard.delete(id); }
+    this.#heard.set(from, { report, knewEarlier: first !== undefined && first !== epoch });
+    if (isMember) this.#noteRelease(from, { isOlder: report === undefined });
+    if (report === undefined) return isMember && this.#running.value.identity === undefined;
+    const isForeign = this.#isForeign(report);
+    if (!isMember || isForeign || report.number < this.report.number) {
+      mark("configuration: sent to a replica that has another one");
+      if (type === "heartbeat") this.#answer(from, 0, undefined);
+      else queue.send([from], { type: "vote", round: 0, chosen: this.#voter.chosen });
+    }
+    return isMember && !isForeign;
+  }
+
+  onMessage(from: ReplicaId, message: VoteMessage | VotedMessage): void {
+    const chosen = message.type === "vote" ? message.chosen : message.answer.chosen;
+    const isOwn = this.#learn(from, chosen);
+    if (isOwn && this.#mayHandOver(this.#running.value, from)) this.#returned = from;
+    if (message.type === "vote") {
+      const isVoter = isOwn && this.#core.peers.has(from) && !this.#hasGoneBack;
+      return this.#answer(from, message.round, isVoter ? message.question : undefined);
+    }
+    if (isOwn) this.#proposals.onVoted(from, message);
+    // The answer to a heartbeat, from a replica that may not know this one.
+    if (message.round === 0 && (chosen.number < this.#voter.chosen.number || this.#isForeign(chosen.value))) {
+      this.#core.queue.send([from], { type: "vote", round: 1, chosen: this.#voter.chosen });
+    }
+    this.#leaveIfKnown(from, chosen.number);
+  }
+
+  onRequest(id: RequestId, request: ConfigRequest): void {
+    const { queue } = this.#core;
+    const reply = (): void => queue.reply(id, { kind: "config", config: this.#status });
+    if (request.op === "config") return reply();
+    if (request.op === "vote") return this.#voteWithOlder(id, request.question);
+    const { chosen } = this.#voter;
+    if (request.number !== chosen.number) return queue.refuse(id, changedMeanwhile(chosen.number));
+    const next = this.#successor(request, { checksAddresses: true });
+    if (!next.ok) return queue.refuse(id, next.failure);
+    this.#propose(next.value, (failure) => failure ? queue.refuse(id, failure) : reply(), {
+      force: request.force,
+    });
+  }
+
+  /** Has a configuration chosen. A cluster without a file favours availability, and needs no majority. */
+  #propose(
+    value: Agreed,
+    then: (failure?: Failure) => void,
+    { force }: { readonly force?: boolean | undefined } = {},
+  ): void {
+    const { selfId, config, queue, peers } = this.#core;
+    const base = this.#voter.chosen;
+    const voters = votersOf(base.value);
+    const able = voters.filter((id) =>
+      id === selfId || peers.has(id) && (peers.isAlive(id) || peers.isUntried(id))
+    );
+    if (force || config.isFromEnvironment && 2 * able.length <= voters.length) {
+      mark("configuration: a change forced");
+      this.#voter.learn(afterForce(base.number, value, { by: selfId, wallMs: queue.now.wallMs }));
+      return this.#voter.answer(undefined, () => then());
+    }
+    this.#proposals.add(value, (failure) => {
+      const isAlone = failure !== undefined && config.isFromEnvironment && this.#voter.chosen === base;
+      return isAlone ? this.#propose(value, then, { force: true }) : then(failure);
+    });
+  }
+
+  tick(): void {
+    if (this.#isOver) return;
+    this.#checkVote();
+    this.#voter.tick();
+    this.#proposals.tick();
+    this.#follow();
+    this.#mover?.tick();
+    if (this.#proposals.count === 0 && !this.isBehind && this.#isProposer) this.#proposeNext();
+    this.#sendReports();
+  }
+
+  /** Called when the file of the configuration has been written. */
+  onKept(): void {
+    if (!this.#isOver) this.#follow();
+  }
+
+  invariants(): void {
+    const { chosen } = this.#voter.durable.stored.vote;
+    assert(
+      this.#running.number === this.#core.config.agreement?.number,
+      "the replica runs another configuration",
+    );
+    assert(
+      chosen.value.identity !== this.#running.value.identity || chosen.number >= this.#running.number,
+      "a configuration runs before it is on disk",
+    );
+    assert((this.#mover === undefined) === (this.#running.value.step === undefined), "a step has no mover");
+  }
+
+  #reportOf(id: ReplicaId): ConfigurationReport | undefined {
+    const report = this.#heard.get(id)?.report;
+    return report && !this.#isForeign(report) ? report : undefined;
+  }
+
+  #isForeign({ identity }: { readonly identity?: string | undefined }): boolean {
+    const own = this.#voter.chosen.value.identity;
+    return identity !== undefined && own !== undefined && identity !== own;
+  }
+
+  #answer(to: ReplicaId, round: number, question: VoteMessage["question"]): void {
+    this.#voter.answer(question, (answer) => this.#core.queue.send([to], { type: "voted", round, answer }));
+  }
+
+  /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
+  #learn(from: ReplicaId, chosen: Known): boolean {
+    const { core: { selfId, peers, warnings }, standing, beginAgain } = this.#options;
+    const own = this.#voter.chosen;
+    const isNamed = !isWithout(chosen.value, selfId);
+    const isUnjoined = own.number === 0 && standing() === "undecided";
+    const isOwn = own.value.identity === undefined
+      ? isUnjoined || peers.has(from)
+      : !this.#isForeign(chosen.value);
+    if (isOwn) {
+      // A new replica may have been started before it is added.
+      if (isNamed || !isUnjoined) this.#voter.learn(chosen);
+      return true;
+    }
+    if (!isNamed || chosen.value.identity === undefined) return false;
+    const knewEarlier = this.#heard.get(from)?.knewEarlier === true;
+    const isJoining = own.value.identity === undefined && !votersOf(chosen.value).includes(selfId);
+    if ((knewEarlier || isJoining || peers.ids().length === 0) && beginAgain()) {
+      mark("configuration: an empty cluster joins another one");
+      this.#voter.learn(chosen, { isForeign: true });
+      this.#voter.change({ mayFound: undefined });
+      return true;
+    }
+    const message = `${from} belongs to another cluster of the same name, which lists ${selfId} too`;
+    const advice =
+      `; ${selfId} has lost its data directory, and has begun a second cluster: start it with --rebuild`;
+    // Before the first change, a new member may get here sooner than those that this replica knows.
+    if (own.value.identity === undefined && !knewEarlier && !isJoining && peers.ids().length > 0) {
+      return false;
+    }
+    warnings.set("second_cluster", message + (knewEarlier ? advice : ""));
+    if (knewEarlier) this.#refusal = { code: "unavailable", message: message + advice, elsewhere: true };
+    return false;
+  }
+
+  /** Answers a proposer of an earlier release. Its moves would replace replicas, which this release cannot do. */
+  #voteWithOlder(id: RequestId, question: unknown): void {
+    const { queue } = this.#core;
+    const isValid = isQuestion(question);
+    if (!isValid || this.#voter.chosen.value.format !== undefined) {
+      const message = isValid
+        ? "this cluster has been upgraded"
+        : "the configuration vote request is malformed";
+      return queue.refuse(id, { code: "malformed_request", message });
+    }
+    const before = this.#voter.chosen;
+    if (question.kind === "learn") this.#voter.learn(question.chosen);
+    const isVoted = question.kind === "prepare" ||
+      question.kind === "accept" && question.value.step === undefined;
+    this.#voter.answer(isVoted && !this.#hasGoneBack ? question : undefined, (answer) => {
+      const isGranted = answer.isGranted || question.kind === "learn" && answer.chosen !== before;
+      queue.reply(id, { kind: "voted", answer: { ...answer, isGranted } });
+    });
+  }
+
+  #noteRelease(id: ReplicaId, { isOlder }: { readonly isOlder: boolean }): void {
+    const { older = [] } = this.#voter.latest;
+    if (older.includes(id) === isOlder) return;
+    this.#voter.change({ older: isOlder ? [...older, id].sort() : older.filter((other) => other !== id) });
+  }
+
+  /** The members that keep the cluster from raising its format. */
+  get #older(): readonly ReplicaId[] {
+    const { latest: { older = [] }, chosen } = this.#voter;
+    return chosen.value.format === undefined ? older.filter((id) => this.#core.peers.has(id)) : [];
+  }
+
+  get #hasGoneBack(): boolean {
+    return this.#voter.latest.voter !== this.#options.life();
+  }
+
+  /** Gives up a vote that the directory may have forgotten, and takes one where there was nothing to forget. */
+  #checkVote(): void {
+    const { core: { selfId, peers }, life, standing } = this.#options;
+    const { vote: { chosen, abstains }, mayFound } = this.#voter.latest;
+    if (this.#hasGoneBack) {
+      mark("configuration: an old copy gives up its vote");
+      return this.#voter.change({ vote: { chosen, abstains: true }, voter: life(), mayFound: undefined });
+    }
+    const isFounder = mayFound && standing() === "founder";
+    if (mayFound && standing() !== "undecided") this.#voter.change({ mayFound: undefined });
+    if (!abstains) return;
+    // An earlier directory can have voted only after a newer configuration, and no member knows one.
+    const isJoining = chosen === this.#running && chosen.value.step === "copy" &&
+      peers.ids().every((id) => this.#reportOf(id)?.number === chosen.number) &&
+      !votersOf(chosen.value).includes(selfId);
+    if (isFounder || isJoining) this.#voter.change({ vote: { chosen } });
+  }
+
+  /** The configuration after a change, if this replica may propose it. */
+  #successor(change: Change, { checksAddresses = false } = {}): Result<Agreed, Failure> {
+    const { core: { store }, entropy } = this.#options;
+    const { value } = this.#voter.chosen;
+    if (this.refusal !== undefined) return fail(this.refusal);
+    if (this.#proposals.count >= PROPOSALS_MAX) {
+      return fail({ code: "overloaded", message: `${PROPOSALS_MAX} changes are waiting; try again` });
+    }
+    const older = this.#older.filter((id) => !change.gone?.includes(id));
+    if (older.length > 0) {
+      const message =
+        `nothing has changed: ${older.join(" ")} still ran an earlier release of quartet when last ` +
+        "heard; upgrade all replicas first, or name lost ones with quartet client upgrade finish --gone ID";
+      return fail({ code: "unavailable", message });
+    }
+    const refuse = (problem: string) =>
+      fail({ code: "malformed_request", message: `nothing has changed: ${problem}` } as const);
+    const next = afterChange(value, change);
+    if (!next.ok) return refuse(next.failure);
+    const config = configOf(next.value);
+    if (!config.ok) return refuse(problemsText(config.failure));
+    const problem = checksAddresses && addressProblem(value, next.value) ||
+      keysProblem(store.get(KEYS_KEY), config.value);
+    if (problem) return refuse(problem);
+    const isView = this.#core.config.isFromEnvironment;
+    if (isView && [...config.value.keyspaces.values()].some(({ mode }) => mode === "strong")) {
+      return refuse(
+        "a cluster without a cluster file changes its members without a majority, so it has no strong keyspaces",
+      );
+    }
+    // The halves of a cluster without a file may each make the first change, and must know each other afterwards.
+    const identity = value.identity ??
+      (isView
+        ? contentHash({ members: membersOf(value) })
+        : `${entropy.uint32().toString(16)}.${entropy.uint32().toString(16)}`);
+    return ok({ ...next.value, format: FORMAT, identity });
+  }
+
+  /** Whether this is the live voter with the lowest id. Others may propose too, but would get in its way. */
+  get #isProposer(): boolean {
+    const { selfId, peers } = this.#core;
+    if (this.#mover === undefined && this.#wish === undefined && this.#returned === undefined) return false;
+    return (votersOf(this.#running.value).find((id) => id === selfId || peers.isAlive(id)) ?? selfId) ===
+      selfId;
+  }
+
+  #proposeNext(): void {
+    const { value } = this.#running;
+    const returned = this.#returned;
+    this.#returned = undefined;
+    const next = this.#mover !== undefined
+      ? this.#mover.next()
+      : returned !== undefined && this.#mayHandOver(value, returned)
+      ? afterReturn(value, returned)
+      : this.#wish && this.#wished(this.#wish);
+    if (next !== undefined) this.#propose(next, () => {});
+  }
+
+  /** Whether a member that was removed while it was silent may still give its writes to the others. */
+  #mayHandOver({ absent = {} }: Agreed, id: ReplicaId): boolean {
+    const { queue, config } = this.#core;
+    return Object.hasOwn(absent, id) && queue.now.wallMs < absent[id]!.at_ms + config.settings.hintAgeMaxMs;
+  }
+
+  /** The change that the files of all remaining members ask for. */
+  #wished({ whole, placing, report: { edit, wish } }: Wish): Agreed | undefined {
+    const { peers, warnings } = this.#core;
+    const staying = peers.ids().filter((id) => !isWithout({ content: placing ?? whole }, id));
+    const content = staying.every((id) => this.#reportOf(id)?.edit === edit)
+      ? whole
+      : staying.every((id) => this.#reportOf(id)?.wish === wish)
+      ? placing
+      : undefined;
+    const next = content && this.#successor({ content });
+    if (next?.ok === false) {
+      warnings.set("edit", `the edited cluster files cannot be applied; ${next.failure.message}`);
+    }
+    return next?.ok ? next.value : undefined;
+  }
+
+  /** Takes the configuration that is on disk. */
+  #follow(): void {
+    const { core: { selfId, config, store, queue, peers, warnings }, log, take } = this.#options;
+    const { durable, durable: { stored: { vote: { chosen } } } } = this.#voter;
+    if (this.#turn !== undefined) return this.#restartInTurn(this.#turn);
+    if (chosen === this.#followed || this.#preparing !== undefined) return;
+    if (isWithout(chosen.value, selfId)) return this.#onRemoved(chosen);
+    if (startProblem(chosen.value, selfId) !== undefined) return this.#end("restart");
+    const next = runningConfig(durable);
+    const problem = keysProblem(store.get(KEYS_KEY), next);
+    if (problem !== undefined) {
+      return warnings.set("configuration", `cannot use configuration ${chosen.number}: ${problem}`);
+    }
+    if (needsRestart(config, next, selfId)) {
+      const earlier = peers.ids().filter((id) => id < selfId && peers.isAlive(id));
+      this.#turn = { earlier, endMs: queue.now.monotonicMs + TURN_MS };
+      return;
+    }
+    if (chosen !== this.#prepared) return this.#prepare(chosen, next);
+    for (const name of ["configuration", "second_cluster"]) warnings.clear(name);
+    log.write("info", "the configuration has changed", { configuration: chosen.number });
+    this.#noteLostBranch(chosen);
+    this.#running = this.#followed = chosen;
+    take(next);
+    this.#begin();
+    queue.tellHost("configured");
+  }
+
+  /**
+   * Records the kinds of new keyspaces, which decide how the log is replayed. The write also ends after those of a
+   * group or a deletion that has stopped, so that the next user of these keys reads what they left.
+   */
+  #prepare(chosen: Known, next: ClusterConfig): void {
+    const { store, queue } = this.#core;
+    const kinds = keysWrite(store.get(KEYS_KEY), next);
+    if (kinds !== undefined && queue.isDiskFull) return;
+    this.#preparing = chosen;
+    queue.apply([kinds ?? { key: PROBE_KEY, value: new Uint8Array() }], ({ kind }) => {
+      this.#preparing = undefined;
+      if (kind !== "applied" && kinds !== undefined) return;
+      this.#prepared = chosen;
+      this.#follow();
+    });
+  }
+
+  #begin(): void {
+    const { core: { selfId, warnings } } = this.#options;
+    const { value: { content, step } } = this.#running;
+    const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reportOf(id);
+    this.#mover = step && new Mover({ ...this.#options, reportOf }, this.#running);
+    const edits = openEdits(this.#voter.durable);
+    const placing = placingEdits(edits);
+    const [whole, placed] = [
+      withEdits(content, edits),
+      placing.length > 0 ? withEdits(content, placing) : undefined,
+    ];
+    const report = { edit: tableHash(whole), ...(placed && { wish: tableHash(placed) }) };
+    this.#wish = edits.length === 0 ? undefined : { whole, placing: placed, report };
+    if (placing.length === 0) return warnings.clear("edit");
+    warnings.set(
+      "edit",
+      `the cluster file of ${selfId} was edited (${
+        editsText(placing)
+      }), which takes effect when all replicas have been ` +
+        "restarted with this edit; quartet client apply makes the change at once",
+    );
+  }
+
+  #noteLostBranch({ value: { forced } }: Known): void {
+    const { number } = this.#running;
+    if (forced === undefined || number <= forced.after || number >= forced.number) return;
+    mark("configuration: a branch lost to a forced change");
+    const text =
+      `${forced.by} has forced a change without this replica; changes after ${forced.after} are undone`;
+    this.#options.log.write("warn", text, { configuration: number });
+  }
+
+  /** The replicas restart one after the other, so that the others serve meanwhile. */
+  #restartInTurn(
+    { earlier, endMs }: { readonly earlier: readonly ReplicaId[]; readonly endMs: number },
+  ): void {
+    const { peers, queue } = this.#core;
+    const isBack = (id: ReplicaId): boolean =>
+      peers.isCounted(id) && (this.#reportOf(id)?.running ?? 0) > this.#running.number;
+    if (earlier.every(isBack) || queue.now.monotonicMs >= endMs) this.#end("restart");
+  }
+
+  #onRemoved(chosen: Known): void {
+    this.#followed = chosen;
+    this.#options.log.write("warn", "the cluster has removed this replica", { configuration: chosen.number });
+  }
+
+  /** A removed replica may be the only one that knows of its removal, so it stays until a member knows too. */
+  #leaveIfKnown(from: ReplicaId, number: number): void {
+    const { value } = this.#followed;
+    if (this.#isOver || this.#followed === this.#running || number < this.#followed.number) return;
+    // During a move it is not settled yet whether this replica is waited for.
+    const mayGive = this.#mayHandOver(value, this.#core.selfId) ||
+      this.#core.config.isFromEnvironment && value.step;
+    if (!isWithout(value, from) && !mayGive) this.#end("leave");
+  }
+
+  #end(action: "restart" | "leave"): void {
+    this.#isOver = true;
+    this.#core.queue.tellHost(action);
+  }
+
+  /** Sends a heartbeat when the report has changed, and now and then while others wait for it. */
+  #sendReports(): void {
+    const { peers, queue } = this.#core;
+    const { monotonicMs } = queue.now;
+    const { report } = this;
+    const isRemoved = this.#followed !== this.#running;
+    const text = `${report.number} ${report.running} ${report.drained} ${
+      report.waits === undefined
+    } ${isRemoved}`;
+    const isNews = text !== this.#reported && this.#reported !== "";
+    this.#reported = text;
+    const isAwaited = this.#mover !== undefined || isRemoved || this.#turn !== undefined;
+    if (!isNews && !(isAwaited && monotonicMs - this.#reportedMs >= REPORT_MS)) return;
+    this.#reportedMs = monotonicMs;
+    if (isRemoved) {
+      queue.send(membersOf(this.#followed.value), { type: "vote", round: 1, chosen: this.#followed });
+    } else for (const id of peers.ids()) if (peers.isAlive(id)) peers.ping(id);
+  }
+
+  get #status(): ConfigStatus {
+    const { selfId } = this.#core;
+    const { chosen: { number, value }, durable: { file } } = this.#voter;
+    const waitsFor = number === this.#running.number ? this.#mover?.waitsFor : undefined;
+    const differences = editsText(editsBetween(value.content, file.content));
+    const older = this.#older;
+    return {
+      replica: selfId,
+      number,
+      running: this.#running.number,
+      ...value,
+      ...(waitsFor !== undefined && { waits_for: waitsFor }),
+      ...(differences !== "" && { file_differs: differences }),
+      ...(older.length > 0 && { older }),
+    };
+  }
+}
+
+/** A hash that does not depend on the order of the members. */
+function tableHash(content: Agreed["content"]): string {
+  const members = memberTables(content).toSorted((a, b) => a.id < b.id ? -1 : 1);
+  return contentHash({ ...content, replica: members });
+}

@@ -1,0 +1,170 @@
+/**
+ * Carries out a move: does this replica's part of each step, and tells when a step has ended everywhere.
+ *
+ * | step | writes go to | a request needs its level in |
+ * | --- | --- | --- |
+ * | copy | old | old |
+ * | joint | old and new | old, and also new |
+ * | hand over | new | new |
+ *
+ * Each replica takes a configuration at its own time, and requests carry no number. This is safe because neighbouring
+ * rows overlap, and because `joint` and `hand over` end with a barrier:
+ * 1. Every member runs the step, and has finished the writes that it began earlier (*drained*). Gets that were begun
+ *    under another placement begin again.
+ * 2. After that, every two replicas that share moving keys compare them.
+ *
+ * So the new holders have every write that was acknowledged without them before they count alone. And the former
+ * holders have given away even unacknowledged writes, which a get may have shown, before they delete their keys.
+ * `copy` does the bulk of this work while no request depends on it. Raft groups change their members in `hand over`.
+ *
+ * ScyllaDB changes its topology with such barriers. The price is that a move waits for every member, until a person
+ * declares it gone. Only a cluster without a file goes on without silent members, unless keys move to them. They fetch
+ * all keys again when they return, and until then requests through them may miss writes.
+ * @module
+ */
+import { type Agreed, isWithout } from "../../config/agreed.ts";
+import type { ConfigurationReport } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { afterStep, beforeJoint } from "../../placement/changes.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import type { GroupStatus } from "../../protocol/reply.ts";
+import type { Core } from "../core/core.ts";
+import type { Known } from "../messages/configuration.ts";
+
+/** The parts of the replica that a move involves. */
+export interface MoverOptions {
+  readonly core: Pick<Core, "selfId" | "config" | "queue" | "peers" | "nextRound" | "isRecovering">;
+  readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  /** Whether the directory has all its keys, and has stored that it runs this configuration. */
+  readonly isComplete: () => boolean;
+  /** Whether a write that began before this round is unfinished. */
+  readonly hasWritesBefore: (round: number) => boolean;
+  /** Asks for new passes with these peers. The result lists those that have not ended well yet. */
+  readonly compareWith: (peers: readonly ReplicaId[]) => ReadonlySet<ReplicaId>;
+  readonly hasHintsFor: (peer: ReplicaId) => boolean;
+  readonly groups: () => readonly GroupStatus[];
+  /** Whether a keyspace that is being purged still has data here. */
+  readonly unpurged: () => string | undefined;
+  /** The last report of a peer. */
+  readonly reportOf: (peer: ReplicaId) => ConfigurationReport | undefined;
+}
+
+/** One step of a move on one replica. */
+export class Mover {
+  readonly #options: MoverOptions;
+  readonly #running: Known;
+  readonly #round: number;
+  #uncompared: ReadonlySet<ReplicaId> | undefined;
+  #isDrained = false;
+  /** Why this replica has not done its part; undefined if it has. */
+  #waits: string | undefined;
+
+  constructor(options: MoverOptions, running: Known) {
+    this.#options = options;
+    this.#running = running;
+    this.#round = options.core.nextRound();
+    this.#waits = `${options.core.selfId} begins`;
+  }
+
+  get report(): Pick<ConfigurationReport, "drained" | "waits"> {
+    return {
+      ...(this.#isDrained && { drained: true }),
+      ...(this.#waits !== undefined && { waits: this.#waits }),
+    };
+  }
+
+  /** Does this replica's part. */
+  tick(): void {
+    this.#isDrained ||= !this.#options.hasWritesBefore(this.#round);
+    this.#waits = this.#ownProblem();
+  }
+
+  /** Why the step has not ended; undefined if it has. */
+  get waitsFor(): string | undefined {
+    return this.#absence() ?? this.#waits ??
+      this.#awaited.map((id) => this.#options.reportOf(id)!.waits).find(Boolean);
+  }
+
+  /** The configuration that should follow now, if any. */
+  next(): Agreed | undefined {
+    const { core: { selfId, peers, queue, isRecovering } } = this.#options;
+    const awaited = this.#awaited;
+    const silent = peers.ids().filter((id) => !awaited.includes(id));
+    if (this.waitsFor === undefined) return afterStep(this.#running, { silent, wallMs: queue.now.wallMs });
+    if (!this.#running.value.joint) return undefined;
+    // No request shall wait for a new holder that is down.
+    const absent = silent.length > 0
+      ? awaited.filter((id) => !peers.isAlive(id))
+      : [...awaited.filter((id) => !peers.isCounted(id)), ...isRecovering() ? [selfId] : []];
+    return absent.some((id) => this.#moving.some((keyspace) => keyspace.isNextHolder(id)))
+      ? beforeJoint(this.#running.value)
+      : undefined;
+  }
+
+  /** The peers that the step waits for. */
+  get #awaited(): ReplicaId[] {
+    const { config, peers } = this.#options.core;
+    if (!config.isFromEnvironment) return peers.ids();
+    const gains = (id: ReplicaId): boolean =>
+      this.#moving.some((keyspace) => !keyspace.config.isHandedOver && keyspace.gainsKeys(id));
+    return peers.ids().filter((id) => peers.isAlive(id) || peers.isUntried(id) || gains(id));
+  }
+
+  get #moving(): Keyspace[] {
+    return [...this.#options.keyspaces.values()].filter(({ config }) =>
+      config.mode === "eventual" && config.also
+    );
+  }
+
+  #absence(): string | undefined {
+    const { core: { peers }, reportOf } = this.#options;
+    const id = this.#awaited.find((id) =>
+      !peers.isAlive(id) || reportOf(id)?.running !== this.#running.number
+    );
+    if (id === undefined) return undefined;
+    const advice = isWithout({ content: this.#running.value.content }, id) && !peers.isAlive(id)
+      ? `; if it never returns: quartet client member forget ${id}`
+      : "";
+    return `waits for ${id}, which is down or does not use this configuration yet${advice}`;
+  }
+
+  #ownProblem(): string | undefined {
+    const { core: { selfId, peers, isRecovering }, isComplete, compareWith, hasHintsFor, reportOf } =
+      this.#options;
+    const { step, joint } = this.#running.value;
+    const awaited = this.#awaited;
+    // A replica that fetches its keys waits for every member, but the passes below bring it what the live ones have.
+    const mayBeComplete = awaited.length === peers.ids().length;
+    if (mayBeComplete && (isRecovering() || !isComplete())) return `${selfId} copies its keys`;
+    if (this.#uncompared === undefined) {
+      const isBarrier = joint || step === "hand over";
+      const busy = !this.#isDrained ? selfId : awaited.find((id) => !reportOf(id)?.drained);
+      const problem = this.#absence() ?? (isBarrier && busy ? `${busy} finishes earlier writes` : undefined);
+      if (problem !== undefined) return problem;
+      const moving = this.#moving;
+      this.#uncompared = compareWith(
+        peers.ids().filter((id) => selfId < id && moving.some((keyspace) => keyspace.isSharedBy(selfId, id))),
+      );
+    }
+    const other = awaited.find((id) => this.#uncompared!.has(id));
+    if (other !== undefined) return `the copies of ${selfId} and ${other} are not equal yet`;
+    const owed = step === "hand over" ? awaited.find(hasHintsFor) : undefined;
+    if (owed !== undefined) return `${selfId} has hints for ${owed}`;
+    const unpurged = this.#options.unpurged();
+    if (unpurged !== undefined) return `${selfId} deletes the data of ${unpurged}`;
+    return this.#options.groups().map((group) => this.#groupProblem(group)).find(Boolean);
+  }
+
+  #groupProblem({ keyspace: name, role, members, voter }: GroupStatus): string | undefined {
+    const { core: { selfId }, keyspaces } = this.#options;
+    const keyspace = keyspaces.get(name)!;
+    if (!keyspace.isHeldBy(selfId)) return undefined;
+    if (role === "outside") return `${selfId} is not a member of the group of ${name} yet`;
+    if (this.#running.value.step !== "hand over") return undefined;
+    // Every replica that stays checks this, because any of them may become the next leader.
+    const former = members.find(({ id }) => !keyspace.isHeldBy(id));
+    if (former !== undefined) return `${former.id} is still a member of the group of ${name}`;
+    // A replica without a log knows no members, and so passes the check above.
+    return voter ? undefined : `${selfId} has no vote in the group of ${name} yet`;
+  }
+}

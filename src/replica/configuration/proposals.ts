@@ -1,0 +1,200 @@
+/** Runs the proposals of one replica, and the recovery of its vote, one at a time. @module */
+import { mark } from "../../base/mark.ts";
+import { type Agreed, isSameContent, votersOf } from "../../config/agreed.ts";
+import { isDecided, type Poll, type Polls, propose, recoverVote } from "../../consensus/proposer.ts";
+import type { Answer } from "../../consensus/register.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Entropy } from "../../ports.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Core } from "../core/core.ts";
+import type { Known, VotedMessage } from "../messages/configuration.ts";
+import type { Voter } from "./voter.ts";
+
+/** A proposal without a majority is repeated for about this long. By default, clients wait longer. */
+const PROPOSE_MS = 1500;
+const REPEAT_MS = 200;
+const POLL_MS = 1000;
+const PAUSE_MS_MAX = 100;
+
+interface Proposed {
+  readonly base: Known;
+  readonly value: Agreed;
+  readonly endMs: number;
+  readonly then: (failure: Failure | undefined) => void;
+  mayHappen: boolean;
+}
+
+interface OpenPoll {
+  readonly base: Known;
+  readonly poll: Poll<Agreed>;
+  readonly round: number;
+  readonly answers: Map<ReplicaId, Answer<Agreed>>;
+  readonly endMs: number;
+  readonly resume: () => void;
+  sentMs: number;
+}
+
+export class Proposals {
+  readonly #core: Pick<Core, "selfId" | "queue" | "peers" | "nextRound">;
+  readonly #voter: Voter;
+  readonly #entropy: Entropy;
+  readonly #proposed: Proposed[] = [];
+  #open: OpenPoll | undefined;
+  /** The greatest round of a ballot for the next change that this replica has heard of. */
+  #round = 0;
+  #pauseUntilMs = 0;
+
+  constructor(core: Pick<Core, "selfId" | "queue" | "peers" | "nextRound">, voter: Voter, entropy: Entropy) {
+    this.#core = core;
+    this.#voter = voter;
+    this.#entropy = entropy;
+  }
+
+  /** The number of proposals without an outcome. */
+  get count(): number {
+    return this.#proposed.length;
+  }
+
+  /** Proposes the successor of the newest configuration. `then` gets no failure if the value was chosen. */
+  add(value: Agreed, then: Proposed["then"]): void {
+    const endMs = this.#nowMs + PROPOSE_MS;
+    this.#proposed.push({ base: this.#voter.chosen, value, endMs, then, mayHappen: false });
+    this.tick();
+  }
+
+  onVoted(from: ReplicaId, { round, answer }: VotedMessage): void {
+    const open = this.#open;
+    if (open?.round !== round || answer.chosen.number !== open.base.number) return;
+    if (!open.poll.voters.includes(from) || open.answers.get(from)?.isGranted) return;
+    open.answers.set(from, answer);
+    if (isDecided(open.poll, open.answers)) open.resume();
+  }
+
+  tick(): void {
+    const { chosen, latest: { vote } } = this.#voter;
+    if (this.#open?.base !== chosen) this.#open = undefined;
+    while (this.#proposed.length > 0 && this.#proposed[0]!.base !== chosen) {
+      this.#onOvertaken(this.#proposed.shift()!);
+    }
+    const open = this.#open;
+    if (open !== undefined) {
+      if (this.#nowMs >= open.endMs) open.resume();
+      else if (this.#nowMs - open.sentMs >= REPEAT_MS) this.#ask(open);
+    } else if (this.#nowMs >= this.#pauseUntilMs) {
+      const isRecovering = vote.abstains && this.#recover();
+      if (!isRecovering && this.#proposed.length > 0) this.#propose(this.#proposed[0]!);
+    }
+  }
+
+  #onOvertaken({ base, value, then, mayHappen }: Proposed): void {
+    const { number, value: newest } = this.#voter.chosen;
+    // Another proposer may have completed this change, and the steps of its move may have followed.
+    if (
+      number === base.number + 1 ? isSameContent(newest, value) : mayHappen && isSameTarget(newest, value)
+    ) {
+      return then(undefined);
+    }
+    const failure = changedMeanwhile(number);
+    then(mayHappen && number > base.number + 1 ? undecided(failure.message) : failure);
+  }
+
+  #propose(proposed: Proposed): void {
+    const { base, value } = proposed;
+    const voters = votersOf(base.value);
+    const round = this.#round = Math.max(this.#round, this.#voter.latest.vote.promised?.round ?? 0) + 1;
+    const ballot = { round, by: this.#newName() };
+    this.#run(propose({ number: base.number + 1, ballot, voters, value }), (outcome) => {
+      if (outcome.kind === "chosen") {
+        this.#voter.learn({ number: base.number + 1, value: outcome.value });
+        return this.tick();
+      }
+      mark("configuration: a ballot failed");
+      this.#round = outcome.round;
+      this.#pause();
+      if (this.#nowMs < proposed.endMs) return;
+      const message = outcome.round > round
+        ? "other changes are under way; try again"
+        : `a change needs the votes of more than half of ${voters.join(" ")}; ` +
+          (outcome.granted.length === 0 ? "none voted" : `only ${outcome.granted.join(" ")} voted`);
+      this.#proposed.shift();
+      proposed.then(proposed.mayHappen ? undecided(message) : { code: "unavailable", message });
+    });
+  }
+
+  /** Begins to restore the vote. False if this replica needs none, or another voter is down. */
+  #recover(): boolean {
+    const { selfId, peers } = this.#core;
+    const { vote } = this.#voter.latest;
+    const voters = votersOf(vote.chosen.value);
+    const others = voters.filter((id) => id !== selfId);
+    const mayTry = this.#proposed.length === 0 || this.#nowMs < this.#proposed[0]!.endMs - POLL_MS;
+    if (!mayTry || others.length === voters.length || !others.every((id) => peers.isAlive(id))) return false;
+    this.#run(recoverVote(vote, { by: this.#newName(), others }), (restored) => {
+      if (restored === undefined) return this.#pause();
+      mark("configuration: a vote restored");
+      if (this.#voter.latest.vote === vote) this.#voter.change({ vote: restored });
+    });
+    return true;
+  }
+
+  #run<Result>(polls: Polls<Agreed, Result>, then: (result: Result) => void, answers = new Map()): void {
+    const next = polls.next(answers);
+    this.#open = undefined;
+    if (next.done) return then(next.value);
+    const poll = next.value;
+    if (poll.question.kind === "accept") this.#proposed[0]!.mayHappen = true;
+    const open: OpenPoll = this.#open = {
+      base: this.#voter.chosen,
+      poll,
+      round: this.#core.nextRound(),
+      answers: new Map(),
+      endMs: this.#nowMs + POLL_MS,
+      resume: () => open.base === this.#voter.chosen && this.#run(polls, then, open.answers),
+      sentMs: 0,
+    };
+    if (poll.voters.length === 0) open.resume();
+    else this.#ask(open);
+  }
+
+  #ask(open: OpenPoll): void {
+    const { selfId, queue } = this.#core;
+    const { base: chosen, round, poll: { voters, question } } = open;
+    const silent = voters.filter((id) => !open.answers.has(id));
+    open.sentMs = this.#nowMs;
+    queue.send(silent.filter((id) => id !== selfId), { type: "vote", round, chosen, question });
+    if (!silent.includes(selfId)) return;
+    this.#voter.answer(question, (answer) => this.onVoted(selfId, { type: "voted", round, answer }));
+  }
+
+  /** Two ballots of one replica must differ, also after a restart. */
+  #newName(): string {
+    return `${this.#core.selfId}.${this.#entropy.uint32()}`;
+  }
+
+  /** The pause is random, so that two proposers do not outbid each other forever. */
+  #pause(): void {
+    this.#pauseUntilMs = this.#nowMs + this.#entropy.uint32() % PAUSE_MS_MAX;
+  }
+
+  get #nowMs(): number {
+    return this.#core.queue.now.monotonicMs;
+  }
+}
+
+function isSameTarget(one: Agreed, other: Agreed): boolean {
+  return isSameContent(one.content, other.content);
+}
+
+function undecided(message: string): Failure {
+  return { code: "timeout", message: `${message}; the change may still happen` };
+}
+
+/** The failure of a change that is not based on the newest configuration. */
+export function changedMeanwhile(number: number): Failure {
+  return {
+    code: "conflict",
+    message:
+      `the replica's newest configuration is number ${number}, and the change is based on another one; ` +
+      "check it with quartet client config, and try again",
+  };
+}

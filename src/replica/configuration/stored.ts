@@ -1,0 +1,187 @@
+/**
+ * The file that keeps the agreed configuration and the vote of a replica, and what a start makes of it and of the
+ * cluster file.
+ *
+ * A cluster file counts in full only for a directory that has not joined a cluster yet. Later only its *edits* count:
+ * the difference to the file that the replica has last taken over. Edits of members, keyspaces and placement are a
+ * *wish*, which has no effect until it is agreed. All other edits take effect on this replica when it starts.
+ * @module
+ */
+import { decodeText, encodeText } from "../../base/bytes.ts";
+import { crc32 } from "../../base/crc32.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import {
+  type Agreed,
+  type ClusterTable,
+  configOf,
+  contentHash,
+  FORMAT,
+  isWithout,
+} from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { type Edit, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
+import { problemsText } from "../../config/table.ts";
+import type { VoterState } from "../../consensus/register.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { isKnown, type Known } from "../messages/configuration.ts";
+
+export const CONFIGURATION_FILE = "configuration.json";
+
+const PAST_MAX = 1000;
+
+/** The content of the file. Disk format: fields may only be added. */
+export interface StoredConfiguration {
+  /** The vote of this replica, and the newest configuration that it knows. */
+  readonly vote: VoterState<Agreed>;
+  /** The cluster file as far as it has been taken over. */
+  readonly file: ClusterTable;
+  /** Hashes of the contents that were agreed since the last edit. A cluster file with such a hash is no edit. */
+  readonly past?: readonly string[];
+  /** The life of the directory in which the vote was cast; see `Lineage.life`. */
+  readonly voter?: string;
+  /** Set while a new directory does not know whether it is among the founders of a cluster. */
+  readonly mayFound?: true;
+  /** The members that ran an earlier release when last heard. If absent, all members did. */
+  readonly older?: readonly ReplicaId[];
+}
+
+/** What a replica starts with. */
+export interface ConfigurationStart {
+  readonly stored: StoredConfiguration;
+  /** The cluster file, with the secret. */
+  readonly file: ClusterConfig;
+}
+
+/** Encodes the file. The checksum is a field, so that earlier releases can still read the file. */
+export function encodeStored(stored: StoredConfiguration): Uint8Array {
+  return encodeText(JSON.stringify({ crc: crc32(encodeText(JSON.stringify(stored))), ...stored }));
+}
+
+/** Decodes the file; undefined if it is damaged. */
+export function decodeStored(bytes: Uint8Array): StoredConfiguration | undefined {
+  try {
+    const { crc, ...stored } = JSON.parse(decodeText(bytes));
+    const isUnchecked = crc === undefined &&
+      Object.keys(stored).every((name) => /^(vote|file|past)$/.test(name));
+    const isIntact = isUnchecked || crc === crc32(encodeText(JSON.stringify(stored)));
+    const isValid = stored.vote.chosen.value.format > FORMAT || isKnown(stored.vote.chosen);
+    return isIntact && isValid && typeof stored.file === "object" ? stored : undefined;
+  } catch {
+    // The file is not valid JSON, or lacks the required fields.
+    return undefined;
+  }
+}
+
+/**
+ * Combines what a directory has stored with the cluster file. `isNew` says that the directory has no store, and
+ * `joined` is the configuration that other members reported to such a directory.
+ */
+export function startOf(
+  { id, file, stored, isNew, joined }: {
+    readonly id: ReplicaId;
+    readonly file: ClusterConfig;
+    readonly stored: StoredConfiguration | undefined;
+    readonly isNew: boolean;
+    readonly joined?: Known | undefined;
+  },
+): Result<ConfigurationStart, string> {
+  const { content } = file;
+  const isUnjoined = stored === undefined || stored.mayFound && stored.vote.chosen.number === 0;
+  const start = {
+    file,
+    stored: !isUnjoined ? withFile(stored, content) : {
+      vote: { chosen: joined ?? { number: 0, value: { content } }, abstains: true },
+      file: content,
+      ...((isNew || stored?.mayFound) && { mayFound: true, older: [] }),
+    } satisfies StoredConfiguration,
+  };
+  const problem = startProblem(start.stored.vote.chosen.value, id);
+  if (problem !== undefined) return fail(problem);
+  const config = configOf(start.stored.vote.chosen.value);
+  return config.ok ? ok(start) : fail(problemsText(config.failure));
+}
+
+/** Why this release cannot run a replica with this configuration; undefined if it can. */
+export function startProblem(agreed: Agreed, id: ReplicaId): string | undefined {
+  if ((agreed.format ?? 0) > FORMAT) {
+    return `the cluster has format ${agreed.format}, from a newer release of quartet; this one reads up to ${FORMAT}`;
+  }
+  if (agreed.format === undefined && agreed.step !== undefined) {
+    return "an earlier release of quartet is moving keys; let that release finish the move, and upgrade afterwards";
+  }
+  if (!isWithout(agreed, id)) return undefined;
+  return `${id} was removed from the cluster, and its data directory is outdated; ` +
+    "add it again with quartet client member add, and start it with --rebuild";
+}
+
+function withFile(stored: StoredConfiguration, content: ClusterTable): StoredConfiguration {
+  if (stored.past?.includes(contentHash(content))) return { ...stored, file: content };
+  const edits = editsBetween(stored.file, content);
+  if (edits.length === 0) return stored;
+  const { vote, vote: { chosen } } = stored;
+  if (chosen.value.identity !== undefined) return withoutAgreed({ ...stored, past: [] }, content);
+  // Until the first change, replicas may differ under one number, as those of earlier releases do.
+  const local = localEdits(chosen.value, edits);
+  const value = { ...chosen.value, content: withEdits(chosen.value.content, local) };
+  return withoutAgreed({ ...stored, vote: { ...vote, chosen: { ...chosen, value } }, past: [] }, content);
+}
+
+/**
+ * Stores a newer configuration. An edit ends when it is agreed, or when a later change has set the same value
+ * otherwise.
+ */
+export function withLearned(
+  stored: StoredConfiguration,
+  vote: VoterState<Agreed>,
+  file: ClusterTable,
+): StoredConfiguration {
+  const { content } = vote.chosen.value;
+  const changed = editsBetween(stored.vote.chosen.value.content, content).map(({ path }) => path.join());
+  const ended = editsBetween(stored.file, file).filter(({ path }) => changed.includes(path.join()));
+  const past = [...new Set([...stored.past ?? [], contentHash(content)])].slice(-PAST_MAX);
+  return withoutAgreed({ ...stored, vote, past, file: withEdits(stored.file, ended) }, file);
+}
+
+function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {
+  const edits = editsBetween(stored.file, file);
+  const { content } = stored.vote.chosen.value;
+  const open = editsBetween(content, withEdits(content, edits)).map(({ path }) => path.join());
+  return { ...stored, file: withEdits(stored.file, edits.filter(({ path }) => !open.includes(path.join()))) };
+}
+
+/** The edits of the cluster file that are not agreed. */
+export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
+  return editsBetween(stored.file, file.content);
+}
+
+/** The edits that take effect on one replica alone; none if they do not fit the agreed configuration. */
+function localEdits({ content }: Agreed, edits: readonly Edit[]): Edit[] {
+  const placing = placingEdits(edits);
+  const local = edits.filter((edit) => !placing.includes(edit));
+  return configOf({ content: withEdits(content, local) }).ok ? local : [];
+}
+
+/** The configuration with which the replica works: the agreed one, with the local edits and the secret. */
+export function runningConfig(start: ConfigurationStart): ClusterConfig {
+  const { number, value } = start.stored.vote.chosen;
+  const config = configOf({
+    ...value,
+    content: withEdits(value.content, localEdits(value, openEdits(start))),
+  });
+  if (!config.ok) throw new TypeError(`the agreed configuration is invalid: ${problemsText(config.failure)}`);
+  const { secret, isFromEnvironment } = start.file;
+  const { identity, settled = 0, revived = [], forced, absent = {} } = value;
+  return {
+    ...config.value,
+    ...(secret !== undefined && { secret }),
+    ...(isFromEnvironment && { isFromEnvironment }),
+    agreement: {
+      number,
+      identity,
+      settled,
+      revived,
+      forced,
+      absentMs: Math.max(0, ...Object.values(absent).map(({ at_ms }) => at_ms)),
+    },
+  };
+}

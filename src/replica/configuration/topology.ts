@@ -1,0 +1,74 @@
+/**
+ * What the parts of a replica derive from its configuration. The maps and lists are refilled in place when the
+ * configuration changes, so the parts can keep them.
+ * @module
+ */
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
+import type { Leaves } from "../merkle/leaves.ts";
+import type { Placing } from "../repair/filling.ts";
+import { type CollectedSpace, collectedSpacesOf, layoutNameOf } from "../tombstones/collected_space.ts";
+
+interface TopologyOptions {
+  readonly config: ClusterConfig;
+  readonly id: ReplicaId;
+  readonly leaves: Leaves;
+}
+
+export class Topology {
+  readonly keyspaces = new Map<string, Keyspace>();
+  /** Hints, repair and anti-entropy only concern these keyspaces. */
+  readonly eventual = new Map<string, Keyspace>();
+  readonly peerIds: ReplicaId[] = [];
+  /** The keyspaces that collect tombstones. */
+  readonly spaces: CollectedSpace[] = [];
+  /** Identifies the members and the placement of keys. */
+  layout = "";
+  /** Whether any local key has a copy on another replica. */
+  isShared = false;
+  readonly #options: TopologyOptions;
+
+  constructor(options: TopologyOptions) {
+    this.#options = options;
+    this.update();
+  }
+
+  update(): void {
+    const { config, id } = this.#options;
+    this.keyspaces.clear();
+    this.eventual.clear();
+    for (const [name, keyspace] of keyspacesOf(config)) {
+      this.keyspaces.set(name, keyspace);
+      if (keyspace.config.mode === "eventual") this.eventual.set(name, keyspace);
+    }
+    this.peerIds.splice(
+      0,
+      Infinity,
+      ...config.members.map((member) => member.id).filter((peer) => peer !== id),
+    );
+    const before = this.spaces.splice(
+      0,
+      Infinity,
+      ...collectedSpacesOf(this.eventual.values(), this.#options),
+    );
+    for (const space of this.spaces) {
+      space.collectedCount = before.find(({ name }) => name === space.name)?.collectedCount ?? 0;
+    }
+    this.layout = layoutNameOf(config);
+    this.isShared = [...this.eventual.values()].some((each) =>
+      this.peerIds.some((peer) => each.isSharedBy(id, peer))
+    );
+  }
+
+  get placing(): Placing {
+    const { members, formerMembers: formerIds, agreement, purging } = this.#options.config;
+    return {
+      memberIds: members.map(({ id }) => id),
+      formerIds,
+      keyspaces: [...this.eventual.values()],
+      agreement,
+      purging,
+    };
+  }
+}

@@ -1,0 +1,102 @@
+/** The vote of one replica on the configuration. Nothing is answered or used before it is on disk. @module */
+import { assert } from "../../base/assert.ts";
+import { mark } from "../../base/mark.ts";
+import type { Agreed } from "../../config/agreed.ts";
+import { type Answer, answerTo, type Question, type VoterState } from "../../consensus/register.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import type { Known } from "../messages/configuration.ts";
+import { type ConfigurationStart, encodeStored, type StoredConfiguration, withLearned } from "./stored.ts";
+
+/** The pause after a full disk has refused the file. */
+const RETRY_MS = 500;
+
+export class Voter {
+  readonly #queue: EffectQueue;
+  readonly #file: ConfigurationStart["file"];
+  #latest: StoredConfiguration;
+  /** What the disk has, or had at the start. */
+  #durable: StoredConfiguration;
+  #isChanged = false;
+  #isWriting = false;
+  #retryMs = -Infinity;
+  /** The answers that wait for the next write. */
+  #waiting: (() => void)[] = [];
+
+  constructor(queue: EffectQueue, { stored, file }: ConfigurationStart) {
+    this.#queue = queue;
+    this.#file = file;
+    this.#latest = this.#durable = stored;
+  }
+
+  /** The state with the changes that are not on disk yet. */
+  get latest(): StoredConfiguration {
+    return this.#latest;
+  }
+
+  get chosen(): Known {
+    return this.#latest.vote.chosen;
+  }
+
+  /** The configuration on disk, and the cluster file. */
+  get durable(): ConfigurationStart {
+    return { stored: this.#durable, file: this.#file };
+  }
+
+  /** Changes the stored state, but not the chosen configuration. */
+  change(fields: Partial<StoredConfiguration>): void {
+    assert(
+      (fields.vote ?? this.#latest.vote).chosen === this.chosen,
+      "the configuration changed without being learned",
+    );
+    this.#set({ ...this.#latest, ...fields });
+  }
+
+  /** Takes a newer configuration, or with `isForeign` that of another cluster, in which this replica has no vote yet. */
+  learn(chosen: Known, { isForeign = false } = {}): void {
+    const vote: VoterState<Agreed> = isForeign
+      ? { chosen, abstains: true }
+      : answerTo(this.#latest.vote, { kind: "learn", chosen }).state;
+    if (vote !== this.#latest.vote) this.#set(withLearned(this.#latest, vote, this.#file.content));
+  }
+
+  /** Votes, or with no question only reports. `then` runs when the vote is on disk; never if the disk is full. */
+  answer(question: Question<Agreed> | undefined, then: (answer: Answer<Agreed>) => void): void {
+    const { vote } = this.#latest;
+    const { state, answer } = question === undefined
+      ? { state: vote, answer: { chosen: vote.chosen, isGranted: false } }
+      : answerTo(vote, question);
+    if (state !== vote) this.change({ vote: state });
+    if (!this.#isChanged && !this.#isWriting) return then(answer);
+    if (this.#queue.now.monotonicMs >= this.#retryMs) this.#waiting.push(() => then(answer));
+  }
+
+  tick(): void {
+    this.#write();
+  }
+
+  #set(stored: StoredConfiguration): void {
+    this.#latest = stored;
+    this.#isChanged = true;
+    this.#write();
+  }
+
+  #write(): void {
+    if (!this.#isChanged || this.#isWriting || this.#queue.now.monotonicMs < this.#retryMs) return;
+    const stored = this.#latest;
+    this.#isChanged = false;
+    this.#isWriting = true;
+    this.#queue.keep(encodeStored(stored), (isKept) => {
+      this.#isWriting = false;
+      if (!isKept) {
+        mark("configuration: no room for the vote");
+        this.#isChanged = true;
+        this.#waiting = [];
+        return void (this.#retryMs = this.#queue.now.monotonicMs + RETRY_MS);
+      }
+      this.#durable = stored;
+      // An answer may depend on a change that came after this write.
+      if (this.#isChanged) return this.#write();
+      for (const then of this.#waiting.splice(0)) then();
+    });
+  }
+}

@@ -1,0 +1,47 @@
+/** Reads and writes the file of the configuration, for hosts and for the simulator. @module */
+import { type Disk, DiskFullError } from "../ports.ts";
+import { CorruptionError } from "../storage/corruption.ts";
+import { closeWayBack } from "../storage/identity.ts";
+import { replaceFile } from "../storage/sealed_file.ts";
+import { readAll } from "../storage/transfer.ts";
+import { CONFIGURATION_FILE, decodeStored, type StoredConfiguration } from "./configuration/stored.ts";
+
+const BYTES_MAX = 16 * 1024 * 1024;
+
+/** Requires: the file exists. Throws `CorruptionError`. */
+export async function readConfiguration(disk: Disk): Promise<StoredConfiguration> {
+  const file = await disk.open(CONFIGURATION_FILE);
+  try {
+    return parseConfiguration(await readAll(file, BYTES_MAX));
+  } finally {
+    file.close();
+  }
+}
+
+/** Throws `CorruptionError`. */
+export function parseConfiguration(bytes: Uint8Array): StoredConfiguration {
+  const stored = decodeStored(bytes);
+  if (stored !== undefined) return stored;
+  const expected =
+    "the agreed configuration (if you remove this file, the replica learns it from the others)";
+  throw new CorruptionError({
+    file: CONFIGURATION_FILE,
+    offset: 0,
+    expected,
+    found: `${bytes.length} damaged bytes`,
+  });
+}
+
+/** Replaces the file. Resolves to false if the disk is full. */
+export async function keepConfiguration(disk: Disk, bytes: Uint8Array): Promise<boolean> {
+  const { chosen, accepted } = parseConfiguration(bytes).vote;
+  try {
+    // Earlier releases would misread such a configuration.
+    if ((accepted ?? chosen).value.format !== undefined) await closeWayBack(disk);
+    await replaceFile(disk, CONFIGURATION_FILE, bytes);
+    return true;
+  } catch (cause) {
+    if (cause instanceof DiskFullError) return false;
+    throw cause;
+  }
+}

@@ -1,0 +1,80 @@
+/** Checks that the configurations in use form one chain, and that keys get other replicas only by a move. @module */
+import { type Agreed, configOf, isSameContent } from "../config/agreed.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import type { ReplicaId } from "../membership/replica_id.ts";
+import { keyspacesOf } from "../placement/keyspace.ts";
+import type { Known } from "../replica/messages/configuration.ts";
+import { digestOf } from "../transport/hello.ts";
+
+export class ConfigurationWatch {
+  readonly #chosen = new Map<number, Agreed>();
+  readonly #onWrong: (sentence: string) => void;
+  #newest: Known;
+  #config: ClusterConfig;
+
+  constructor(first: ClusterConfig, onWrong: (sentence: string) => void) {
+    this.#newest = { number: 0, value: { content: first.content } };
+    this.#chosen.set(0, this.#newest.value);
+    this.#config = first;
+    this.#onWrong = onWrong;
+  }
+
+  get newest(): Known {
+    return this.#newest;
+  }
+
+  /** The newest configuration, as a replica without local edits runs it. */
+  get config(): ClusterConfig {
+    return this.#config;
+  }
+
+  /** Called when a replica writes a configuration to its disk. Returns whether it is the newest one, and new. */
+  onChosen(id: ReplicaId, chosen: Known): boolean {
+    const { number, value } = chosen;
+    // Until the first change, a new directory has the content of its own file.
+    if (number === 0) return false;
+    const known = this.#chosen.get(number);
+    if (known !== undefined) {
+      if (!isSameContent(known, value)) {
+        this.#onWrong(`${id} has another configuration ${number} than an earlier replica`);
+      }
+      return false;
+    }
+    const before = this.#chosen.get(value.forced?.number === number ? value.forced.after : number - 1);
+    const problem = before === undefined ? "follows no known one" : descentProblem(before, value);
+    if (problem !== undefined) this.#onWrong(`configuration ${number} of ${id} ${problem}`);
+    this.#chosen.set(number, value);
+    if (number < this.#newest.number) return false;
+    this.#newest = chosen;
+    this.#config = validConfig(value);
+    return true;
+  }
+
+  /** Called with the configuration under which a replica counts towards levels, or votes. */
+  onUsed(id: ReplicaId, config: ClusterConfig): void {
+    const number = config.agreement!.number;
+    const chosen = this.#chosen.get(number);
+    if (chosen !== undefined && isSameContent(digestOf(config), digestOf(validConfig(chosen)))) return;
+    this.#onWrong(`${id} uses other members or another placement than configuration ${number} has`);
+  }
+}
+
+function descentProblem(before: Agreed, after: Agreed): string | undefined {
+  if (before.identity !== undefined && before.identity !== after.identity) {
+    return "belongs to another cluster";
+  }
+  const [olds, news] = [before, after].map((agreed) => keyspacesOf(validConfig(agreed)));
+  const moved = [...news!.values()].find(({ name, countingName }) =>
+    (olds!.get(name)?.countingName ?? countingName) !== countingName
+  );
+  if (moved === undefined || before.joint && after.step === "hand over") return undefined;
+  return `gives the keys of ${moved.name} to other replicas without a joint step`;
+}
+
+function validConfig(agreed: Agreed): ClusterConfig {
+  const config = configOf(agreed);
+  if (!config.ok) {
+    throw new TypeError(`an agreed configuration is invalid: ${JSON.stringify(config.failure)}`);
+  }
+  return config.value;
+}
