@@ -11,8 +11,10 @@ import {
   StartError,
 } from "../../src/cli/local/replica_process.ts";
 import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { findStart } from "../../src/cli/replica/find_cluster.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";
+import { runningConfig } from "../../src/replica/configuration/stored.ts";
 
 /** The operations of a test cluster on a replica, in the process of the test or in its own. */
 export type TestReplica = Pick<
@@ -65,7 +67,25 @@ export class HostedReplica implements TestReplica {
     };
     const { id, dataDirectory } = this;
     try {
-      const host = await Host.start({ config: config.value, id, dataDirectory, log, halt });
+      const found = await findStart({
+        id,
+        file: config.value,
+        directory: dataDirectory,
+        isRebuilt: false,
+        onWait: () => {},
+      });
+      if (!found.ok) throw new Error(found.failure.message);
+      const start = found.value;
+      const onNews = (news: string): void => halt(`it cannot ${news} within the test; omit inProcess`);
+      const host = await Host.start({
+        config: runningConfig(start),
+        start,
+        id,
+        dataDirectory,
+        log,
+        halt,
+        onNews,
+      });
       this.#stop = async () => {
         await host.stop();
         log.close();
