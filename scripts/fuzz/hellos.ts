@@ -5,7 +5,8 @@
 import type { Random } from "../../src/base/random.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { clientHello, peerHello, type Self } from "../../src/transport/handshake.ts";
-import { digestOf, encodeHello, type ServerHello } from "../../src/transport/hello.ts";
+import { digestOf } from "../../src/config/digest.ts";
+import { encodeHello, type ServerHello } from "../../src/transport/hello.ts";
 import { drawNonce, hmacOf } from "../../src/transport/tcp_transport.ts";
 import { ABSENT_ID } from "./faults.ts";
 

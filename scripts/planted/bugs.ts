@@ -35,6 +35,6 @@ export function bugOf(name: BugName): Bug {
 export function drawFor(name: BugName): DrawOptions {
   // Anti-entropy and forwarding are off by default. Why: anti-entropy would repair the effect of many bugs,
   // and forwarding would change the coordinator.
-  const plain = { antiEntropy: false, sessions: false, siblings: false, expiry: false };
+  const plain = { antiEntropy: false, sessions: false, siblings: false, expiry: false, moves: false };
   return { ...plain, coordination: "asked", ...bugOf(name).draw };
 }

@@ -49,7 +49,7 @@ export const EVENTUAL_BUGS = {
   count_hints: {
     seed: 0,
     changes: [
-      { file: WRITES, find: "const live = this.#core.counted(replicas);", put: "const live = replicas;" },
+      { file: WRITES, find: "const live = this.#core.counted(counting);", put: "const live = counting;" },
       {
         file: FRAMES,
         find: "if (!alive.includes(id)) frame.onFailure(id);",
@@ -241,13 +241,11 @@ import { decodeRecord } from "../../versions/record.ts";`,
   wrong_owner: {
     seed: 0,
     changes: [{
-      file: "replica/replica.ts",
-      find: "this.#keyspaces = keyspacesOf(config);",
-      put: `this.#keyspaces = new Map([...keyspacesOf(config)].map(([name, keyspace]) => {
-      const placement = config.keyspaces.get(name);
-      const isWrong = id === config.members[0].id && placement.partitioner !== "all";
-      return [name, isWrong ? new keyspace.constructor(placement, config.members.slice(0, -1)) : keyspace];
-    }));`,
+      file: "replica/configuration/topology.ts",
+      find: "for (const [name, keyspace] of keyspacesOf(config)) {",
+      put: `for (let [name, keyspace] of keyspacesOf(config)) {
+      const isWrong = id === config.members[0].id && keyspace.config.partitioner !== "all";
+      if (isWrong) keyspace = new keyspace.constructor(keyspace.config, config.members.slice(0, -1));`,
     }],
     draw: { faults: [], partitioner: "consistent-hash" },
   },

@@ -154,7 +154,7 @@ export const FEED_BUGS = {
   // Floors and tombstones
   /** A floor no longer waits for the feed of a lost directory. */
   ended_feed_forgotten: {
-    changes: [{ file: FLOORS, find: "if (own >= doubt && ", put: "if (" }],
+    changes: [{ file: FLOORS, find: "if (own >= doubt) {", put: "{" }],
     ...foundBy("feed/floors", "the end of a lost directory"),
   },
   /** A late frame of a replaced directory is stored. */
@@ -289,7 +289,7 @@ export const FEED_BUGS = {
         find: "Array.from(this.#members.values(), ({ position }) => position)",
         put: "[this.#members.get(this.#options.selfId).position]",
       },
-      { file: FLOORS, find: "if (this.heldBackBy(space.name).length === 0) ", put: "" },
+      { file: FLOORS, find: " && this.heldBackBy(space.name).length === 0", put: "" },
     ],
     ...foundBy("tombstones/collecting", "a replica that lacks it is dead"),
   },

@@ -15,32 +15,83 @@ const MOVES: DrawOptions = {
 /** Clients delete keys, and tombstones are soon removed. */
 const TOMBSTONES: DrawOptions = { hasDeletes: true, graceMs: 200 };
 
+const MOVER = "replica/configuration/mover.ts";
+const STORED = "replica/configuration/stored.ts";
+const CONFIGURATION = "replica/configuration/configuration.ts";
+
 /** The planted bugs, by name. */
 export const MOVE_BUGS = {
-  /** The new replicas of a key count towards consistency levels before copying the key. */
+  /** A step of a move ends without a comparison of the old and the new replicas. */
   counted_at_once: {
-    seed: 233,
+    seed: 0,
+    changes: [{ file: MOVER, find: "if (other !== undefined) return", put: "if (other === null) return" }],
+    draw: MOVES,
+  },
+  /** During the joint step, requests need their level only among the former replicas. */
+  joint_ignored: {
+    seed: 0,
     changes: [{
-      file: "placement/layout.ts",
-      find: `fetches = "first";\n      needed.add(from);`,
-      put: `fetches = "nothing";`,
-    }, {
-      file: "placement/changes.ts",
-      find: `if (apart !== undefined) return`,
-      put: `if (apart === null) return`,
+      file: "placement/keyspace.ts",
+      find: "also !== undefined && config.isJoint ?",
+      put: "false ?",
     }],
     draw: MOVES,
   },
+  /** A step of a move ends although a member is down, or still runs an earlier configuration. */
+  absent_not_awaited: {
+    seed: 0,
+    changes: [{ file: MOVER, find: "if (!config.isFromEnvironment) return peers.ids();", put: "" }],
+    draw: { ...MOVES, levels: [["ONE"], ["ONE"]] },
+  },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
-    seed: 114,
+    seed: 0,
     changes: [{
-      file: "replica/repair/repairs.ts",
-      find: "keyspaces: [...keyspacesOf(core.config).values()].filter(({ name }) => moved.includes(name)),",
+      file: "replica/repair/surplus.ts",
+      find: "[...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));",
       put:
-        "keyspaces: [...keyspacesOf({ ...core.config, keyspaces: new Map([...core.config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()],",
+        "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()];",
     }],
     draw: MOVES,
+  },
+  /** A replica that restarts with an old file, in which one value was changed, takes all of that file. */
+  old_file_counts: {
+    seed: 0,
+    changes: [{
+      file: STORED,
+      find: "  if (chosen.value.identity !== undefined) return",
+      put: `if (chosen.value.step === undefined) {
+    return { ...stored, file: content, vote: { ...vote, chosen: { ...chosen, value: { ...chosen.value, content } } } };
+  }
+  if (chosen.value.identity !== undefined) return`,
+    }],
+    draw: MOVES,
+  },
+  /** A keyspace that is created during a move begins on the new members, and takes no part in the move. */
+  created_not_moved: {
+    seed: 0,
+    changes: [{
+      file: "placement/changes.ts",
+      find: "if (created.length === 0) return former;",
+      put: "return former;",
+    }],
+    draw: MOVES,
+  },
+  /** A new directory votes on the configuration as if it remembered the votes of the lost one. */
+  new_disk_votes: {
+    seed: 0,
+    changes: [{
+      file: STORED,
+      find: "value: { content } }, abstains: true },",
+      put: "value: { content } } },",
+    }],
+    draw: { ...MOVES, faults: ["wipe"] },
+  },
+  /** Without a file, a member that was removed while it was silent never hands over its writes. */
+  absent_writes_vanish: {
+    seed: 0,
+    changes: [{ file: CONFIGURATION, find: "return Object.hasOwn(absent, id) &&", put: "return false &&" }],
+    draw: { moves: true, withoutFile: true, hintedHandoff: false, faults: ["partition"] },
   },
   /**
    * A new replica of a key rejects old versions of the key, although the replica does not have these versions
@@ -60,8 +111,8 @@ export const MOVE_BUGS = {
     seed: 13,
     changes: [{
       file: "placement/changes.ts",
-      find: `if (step === undefined && move === "none") {`,
-      put: `if (move === "none") {`,
+      find: `if (step === undefined && !moves && purge.length === 0) {`,
+      put: `if (!moves && purge.length === 0) {`,
     }],
     draw: MOVES,
   },
@@ -69,7 +120,7 @@ export const MOVE_BUGS = {
   group_left_early: {
     seed: 139,
     changes: [{
-      file: "placement/changes.ts",
+      file: MOVER,
       find: `if (former !== undefined) return`,
       put: `if (former === null) return`,
     }],
@@ -87,81 +138,15 @@ export const MOVE_BUGS = {
     }],
     test: "tests/placement/moves_test.ts",
   },
-  /** Reads count only the new replicas of a key while the former ones hand over their writes. */
-  former_not_asked: {
-    changes: [{
-      file: "placement/keyspace.ts",
-      find: `also !== undefined && config.isHandedOver ? placementOf(also) : undefined`,
-      put: `undefined`,
-    }],
-    test: "tests/placement/former_replicas_test.ts",
-  },
-  /** A step of a move ends before each replica has compared its data with every other replica. */
-  compared_with_some: {
-    changes: [{
-      file: "placement/changes.ts",
-      find: `peer.compared !== "none" && peer.agreed_ms_ago === undefined`,
-      put: `peer.id === ids[0] && peer.compared !== "none" && peer.agreed_ms_ago === undefined`,
-    }],
-    test: "tests/placement/changes_test.ts",
-  },
-  /** A step of a move ends when the new replica has compared its data, before the other replicas have. */
-  only_newest_compares: {
-    changes: [{
-      file: "placement/changes.ts",
-      find: `if (apart !== undefined) return`,
-      put: `if (apart !== undefined && id === ids.at(-1)) return`,
-    }],
-    test: "tests/placement/changes_test.ts",
-  },
-  /** A move ends without the writes of a removed member that is cut off. */
-  leaver_not_awaited: {
-    changes: [{
-      file: "config/agreed.ts",
-      find: `step === "copy" || !gone.includes(id)`,
-      put: `step === "copy" && id !== ""`,
-    }],
-    test: "tests/placement/moves_test.ts",
-  },
-  /** The replica of the next configuration starts before the writes of the previous one are stored. */
-  writes_overtaken: {
-    changes: [{
-      file: "storage/engine.ts",
-      find: `await this.#running;\n    this.#entries.endSnapshots();`,
-      put: `this.#entries.endSnapshots();`,
-    }],
-    test: "tests/storage/engine_test.ts",
-  },
-  /** A step of a move ends although a replica still runs with an earlier configuration. */
-  earlier_step_is_enough: {
-    changes: [{
-      file: "placement/changes.ts",
-      find: `const missing = ids.find((id) => !statuses.has(id));`,
-      put: `const missing = ids.find(() => statuses.size === 0);`,
-    }, {
-      file: "placement/changes.ts",
-      find: `const status = statuses.get(id)!;`,
-      put: `const status = statuses.get(id);\n    if (status === undefined) continue;`,
-    }],
-    test: "tests/placement/changes_test.ts",
-  },
-  /** A member that was declared permanently lost still takes part in a move after the `copy` step. */
+  /** A member that was declared permanently lost still takes part in a move. */
   gone_still_counts: {
+    seed: 0,
     changes: [{
-      file: "config/agreed.ts",
-      find: `step === "copy" || !gone.includes(id)`,
-      put: `step !== undefined || !gone.includes(id)`,
+      file: "placement/changes.ts",
+      find: "...(gone.length > 0 && { gone }),",
+      put: "",
     }],
-    test: "tests/placement/changes_test.ts",
-  },
-  /** A replica sends its vote on a configuration change before the vote is on disk. */
-  voted_before_disk: {
-    changes: [{
-      file: "cli/replica/agreed_configuration.ts",
-      find: `if (!await this.#store(state)) return`,
-      put: `void this.#store(state);\n      if (state === before) return`,
-    }],
-    test: "tests/cli/replica/agreed_configuration_test.ts",
+    draw: MOVES,
   },
   /** Replicas with different configurations accept each other. */
   any_configuration_accepted: {

@@ -14,6 +14,9 @@ export interface Edit {
   readonly value: unknown;
 }
 
+/** The value at the path of a table that exists. */
+const PRESENT = true;
+
 /** The options of a keyspace on which all replicas must agree. */
 const PLACING = ["partitioner", "replication", "mode", "keys", "siblings"];
 
@@ -62,7 +65,7 @@ function isTable(path: readonly string[]): boolean {
 function flatten({ replica = [], keyspace = {}, settings = {}, ...top }: ClusterTable): Map<string, unknown> {
   const values = new Map<string, unknown>();
   const add = (path: readonly string[], table: unknown): void => {
-    if (isTable(path)) values.set(JSON.stringify(path), true);
+    if (isTable(path)) values.set(JSON.stringify(path), PRESENT);
     for (const [name, value] of Object.entries(table as ClusterTable)) {
       values.set(JSON.stringify([...path, name]), value);
     }

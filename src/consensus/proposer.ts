@@ -63,17 +63,22 @@ export function* propose<Value>(
   },
 ): Polls<Value, Outcome<Value>> {
   const needed = Math.floor(voters.length / 2) + 1;
-  const failed = (answers: Answers<Value>, mayHappen: boolean): Outcome<Value> => ({
+  const failed = (
+    answers: Answers<Value>,
+    { mayHappen }: { readonly mayHappen: boolean },
+  ): Outcome<Value> => ({
     kind: "failed",
     granted: grantedIn(answers),
     round: Math.max(ballot.round, roundIn(answers)),
     mayHappen,
   });
   const promises = yield { voters, needed, question: { kind: "prepare", number, ballot } };
-  if (grantedIn(promises).length < needed) return failed(promises, false);
+  if (grantedIn(promises).length < needed) return failed(promises, { mayHappen: false });
   const proposed = lastAccepted(promises)?.value ?? value;
   const votes = yield { voters, needed, question: { kind: "accept", number, ballot, value: proposed } };
-  return grantedIn(votes).length < needed ? failed(votes, true) : { kind: "chosen", value: proposed };
+  return grantedIn(votes).length < needed
+    ? failed(votes, { mayHappen: true })
+    : { kind: "chosen", value: proposed };
 }
 
 /**

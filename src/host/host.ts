@@ -20,7 +20,7 @@ import { keepConfiguration } from "../replica/configuration_file.ts";
 import type { Event, HostNews, RequestId } from "../replica/core/event.ts";
 import { Replica } from "../replica/replica.ts";
 import { Runner } from "../replica/runner.ts";
-import { digestOf } from "../transport/hello.ts";
+import { digestOf } from "../config/digest.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
 import { runningCommit } from "./commit.ts";
 import { checkKeys, watchDirectory } from "./data_directory.ts";

@@ -94,7 +94,7 @@ export class FailureDetector {
       }
     }
     const settings = this.#settings;
-    this.#gossip = isLarge ? new Gossip(settings, peerIds, this.#gossip) : undefined;
+    this.#gossip = isLarge ? new Gossip({ ...settings, peerIds }, this.#gossip) : undefined;
   }
 
   /** Whether the cluster is so large that idle links are mostly silent. */

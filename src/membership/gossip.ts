@@ -51,10 +51,9 @@ export class Gossip {
       readonly intervalMs: number;
       readonly draw: () => number;
     },
-    peerIds = options.peerIds,
     before?: Gossip,
   ) {
-    this.#ids = [options.selfId, ...peerIds].sort();
+    this.#ids = [options.selfId, ...options.peerIds].sort();
     this.#indexes = new Map(this.#ids.map((id, index) => [id, index]));
     this.#self = this.#indexes.get(options.selfId)!;
     this.#counts = this.#ids.map((id) => (before && before.#counts[before.#indexes.get(id) ?? -1]) ?? 0);

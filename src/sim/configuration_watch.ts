@@ -1,13 +1,16 @@
 /** Checks that the configurations in use form one chain, and that keys get other replicas only by a move. @module */
-import { type Agreed, configOf, isSameContent } from "../config/agreed.ts";
+import { type Agreed, configOf, isSameContent, votersOf } from "../config/agreed.ts";
+import type { VoterState } from "../consensus/register.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import { keyspacesOf } from "../placement/keyspace.ts";
 import type { Known } from "../replica/messages/configuration.ts";
-import { digestOf } from "../transport/hello.ts";
+import { digestOf } from "../config/digest.ts";
 
 export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();
+  /** By replica: the last directory that had a vote, and the configuration that it knew. */
+  readonly #voted = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
   readonly #onWrong: (sentence: string) => void;
   #newest: Known;
   #config: ClusterConfig;
@@ -28,8 +31,20 @@ export class ConfigurationWatch {
     return this.#config;
   }
 
-  /** Called when a replica writes a configuration to its disk. Returns whether it is the newest one, and new. */
-  onChosen(id: ReplicaId, chosen: Known): boolean {
+  /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
+  onVote(id: ReplicaId, { chosen, abstains, promised }: VoterState<Agreed>, directory: number): boolean {
+    const last = this.#voted.get(id) ?? { directory, number: 0 };
+    const isForgotten = directory > last.directory && chosen.number > 0 && chosen.number <= last.number;
+    if (isForgotten && !abstains && promised === undefined && votersOf(chosen.value).includes(id)) {
+      this.#onWrong(
+        `${id} has a vote on change ${chosen.number + 1}, as if it remembered its lost directory`,
+      );
+    }
+    if (!abstains && directory > 0 && !isForgotten) this.#voted.set(id, { directory, number: chosen.number });
+    return this.#onChosen(id, chosen);
+  }
+
+  #onChosen(id: ReplicaId, chosen: Known): boolean {
     const { number, value } = chosen;
     // Until the first change, a new directory has the content of its own file.
     if (number === 0) return false;

@@ -87,7 +87,8 @@ export class SimRun {
         network,
         file: config,
         isMember: () => !isWithout(this.#configurations.newest.value, id) && !this.#moves.isGone(id),
-        onChosen: (chosen) => this.#configurations.onChosen(id, chosen) && this.#onChosen(),
+        isAbsent: () => Object.hasOwn(this.#configurations.newest.value.absent ?? {}, id),
+        onVote: (vote, directory) => this.#configurations.onVote(id, vote, directory) && this.#onChosen(),
         onUsed: (used) => this.#configurations.onUsed(id, used),
         disk: scenario.disk,
         clock: new SimClock(

@@ -18,17 +18,8 @@ import {
   REPLICA_PROTOCOL_VERSION_MIN,
 } from "../protocol/limits.ts";
 import { present, show } from "./codec/fields.ts";
-import {
-  type ClientHello,
-  type Digest,
-  isReconcilable,
-  type KnownVersions,
-  type PeerHello,
-  type ProcessClaim,
-  type ServerHello,
-  type Standing,
-  type Welcome,
-} from "./hello.ts";
+import { type Digest, isReconcilable, type Standing } from "../config/digest.ts";
+import type { ClientHello, KnownVersions, PeerHello, ProcessClaim, ServerHello, Welcome } from "./hello.ts";
 
 /** A hash function keyed with the cluster's secret. Returns the hash of a string in hex. */
 export type Hmac = (text: string) => string;

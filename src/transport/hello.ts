@@ -6,9 +6,7 @@
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
-import { TraceHash } from "../base/hash.ts";
-import type { ClusterConfig } from "../config/cluster.ts";
-import type { Placed } from "../config/keyspace.ts";
+import type { Digest, Standing } from "../config/digest.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { KEYSPACES_MAX, PROTOCOL_VERSION } from "../protocol/limits.ts";
@@ -24,15 +22,6 @@ import {
   refuseField,
   show,
 } from "./codec/fields.ts";
-
-/** The settings that all members must share: `members`, and one entry for each keyspace. */
-export type Digest = Readonly<Record<string, string>>;
-
-/** The number of a replica's configuration, and whether that has a format. Earlier releases do not send this. */
-export interface Standing {
-  readonly number: number;
-  readonly upgraded: boolean;
-}
 
 /**
  * Identifies the process, because two processes may run with the same replica id. Earlier versions do not
@@ -111,43 +100,6 @@ const PROOF = /^[0-9a-f]{64}$/;
  */
 const DIGEST_ENTRIES_MAX = KEYSPACES_MAX + 24;
 const DIGEST_CHARS_MAX = 4096;
-
-/** The settings of this configuration that every member must share. */
-export function digestOf(config: ClusterConfig): Digest {
-  const entries: [string, string][] = [["members", config.members.map((member) => member.id).join(",")]];
-  for (
-    const { name, mode, keys, partitioner, replication, siblings, on, also } of config.keyspaces.values()
-  ) {
-    const placed = `keys=${keys} partitioner=${partitioner} replication=${replication}`;
-    // Only strong keyspaces name their mode. Why: earlier versions know only eventual keyspaces, and their
-    // entries have no mode.
-    const strong = mode === "strong" ? `${placed} mode=strong` : placed;
-    const moving = (on === undefined ? "" : ` on=${on.join()}`) +
-      (also === undefined ? "" : ` also=${hashOf(also)}`);
-    entries.push([`keyspace.${name}`, (siblings ? `${placed} siblings=true` : strong) + moving]);
-  }
-  return Object.fromEntries(entries);
-}
-
-/** Where a replica stands among the agreed configurations; undefined if it has only a file. */
-export function standingOf({ agreement }: ClusterConfig): Standing | undefined {
-  return agreement && { number: agreement.number, upgraded: agreement.identity !== undefined };
-}
-
-/**
- * Whether two replicas settle their differences by themselves (`replica/configuration/`), so that the handshake need
- * not compare their digests. Only replicas that have agreed on nothing but their files can be set up wrongly.
- */
-export function isReconcilable(one: Standing | undefined, other: Standing | undefined): boolean {
-  return one !== undefined && other !== undefined &&
-    (one.upgraded || other.upgraded || one.number !== other.number);
-}
-
-function hashOf(placed: Placed): string {
-  const hash = new TraceHash();
-  hash.add(JSON.stringify([placed.partitioner, placed.replication, placed.on]));
-  return hash.hex();
-}
 
 /** Encodes a hello as a line without its newline. */
 export function encodeHello(hello: ServerHello | PeerHello | ClientHello): string {

@@ -14,10 +14,9 @@ import {
   serverProblem,
   welcomeFor,
 } from "../../src/transport/handshake.ts";
+import { type Digest, digestOf } from "../../src/config/digest.ts";
 import {
   type ClientHello,
-  type Digest,
-  digestOf,
   encodeHello,
   encodeWelcome,
   parseDiallerHello,

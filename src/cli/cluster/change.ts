@@ -25,6 +25,7 @@ import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Call } from "../text/verb.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
+import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
@@ -226,52 +227,6 @@ export async function findMove(
   return { step: newest!.step!, ...waiting, copies: copyProgress(newest!, statuses) };
 }
 
-/** The newest configuration that any replica reports. */
-export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
-  const all = await askConfigurations(call);
-  const known = answered(all);
-  if (known.length === 0) {
-    const failure = all.find((answer) => !answer.ok);
-    return fail(
-      failure?.ok === false ? failure.failure : { code: "unavailable", message: "no replica answered" },
-    );
-  }
-  return ok(newestOf(known)!);
-}
-
-function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
-  return known.reduce<ConfigStatus | undefined>(
-    (newest, each) => newest === undefined || each.number > newest.number ? each : newest,
-    undefined,
-  );
-}
-
-/** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */
-export async function askConfigurations(
-  call: Pick<Call, "caller">,
-  except: readonly string[] = [],
-): Promise<Result<ConfigStatus, Failure>[]> {
-  const members = await call.caller.members();
-  if (!members.ok) return [members];
-  const asked = members.value.map(({ id }) => id).filter((id) => !except.includes(id));
-  const answers = await Promise.all(asked.map(async (id) => {
-    const { result } = await call.caller.ask(id, { op: "config" }, ANSWER_MS);
-    if (!result.ok) return result;
-    return result.value.kind === "config"
-      ? ok(result.value.config)
-      : fail(unexpectedAnswer(result.value.kind));
-  }));
-  const newest = newestOf(answered(answers));
-  const config = newest && configOf(newest);
-  const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
-  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked])] : answers;
-}
-
-/** The answers that are no failures. */
-export function answered(answers: readonly Result<ConfigStatus, Failure>[]): ConfigStatus[] {
-  return answers.flatMap((answer) => answer.ok ? [answer.value] : []);
-}
-
 /**
  * Proposes the change, and waits until it is in effect. Returns the newest configuration, and the members that are
  * down. Only a change that moves keys waits for those.
@@ -336,7 +291,8 @@ async function propose(
   first: ConfigureRequest,
   endMs: number,
 ): Promise<Result<number, Failure>> {
-  for (let request = first, mayHaveHappened = false;;) {
+  let request = first;
+  for (let mayHaveHappened = false;;) {
     let { result } = await call.caller.request(request);
     // The members in the client's file may all have left.
     if (!result.ok && isDefinite(result.failure) && !call.caller.isGiven(base.replica)) {

@@ -6,7 +6,7 @@ import { configIn } from "../../host/older_peers.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
 import type { Status } from "../../protocol/reply.ts";
 import { digestProblem, versionProblem } from "../../transport/handshake.ts";
-import { digestOf, isReconcilable, standingOf } from "../../transport/hello.ts";
+import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 
 /** Timeout for connecting, and for the request. */

@@ -42,7 +42,7 @@ export async function openView(
   /** A start from other members than those in the environment. */
   const startWith = async (
     members: readonly string[],
-    isNew: boolean,
+    { isNew }: { readonly isNew: boolean },
   ): Promise<Result<ConfigurationStart, string>> => {
     const other = await findView(
       new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]),
@@ -59,7 +59,7 @@ export async function openView(
   };
   const afterLeaving = async (): Promise<ConfigurationStart> => {
     onLeft(await emptyOut(dataDirectory));
-    const alone = await startWith([self], true);
+    const alone = await startWith([self], { isNew: true });
     if (!alone.ok) throw new TypeError(alone.failure);
     return alone.value;
   };
@@ -73,7 +73,7 @@ export async function openView(
   const isNew = isRebuilt || !await hasStore(dataDirectory);
   // A configuration that the earlier release has outlived, after a step back to it, is still number 0.
   const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
-  const start = isViewNewer ? await startWith(view.members, isNew) : startOf({ id, file, stored, isNew });
+  const start = isViewNewer ? await startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
   const isRemoved = !start.ok && start.failure.startsWith(`${id} was removed`);
   if (!start.ok && !isRemoved) return start;
   return ok({

@@ -1,6 +1,7 @@
 /** `config`: shows the configuration on which the replicas have agreed. @module */
 import { stringify } from "smol-toml";
-import { askConfigurations, findMove, newestConfiguration } from "../cluster/change.ts";
+import { findMove } from "../cluster/change.ts";
+import { askConfigurations, newestConfiguration } from "../cluster/newest.ts";
 import { moveLines } from "../view/change_plan.ts";
 import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";

@@ -1,6 +1,7 @@
 /** `setting`: lists the settings of the running cluster, or changes one. @module */
 import { configOf } from "../../config/agreed.ts";
-import { CHANGE_FLAGS, changeConfiguration, changeOptions, newestConfiguration } from "../cluster/change.ts";
+import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
+import { newestConfiguration } from "../cluster/newest.ts";
 import { withSetting } from "../cluster/edits.ts";
 import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";

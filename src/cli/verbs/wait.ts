@@ -4,7 +4,7 @@ import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { configOf } from "../../config/agreed.ts";
-import { newestConfiguration } from "../cluster/change.ts";
+import { newestConfiguration } from "../cluster/newest.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";

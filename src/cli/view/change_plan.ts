@@ -4,7 +4,7 @@ import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placement/copies.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
-import { digestOf } from "../../transport/hello.ts";
+import { digestOf } from "../../config/digest.ts";
 import { durationText } from "../text/time.ts";
 import { keyspacesIn } from "./holders.ts";
 import { bytesText } from "./machines.ts";

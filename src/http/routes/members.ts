@@ -3,7 +3,7 @@ import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { refuseField } from "../../transport/codec/fields.ts";
 import { responsesWith } from "../pages/openapi_responses.ts";
-import { errorResponse, type HttpRequest, jsonResponse } from "../server/exchange.ts";
+import { errorResponse, jsonResponse } from "../server/exchange.ts";
 import { type FieldRules, readFields } from "../server/fields.ts";
 import type { Backend, ChangedView, Route } from "./route.ts";
 

@@ -2,7 +2,7 @@
 import type { ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";

@@ -116,8 +116,8 @@ const PHASES: Shape<Phases> = {
 };
 
 const CLUSTER: Shape<ClusterPlan> = {
-  kinds: { replicas: WHOLE, spares: WHOLE, keyspace: TABLE, settings: TABLE },
-  defaults: { replicas: 4, spares: 0, keyspace: { main: {} }, settings: {} },
+  kinds: { replicas: WHOLE, spares: WHOLE, withoutFile: FLAG, keyspace: TABLE, settings: TABLE },
+  defaults: { replicas: 4, spares: 0, withoutFile: false, keyspace: { main: {} }, settings: {} },
 };
 
 const NETWORK: Shape<NetworkProfile> = {

@@ -39,6 +39,8 @@ export interface DrawOptions {
   readonly mode?: KeyspaceConfig["mode"];
   /** Whether replicas join and leave, and keys move. By default never with `faults`, `expiry` or `restores`. */
   readonly moves?: boolean;
+  /** Whether the cluster has no file, and so changes its members even without a majority. Needs `moves`. */
+  readonly withoutFile?: boolean;
   /** Whether a directory is put back from an older copy. */
   readonly restores?: boolean;
   /** Whether clients use sessions. */
@@ -72,6 +74,19 @@ const STRONG_PER_MILLE = 400;
 
 /** Share of seeds in which members, keyspaces and replication factors change. */
 const MOVES_PER_MILLE = 300;
+
+/** Share of those seeds in which the cluster has no file. */
+const NO_FILE_PER_MILLE = 150;
+
+/** Such a cluster has no strong keyspaces, and its quorums need not overlap across a forced change. */
+const WITHOUT_FILE: DrawOptions = {
+  mode: "eventual",
+  partitioner: "all",
+  sessions: false,
+  readRepair: "background",
+  antiEntropy: true,
+  levels: [["ONE"], ["ONE"]],
+};
 
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
@@ -111,10 +126,11 @@ interface DrawnKeyspace extends StepKeyspace {
 /** Generates the scenario for a seed. */
 export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const mayMove = given.faults === undefined && !given.expiry && !given.restores;
-  const options = {
-    ...given,
-    moves: given.moves ?? (mayMove && Random.of(seed, "has moves").chance(MOVES_PER_MILLE)),
-  };
+  const moves = given.moves ?? (mayMove && Random.of(seed, "has moves").chance(MOVES_PER_MILLE));
+  const isOpen = Object.keys(given).every((name) => name === "moves");
+  const withoutFile = given.withoutFile ??
+    (moves && isOpen && Random.of(seed, "no file").chance(NO_FILE_PER_MILLE));
+  const options = { ...withoutFile && WITHOUT_FILE, ...given, moves, withoutFile };
   const scenario = drawWithoutExpiry(seed, options);
   const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
   return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
@@ -131,10 +147,15 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     table: (drawn.changes.at(-1)!.keyspace as Record<string, unknown>).added,
   };
   const moves = options.moves
-    ? drawMoves(Random.of(seed, "moves"), { count, keyspaces: keyspaces.slice(0, -1), added })
+    ? drawMoves(Random.of(seed, "moves"), {
+      count,
+      keyspaces: keyspaces.slice(0, -1),
+      added,
+      withoutFile: options.withoutFile,
+    })
     : { spares: 0, changes: drawn.changes, faults: [], addedMs: Infinity };
   const { changes } = moves;
-  const cluster = { ...drawn.cluster, spares: moves.spares };
+  const cluster = { ...drawn.cluster, spares: moves.spares, withoutFile: options.withoutFile === true };
   const names = Array.from({ length: count + moves.spares }, (_, index) => replicaName(index));
   const kinds = DRAWN_FAULTS.filter((kind) =>
     random.chance(400) && !(options.moves && kind === "reconfigure")

@@ -47,7 +47,8 @@ interface Used {
 /** Generates the changes for a cluster that starts with `count` replicas. `added` declares a further keyspace. */
 export function drawMoves(
   random: Random,
-  { count, keyspaces, added }: {
+  { count, keyspaces, added, withoutFile }: {
+    readonly withoutFile?: boolean | undefined;
     readonly count: number;
     readonly keyspaces: readonly Used[];
     readonly added: Used & { readonly table: unknown };
@@ -55,7 +56,7 @@ export function drawMoves(
 ): DrawnMoves {
   const spares = random.between(1, 2);
   const all = Array.from({ length: count + spares }, (_, index) => replicaName(index));
-  const hasAdded = random.chance(ADDED_PER_MILLE);
+  const hasAdded = random.chance(ADDED_PER_MILLE) && !withoutFile;
   const membersMin = Math.max(...keyspaces.map(({ copies }) => copies), hasAdded ? added.copies : 0);
   const contentWith = (members: readonly string[], morePerMille: number): Content => ({
     members,
@@ -89,12 +90,12 @@ export function drawMoves(
     const next = draw();
     const lost = content.members.filter((id) => !next.members.includes(id)).slice(0, 1);
     const byFiles = { kind: "reconfigure", forMs: 200 + random.below(1000) } as const;
-    change(atMs, next, random.pick([{}, {}, {}, byFiles, { replicas: lost }]));
+    change(atMs, next, withoutFile ? {} : random.pick([{}, {}, {}, byFiles, { replicas: lost }]));
     // The second change cancels the first, keeps its target, or has another one.
     content = random.chance(INTERRUPTED_PER_MILLE)
       ? change(atMs + random.below(INTERRUPTED_MS_MAX), random.pick([content, next, draw()]))
       : next;
-    if (random.chance(400)) {
+    if (random.chance(400) && !withoutFile) {
       const replicas = [random.pick(all)];
       faults.push({ ...NO_FAULT, kind: "edit", atMs: atMs + random.below(PAUSE_MS), replicas, forMs: 200 });
     }

@@ -81,6 +81,8 @@ export interface ClusterPlan {
   readonly replicas: number;
   /** The number of spare replicas that a configuration change may add. */
   readonly spares: number;
+  /** Whether the replicas behave as if started with `VIEW`: they change their members even without a majority. */
+  readonly withoutFile?: boolean;
   readonly keyspace: Readonly<Record<string, unknown>>;
   readonly settings: Readonly<Record<string, unknown>>;
 }
@@ -282,7 +284,7 @@ export function configOf(
   changes: readonly Readonly<Record<string, unknown>>[] = [],
 ): Result<ClusterConfig, string> {
   const parsed = parseClusterConfig(contentOf(cluster, changes));
-  if (parsed.ok) return ok(parsed.value);
+  if (parsed.ok) return ok({ ...parsed.value, ...(cluster.withoutFile && { isFromEnvironment: true }) });
   return fail(parsed.failure.map(({ path, message }) => `${path}: ${message}`).join("; "));
 }
 

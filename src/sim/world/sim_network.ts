@@ -5,7 +5,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../replica/core/envelope.ts";
 import { carryLine, joinMessages } from "../../transport/codec/message.ts";
-import { digestOf, isReconcilable, standingOf } from "../../transport/hello.ts";
+import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";
 import type { NetworkProfile } from "../scenario/scenario.ts";
 import type { SimWorld } from "./sim_world.ts";
 

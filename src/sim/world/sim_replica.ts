@@ -2,6 +2,8 @@
 import type { Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { FinalState } from "../../checker/history/history.ts";
+import type { Agreed } from "../../config/agreed.ts";
+import type { VoterState } from "../../consensus/register.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -29,7 +31,6 @@ import {
   runningConfig,
   startOf,
 } from "../../replica/configuration/stored.ts";
-import type { Known } from "../../replica/messages/configuration.ts";
 import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
 import type { Message } from "../../replica/core/envelope.ts";
@@ -67,8 +68,10 @@ export interface SimReplicaOptions {
   readonly file: ClusterConfig;
   /** Whether the newest configuration of the cluster lists this replica, and its machine exists. */
   readonly isMember: () => boolean;
-  /** Called before a configuration is written to the disk. */
-  readonly onChosen: (chosen: Known) => void;
+  /** Whether the replica was removed while it was silent, and may come back to hand over its writes. */
+  readonly isAbsent: () => boolean;
+  /** Called before a vote is written to the disk. `directory` counts the replica's disks; 0 for an old copy. */
+  readonly onVote: (vote: VoterState<Agreed>, directory: number) => void;
   /** Called with the running configuration before the replica acknowledges a write. */
   readonly onUsed: (config: ClusterConfig) => void;
   readonly disk: DiskProfile;
@@ -220,7 +223,7 @@ export class SimReplica implements SimEndpoint {
   }
 
   start(): void {
-    if (!this.isMember) return;
+    if (!this.isMember && !this.#options.isAbsent()) return;
     const life = ++this.#life;
     this.#isStarting = true;
     this.#startCount++;
@@ -532,7 +535,7 @@ export class SimReplica implements SimEndpoint {
       },
       wake: () => queue.after(0, flush),
       keep: (bytes, done) => {
-        this.#options.onChosen(decodeStored(bytes)!.vote.chosen);
+        this.#options.onVote(decodeStored(bytes)!.vote, this.#isOldCopy ? 0 : this.#diskCount);
         queue.needsSettling = true;
         keepConfiguration(disk, bytes).then((isKept) => isAlive() && done(isKept), halt);
       },

@@ -9,7 +9,7 @@ import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Caller, Hmac, Self } from "../handshake.ts";
-import { digestOf, standingOf } from "../hello.ts";
+import { digestOf, standingOf } from "../../config/digest.ts";
 import type { LinkContext, PeerLink } from "../peer_link.ts";
 import type { TransportOptions } from "../transport_options.ts";
 import type { InboundContext } from "./inbound_connection.ts";

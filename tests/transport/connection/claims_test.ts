@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Message } from "../../../src/replica/core/envelope.ts";
 import { peerHello, type Self } from "../../../src/transport/handshake.ts";
-import { digestOf, encodeHello, parseServerHello } from "../../../src/transport/hello.ts";
+import { digestOf } from "../../../src/config/digest.ts";
+import { encodeHello, parseServerHello } from "../../../src/transport/hello.ts";
 import { configOf, FakeReplica, freePorts, RawClient } from "../fake_replica.ts";
 
 const SECRET = "a secret of the lab";

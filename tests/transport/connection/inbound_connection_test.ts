@@ -17,7 +17,8 @@ import {
   type InboundContext,
 } from "../../../src/transport/connection/inbound_connection.ts";
 import type { Socket } from "../../../src/transport/connection/line_channel.ts";
-import { digestOf, encodeHello } from "../../../src/transport/hello.ts";
+import { digestOf } from "../../../src/config/digest.ts";
+import { encodeHello } from "../../../src/transport/hello.ts";
 import { hmacOf } from "../../../src/transport/tcp_transport.ts";
 import { configOf, valueReply } from "../fake_replica.ts";
 

@@ -1,0 +1,56 @@
+/** Asks the members for the agreed configuration. @module */
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { configOf } from "../../config/agreed.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { ConfigStatus } from "../../protocol/reply.ts";
+import type { Call } from "../text/verb.ts";
+import { unexpectedAnswer } from "../view/cluster.ts";
+
+const ANSWER_MS = 2000;
+
+/** The newest configuration that any replica reports. */
+export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
+  const all = await askConfigurations(call);
+  const known = answered(all);
+  if (known.length === 0) {
+    const failure = all.find((answer) => !answer.ok);
+    return fail(
+      failure?.ok === false ? failure.failure : { code: "unavailable", message: "no replica answered" },
+    );
+  }
+  return ok(newestOf(known)!);
+}
+
+/** The configuration with the highest number. */
+export function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
+  return known.reduce<ConfigStatus | undefined>(
+    (newest, each) => newest === undefined || each.number > newest.number ? each : newest,
+    undefined,
+  );
+}
+
+/** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */
+export async function askConfigurations(
+  call: Pick<Call, "caller">,
+  except: readonly string[] = [],
+): Promise<Result<ConfigStatus, Failure>[]> {
+  const members = await call.caller.members();
+  if (!members.ok) return [members];
+  const asked = members.value.map(({ id }) => id).filter((id) => !except.includes(id));
+  const answers = await Promise.all(asked.map(async (id) => {
+    const { result } = await call.caller.ask(id, { op: "config" }, ANSWER_MS);
+    if (!result.ok) return result;
+    return result.value.kind === "config"
+      ? ok(result.value.config)
+      : fail(unexpectedAnswer(result.value.kind));
+  }));
+  const newest = newestOf(answered(answers));
+  const config = newest && configOf(newest);
+  const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
+  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked])] : answers;
+}
+
+/** The answers that are no failures. */
+export function answered(answers: readonly Result<ConfigStatus, Failure>[]): ConfigStatus[] {
+  return answers.flatMap((answer) => answer.ok ? [answer.value] : []);
+}
