@@ -3,10 +3,8 @@
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
-import { placingEdits } from "../config/edits.ts";
-import { keysProblem } from "../placement/key_kinds.ts";
 import { KEYS_KEY } from "../placement/store_keys.ts";
-import { type ConfigurationStart, openEdits } from "../replica/configuration/stored.ts";
+import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/stored.ts";
 import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
 import type { Log } from "../ports.ts";
@@ -68,8 +66,6 @@ export function checkKeys(
   config: ClusterConfig,
   start: ConfigurationStart | undefined,
 ): void {
-  const stored = engine.reader.get(KEYS_KEY);
-  const isEdited = start !== undefined && placingEdits(openEdits(start)).length > 0;
-  const problem = keysProblem(stored, config) ?? (isEdited ? keysProblem(stored, start.file) : undefined);
+  const problem = startKeysProblem(engine.reader.get(KEYS_KEY), config, start);
   if (problem !== undefined) throw new DirectoryError(problem);
 }

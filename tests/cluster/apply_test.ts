@@ -31,7 +31,13 @@ clusterTest("setting: takes effect everywhere, and survives a restart", {
   const changed = await cluster.client("--json", "setting", "hints_per_second", "100");
   const { took_ms, ...rest } = JSON.parse(changed.stdout);
   assertEquals([rest, typeof took_ms], [
-    { ok: true, number: 1, changes: ["hints_per_second: 5000 → 100"], replicas: cluster.ids },
+    {
+      ok: true,
+      number: 1,
+      changes: ["hints_per_second: 5000 → 100"],
+      replicas: cluster.ids,
+      notice: "after this change, no replica can go back to the previous release of quartet",
+    },
     "number",
   ]);
   await cluster.stop("r2");

@@ -351,13 +351,15 @@ Deno.test("--check and a start reject a keyspace whose keys are of another kind 
   assertEquals((await cluster.client("get", "7")).stdout, "seven\n");
 });
 
-Deno.test("--check finds no problem if commands have changed the cluster since the file was written", async () => {
+Deno.test("--check only warns if commands have changed the cluster since the file was written", async () => {
   await using cluster = await LocalCluster.start({ replicas: 3 });
   assertEquals((await cluster.client("keyspace", "create", "carts")).code, 0);
   await cluster.stop("r3");
   const result = await check(cluster, "r3");
-  assertEquals([result.code, troubles(result)], [0, []]);
-  assertStringIncludes(result.stdout, "the cluster has changed since then");
+  assertEquals([result.code, troubles(result)], [0, [
+    "warn  config  the file differs from the agreed configuration (cluster test, replicas r1 r2 r3, keyspaces main carts) " +
+    "in: no keyspace carts; quartet client config prints a file to replace it",
+  ]]);
   await cluster.start("r3");
   const { host, port } = cluster.places[0]!;
   const ready = async (): Promise<boolean> => {
@@ -375,7 +377,7 @@ Deno.test("--check and a start report a damaged configuration.json, in one line"
   await Deno.mkdir(cluster.dataDirectory("r1"), { recursive: true, mode: 0o700 });
   await Deno.writeTextFile(path, '{"vote":');
   const problem = `${path} is damaged; remove it to start with the cluster file, ` +
-    "but not while the configuration is being changed";
+    "and to learn later changes from the other replicas";
   const checked = await check(cluster, "r1");
   assertEquals([checked.code, checked.stderr, troubles(checked)], [CHANGE, "", [`FAIL  config  ${problem}`]]);
   const started = await runQuartet(["replica", "--config", cluster.config, "--id", "r1"]);

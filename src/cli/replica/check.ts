@@ -8,9 +8,9 @@ import { fail } from "../../base/failure.ts";
 import type { ClusterConfig, Member } from "../../config/cluster.ts";
 import { editsBetween, editsText } from "../../config/edits.ts";
 import { type ConfigurationStart, runningConfig } from "../../replica/configuration/stored.ts";
-import { CorruptionError } from "../../storage/corruption.ts";
 import { isNoFile, loadConfigFile } from "../cluster/config_file.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../cluster/secret.ts";
+import { UsageError } from "../text/arguments.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { findStart } from "./find_cluster.ts";
@@ -45,14 +45,14 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const dataDirectory = options.dataDirectory(id);
   const start = await findStart({ id, file, directory: dataDirectory, isRebuilt: false, onWait: () => {} })
     .catch((cause) => {
-      if (cause instanceof CorruptionError) return fail({ message: cause.message });
+      if (cause instanceof UsageError) return fail({ message: cause.message });
       throw cause;
     });
   const config = start.ok ? runningConfig(start.value) : file;
   const self = config.members.find((member) => member.id === id);
   if (self === undefined) return [...findings, unknown];
   if (start.ok) findings.push(...agreementFindings(start.value, config));
-  const directory = await checkDirectory(dataDirectory, config, id);
+  const directory = await checkDirectory(dataDirectory, config, id, start.ok ? start.value : undefined);
   findings.push(...directory.findings);
   // A data directory that belongs to another replica has already been reported as a failure.
   if (!start.ok && directory.findings.every(({ level }) => level !== "fail")) {

@@ -57,8 +57,7 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
     if (given.flags.has("json")) throw new UsageError("--json needs --check");
     return await run(given.flags);
   } catch (cause) {
-    // The only file that is read before the replica starts is that of the configuration.
-    if (!(cause instanceof UsageError || cause instanceof CorruptionError)) throw cause;
+    if (!(cause instanceof UsageError)) throw cause;
     writeNote(`error: ${cause.message}`);
     return EXIT_MISUSE;
   }

@@ -8,8 +8,8 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import { DenoDisk } from "../../host/deno_disk.ts";
 import { codeOf, isDiskFull, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { diskRoom } from "../../host/machine_gauge.ts";
-import { keysProblem } from "../../placement/key_kinds.ts";
 import { KEYS_KEY } from "../../placement/store_keys.ts";
+import { type ConfigurationStart, startKeysProblem } from "../../replica/configuration/stored.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { checkpointName, checkpointNumbers } from "../../storage/recovery/checkpoint.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
@@ -36,6 +36,7 @@ export async function checkDirectory(
   directory: string,
   config: ClusterConfig,
   id: string,
+  start: ConfigurationStart | undefined,
 ): Promise<DirectoryCheck> {
   const { cluster, settings } = config;
   try {
@@ -76,7 +77,7 @@ export async function checkDirectory(
       }
       findings.push(await writeFinding("data", directory));
       if (findings.every(({ level }) => level !== "fail")) {
-        findings.push(...await contentFindings(directory, config));
+        findings.push(...await contentFindings(directory, config, start));
       }
     }
     const checkpoints = checkpointNumbers(names).map(checkpointName);
@@ -166,11 +167,15 @@ async function ownerFinding(
  * Reads the data as the replica does at startup, but writes nothing. Reports damage that would prevent
  * startup, and keyspaces whose kind has changed. Requires: no other process writes to the directory.
  */
-async function contentFindings(directory: string, config: ClusterConfig): Promise<Finding[]> {
+async function contentFindings(
+  directory: string,
+  config: ClusterConfig,
+  start: ConfigurationStart | undefined,
+): Promise<Finding[]> {
   try {
     const disk = await DenoDisk.open(directory);
     const entries = await readStore(disk, mergeOf(config));
-    const problem = keysProblem(entries.get(KEYS_KEY), config);
+    const problem = startKeysProblem(entries.get(KEYS_KEY), config, start);
     for (const table of entries.levels.all) table.close();
     if (problem === undefined) return [];
     const [text, mend] = splitWayOut(problem, OTHER_DIRECTORY);

@@ -9,12 +9,13 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
+  decodeStored,
   startOf,
   type StoredConfiguration,
 } from "../../replica/configuration/stored.ts";
-import { parseConfiguration } from "../../replica/configuration_file.ts";
 import type { Known } from "../../replica/messages/configuration.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
+import { UsageError } from "../text/arguments.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -31,11 +32,16 @@ export interface StartProblem {
   readonly mayPass?: true;
 }
 
-/** The stored configuration; undefined if the file is missing or unreadable. Throws `CorruptionError`. */
+/** The stored configuration; undefined if the file is missing or unreadable. Throws `UsageError`. */
 export async function readStored(directory: string): Promise<StoredConfiguration | undefined> {
+  const path = join(directory, CONFIGURATION_FILE);
   // An unreadable directory is reported later during startup.
-  const bytes = await Deno.readFile(join(directory, CONFIGURATION_FILE)).catch(() => undefined);
-  return bytes && parseConfiguration(bytes);
+  const bytes = await Deno.readFile(path).catch(() => undefined);
+  const stored = bytes && decodeStored(bytes);
+  if (bytes === undefined || stored !== undefined) return stored;
+  throw new UsageError(
+    `${path} is damaged; remove it to start with the cluster file, and to learn later changes from the other replicas`,
+  );
 }
 
 /** Whether a directory has a store. What else lies in it means nothing. */

@@ -21,7 +21,7 @@ interface StoredView {
 
 type ViewProcess = Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view" | "afterLeaving">;
 
-/** Reads the environment and the directory. `data` is the value of `--data`. Throws `CorruptionError`. */
+/** Reads the environment and the directory. `data` is the value of `--data`. Throws `UsageError`. */
 export async function openView(
   env: ReadonlyMap<string, string>,
   { data, secret, isRebuilt, onLeft }: {

@@ -23,6 +23,7 @@ import { type Edit, editsBetween, placingEdits, withEdits } from "../../config/e
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { keysProblem } from "../../placement/key_kinds.ts";
 import { isKnown, type Known } from "../messages/configuration.ts";
 
 export const CONFIGURATION_FILE = "configuration.json";
@@ -152,6 +153,16 @@ function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredC
 /** The edits of the cluster file that are not agreed. */
 export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
   return editsBetween(stored.file, file.content);
+}
+
+/** Why the stored kinds of keyspaces do not fit the configuration, or the edits of the cluster file. */
+export function startKeysProblem(
+  kinds: Uint8Array | undefined,
+  config: ClusterConfig,
+  start: ConfigurationStart | undefined,
+): string | undefined {
+  const isEdited = start !== undefined && placingEdits(openEdits(start)).length > 0;
+  return keysProblem(kinds, config) ?? (isEdited ? keysProblem(kinds, start.file) : undefined);
 }
 
 /** The edits that take effect on one replica alone; none if they do not fit the agreed configuration. */
