@@ -71,9 +71,9 @@ export function droppedProblem(
   const { dropped = {} } = agreed;
   const running = configOf(agreed);
   const dropping = running.ok
-    ? [...running.value.keyspaces.values()].filter(({ name }) => !keyspaces.has(name))
+    ? [...keyspacesOf(running.value).values()].filter(({ name }) => !keyspaces.has(name))
     : [];
-  const moving = dropping.find(({ name, isHandedOver }) => isHandedOver && !purge.includes(name));
+  const moving = dropping.find((keyspace) => isHandedOver(keyspace) && !purge.includes(keyspace.name));
   if (moving !== undefined) {
     return `the former replicas of keyspace "${moving.name}" are still handing it over; ` +
       "quartet client config shows what the move waits for";
@@ -106,6 +106,13 @@ export function droppedProblem(
     }
   }
   return undefined;
+}
+
+/** A Raft group that keeps its members hands nothing over, even if the cluster gets other members. */
+function isHandedOver(keyspace: Keyspace): boolean {
+  const { config, formerReplicas } = keyspace;
+  return config.isHandedOver === true &&
+    (config.mode === "eventual" || formerReplicas.join() !== keyspace.replicasOfPlace(0).join());
 }
 
 /**
