@@ -1,13 +1,13 @@
-/** Tests of `src/consensus/register.ts` with random proposers, lost messages and wiped voters. @module */
+/** Tests of `src/consensus/register.ts` and `proposer.ts` with random proposers, lost messages and wiped voters. @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
+import { isDecided, type Outcome, type Polls, propose, recoverVote } from "../../src/consensus/proposer.ts";
 import {
   type Answer,
   answerTo,
+  type Ballot,
   type Chosen,
-  propose,
   type Question,
-  recoverVote,
   type VoterState,
 } from "../../src/consensus/register.ts";
 
@@ -17,7 +17,35 @@ interface Value {
   readonly voters: readonly string[];
 }
 
-const stayingIn = ({ voters }: Value): readonly string[] => voters;
+/** Resolves to undefined if the question or the answer is lost. */
+type Ask = (voter: string, question: Question<Value>) => Promise<Answer<Value> | undefined>;
+
+/** Runs polls as a replica does: each question comes with the proposer's value, and late answers are ignored. */
+async function run<Result>(polls: Polls<Value, Result>, chosen: Chosen<Value>, ask: Ask): Promise<Result> {
+  let next = polls.next(new Map());
+  while (!next.done) {
+    const poll = next.value;
+    const answers = new Map<string, Answer<Value>>();
+    const decided = Promise.withResolvers<void>();
+    const asked = poll.voters.map(async (voter) => {
+      const answer = await ask(voter, { kind: "learn", chosen }) && await ask(voter, poll.question);
+      if (answer?.chosen.number === chosen.number) answers.set(voter, answer);
+      if (isDecided(poll, answers)) decided.resolve();
+    });
+    await Promise.race([decided.promise, Promise.all(asked)]);
+    next = polls.next(new Map(answers));
+  }
+  return next.value;
+}
+
+function proposed(ask: Ask, value: Value, ballot: Ballot, chosen = FIRST): Promise<Outcome<Value>> {
+  return run(propose({ number: chosen.number + 1, voters: chosen.value.voters, ballot, value }), chosen, ask);
+}
+
+function recovered(ask: Ask, by: string, chosen = FIRST): Promise<VoterState<Value> | undefined> {
+  const others = chosen.value.voters.filter((voter) => voter !== by);
+  return run(recoverVote({ chosen }, { by, others }), chosen, ask);
+}
 
 const FIRST: Chosen<Value> = { number: 0, value: { text: "", voters: ["a", "b", "c"] } };
 
@@ -44,8 +72,7 @@ class Play {
     this.states.set(id, { chosen: known[this.random.below(known.length)]!, abstains: true });
     for (let attempt = 0; attempt < 40; attempt++) {
       const { chosen } = this.states.get(id)!;
-      const others = chosen.value.voters.filter((voter) => voter !== id);
-      const state = await recoverVote({ chosen, by: id, others, ask: this.ask });
+      const state = await recovered(this.ask, id, chosen);
       if (state !== undefined && this.states.get(id)!.chosen === chosen) {
         this.states.set(id, state);
         this.recoveredCount++;
@@ -59,10 +86,10 @@ class Play {
   ask = (voter: string, question: Question<Value>): Promise<Answer<Value> | undefined> => {
     const { promise, resolve } = Promise.withResolvers<Answer<Value> | undefined>();
     this.#waiting.push(() => {
-      if (this.random.chance(100)) return resolve(undefined);
+      if (this.random.chance(50)) return resolve(undefined);
       const { state, answer } = answerTo(this.states.get(voter)!, question);
       this.states.set(voter, state);
-      this.#waiting.push(() => resolve(this.random.chance(100) ? undefined : answer));
+      this.#waiting.push(() => resolve(this.random.chance(50) ? undefined : answer));
     });
     return promise;
   };
@@ -86,22 +113,18 @@ class Play {
     for (let attempt = 0; attempt < 12; attempt++) {
       const voters = this.random.chance(300) ? ["a", "b", "c", "d", "e"] : ["a", "b", "c"];
       const value = { text: `${by}${attempt}`, voters };
-      const outcome = await propose({
-        ask: this.ask,
-        chosen,
-        value,
-        voters: chosen.value.voters,
-        stayingIn,
-        ballot: { round, by },
-      });
+      const outcome = await proposed(this.ask, value, { round, by }, chosen);
       if (outcome.kind === "chosen") {
-        const { number, value: { text } } = outcome.chosen;
+        chosen = { number: chosen.number + 1, value: outcome.value };
+        const { number, value: { text } } = chosen;
         assertEquals(this.chosen.get(number) ?? text, text, `two values for change ${number}`);
         this.chosen.set(number, text);
+        await this.ask(by, { kind: "learn", chosen });
         if (text === value.text) return;
-        ({ chosen } = outcome);
       }
-      round = outcome.kind === "outbid" ? outcome.round + 1 : round + 1;
+      round = (outcome.kind === "failed" ? outcome.round : round) + 1;
+      const other = [...this.states.values()][this.random.below(5)]!.chosen;
+      if (other.number > chosen.number) chosen = other;
     }
   }
 }
@@ -127,11 +150,11 @@ Deno.test("H17: two proposers never get different values for one change, whateve
 function trio(): {
   readonly states: Map<string, VoterState<Value>>;
   readonly reached: Set<string>;
-  readonly ask: Play["ask"];
+  readonly ask: Ask;
 } {
   const states = new Map(["a", "b", "c"].map((id) => [id, { chosen: FIRST } as VoterState<Value>]));
   const reached = new Set(states.keys());
-  const ask: Play["ask"] = (voter, question) => {
+  const ask: Ask = (voter, question) => {
     if (!reached.has(voter)) return Promise.resolve(undefined);
     const { state, answer } = answerTo(states.get(voter)!, question);
     states.set(voter, state);
@@ -141,33 +164,31 @@ function trio(): {
 }
 
 const value = (text: string): Value => ({ text, voters: FIRST.value.voters });
-const ASKED = { chosen: FIRST, voters: FIRST.value.voters, stayingIn };
 
 Deno.test("H17: a voter that lost its disk abstains until all others have promised", async () => {
   const { states, reached, ask } = trio();
   reached.delete("c");
-  const options = { ...ASKED, ask };
-  const first = await propose({ ...options, value: value("x"), ballot: { round: 1, by: "a" } });
+  const first = await proposed(ask, value("x"), { round: 1, by: "a" });
   assertEquals(first.kind, "chosen");
   // b loses its disk, and only a knows the chosen value.
   states.set("a", { chosen: FIRST, accepted: { ballot: { round: 1, by: "a" }, value: value("x") } });
   states.set("b", { chosen: FIRST, abstains: true });
   reached.delete("a");
   reached.add("c");
-  const second = await propose({ ...options, value: value("y"), ballot: { round: 2, by: "c" } });
-  assertEquals(second, { kind: "no majority", granted: ["c"], mayHappen: false });
-  const recover = () => recoverVote({ ...options, others: ["a", "c"], by: "b" });
+  const second = await proposed(ask, value("y"), { round: 2, by: "c" });
+  assertEquals(second, { kind: "failed", granted: ["c"], round: 2, mayHappen: false });
+  const recover = () => recovered(ask, "b");
   assertEquals(await recover(), undefined);
   reached.add("a");
   states.set("b", (await recover())!);
   reached.delete("a");
-  const third = await propose({ ...options, value: value("y"), ballot: { round: 2000, by: "c" } });
-  assertEquals(third, { kind: "chosen", chosen: { number: 1, value: value("x") } });
+  const third = await proposed(ask, value("y"), { round: 2000, by: "c" });
+  assertEquals(third, { kind: "chosen", value: value("x") });
 });
 
 Deno.test("H17: a promise that a voter has forgotten cannot count, even if it loses its disk a second time", async () => {
   const { states, ask } = trio();
-  const recover = () => recoverVote({ chosen: FIRST, by: "c", others: ["a", "b"], ask });
+  const recover = () => recovered(ask, "c");
   const wiped = { chosen: FIRST, abstains: true } as const;
   states.set("c", wiped);
   const { promised } = (await recover())!;
@@ -184,68 +205,34 @@ Deno.test("H17: a promise that a voter has forgotten cannot count, even if it lo
 Deno.test("H17: a voter cannot vote twice on a later change that it has forgotten with its disk", async () => {
   const states = new Map([..."abcde"].map((id) => [id, { chosen: FIRST } as VoterState<Value>]));
   let reached = "abcde";
-  const ask: Play["ask"] = (voter, question) => {
-    // a and b, which the first change removes, do not learn it.
-    const isLost = !reached.includes(voter) || question.kind === "learn" && "ab".includes(voter);
-    if (isLost) return Promise.resolve(undefined);
+  const ask: Ask = (voter, question) => {
+    if (!reached.includes(voter)) return Promise.resolve(undefined);
     const { state, answer } = answerTo(states.get(voter)!, question);
     states.set(voter, state);
     return Promise.resolve(answer);
   };
   const voters = ["c", "d", "e"];
   const ballot = { round: 1, by: "c" };
-  const first = await propose({ ...ASKED, ask, value: { text: "first", voters }, ballot });
+  const first = await proposed(ask, { text: "first", voters }, ballot);
   assert(first.kind === "chosen");
-  const next = { ask, chosen: first.chosen, voters, stayingIn };
+  // a and b, which the first change removes, do not learn it.
+  const next = { number: 1, value: first.value };
   reached = "cd";
-  const second = await propose({ ...next, value: { text: "x", voters }, ballot: { round: 1, by: "d" } });
+  const second = await proposed(ask, { text: "x", voters }, { round: 1, by: "d" }, next);
   assertEquals(second.kind, "chosen");
   reached = "abc";
   states.set("c", { chosen: FIRST, abstains: true });
-  states.set("c", (await recoverVote({ chosen: FIRST, by: "c", others: ["a", "b"], ask }))!);
+  states.set("c", (await recovered(ask, "c"))!);
   reached = "ce";
-  const other = await propose({ ...next, value: { text: "y", voters }, ballot: { round: 1, by: "e" } });
-  assertEquals(other, { kind: "no majority", granted: ["e"], mayHappen: false });
+  const other = await proposed(ask, { text: "y", voters }, { round: 1, by: "e" }, next);
+  assertEquals(other, { kind: "failed", granted: ["e"], round: 1, mayHappen: false });
   reached = "cde";
-  assertEquals(await recoverVote({ chosen: first.chosen, by: "c", others: ["d", "e"], ask }), undefined);
-  assertEquals(states.get("e")!.chosen.number, 1);
+  assertEquals(await recovered(ask, "c", next).then((state) => state?.accepted?.value.text), "x");
 });
 
 Deno.test("H17: a proposer that loses against a ballot of the same round is outbid", async () => {
   const { states, ask } = trio();
-  for (const id of ["a", "b"]) states.set(id, { chosen: FIRST, promised: { round: 1, by: "b" } });
-  const outcome = await propose({ ...ASKED, ask, value: value("x"), ballot: { round: 1, by: "a" } });
-  assertEquals(outcome, { kind: "outbid", round: 1, mayHappen: false });
-});
-
-Deno.test("A value counts as chosen for its proposer only when a voter knows it: the value may remove the proposer", async () => {
-  const { states, reached, ask } = trio();
-  const knowing = (): string[] =>
-    [...states].filter(([, { chosen }]) => chosen.number === 1).map(([id]) => id);
-  const cut: Play["ask"] = (voter, question) => {
-    // The connections of d break after the voters have accepted its proposal.
-    if (question.kind === "learn") reached.clear();
-    return ask(voter, question);
-  };
-  const proposal = { ...ASKED, value: value("without d") };
-  const first = await propose({ ...proposal, ask: cut, ballot: { round: 1, by: "d" } });
-  assertEquals([first.kind, knowing()], ["no majority", []]);
-  for (const id of states.keys()) reached.add(id);
-  const second = await propose({ ...proposal, ask, ballot: { round: 2, by: "d" } });
-  assertEquals([second.kind, knowing()], ["chosen", ["a", "b", "c"]]);
-});
-
-Deno.test("A proposer that its own change removes learns it only after a voter that stays", async () => {
-  const { states, reached, ask } = trio();
-  const cut: Play["ask"] = (voter, question) => {
-    // The proposer loses its connections after the voters have accepted its proposal.
-    if (question.kind === "learn") { for (const id of ["b", "c"]) reached.delete(id); }
-    return ask(voter, question);
-  };
-  const proposal = { ...ASKED, value: { text: "without a", voters: ["b", "c"] } };
-  const first = await propose({ ...proposal, ask: cut, ballot: { round: 1, by: "a" } });
-  assertEquals([first.kind, states.get("a")!.chosen.number], ["no majority", 0]);
-  for (const id of states.keys()) reached.add(id);
-  const second = await propose({ ...proposal, ask, ballot: { round: 2, by: "a" } });
-  assertEquals([second.kind, states.get("b")!.chosen.number], ["chosen", 1]);
+  for (const id of "abc") states.set(id, { chosen: FIRST, promised: { round: 1, by: "b" } });
+  const outcome = await proposed(ask, value("x"), { round: 1, by: "a" });
+  assertEquals(outcome, { kind: "failed", granted: [], round: 1, mayHappen: false });
 });

@@ -20,11 +20,19 @@ import { type Failure, isDefinite } from "../../src/protocol/failure.ts";
 import type { Level } from "../../src/protocol/level.ts";
 import type { Reply, Status } from "../../src/protocol/reply.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
+import {
+  type ConfigurationStart,
+  decodeStored,
+  runningConfig,
+  startOf,
+  type StoredConfiguration,
+} from "../../src/replica/configuration/stored.ts";
 import type { Message } from "../../src/replica/core/envelope.ts";
-import type { Event } from "../../src/replica/core/event.ts";
+import type { Event, HostNews } from "../../src/replica/core/event.ts";
 import type { MemoryUse } from "../../src/replica/core/memory_guard.ts";
 import type { ReplicaMetrics } from "../../src/replica/core/request_meter.ts";
 import { leavesOf } from "../../src/replica/merkle/leaves.ts";
+import type { Known } from "../../src/replica/messages/configuration.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { Runner } from "../../src/replica/runner.ts";
 import { encodeMessage, fitsLine } from "../../src/transport/codec/message.ts";
@@ -53,6 +61,10 @@ export interface StageOptions {
   readonly moved?: readonly string[];
   /** Replaces the options above. */
   readonly agreed?: Agreed;
+  /** A cluster file, which replaces the options above. Only with it does the replica vote on changes and take them. */
+  readonly file?: ClusterTable;
+  /** The configuration that the members have reported to a new directory. */
+  readonly joined?: Known;
   readonly disk?: StageDisk;
   /** The number of earlier starts with this id. Each start has different random numbers. */
   readonly lifeCount?: number;
@@ -68,8 +80,12 @@ export interface Sent<Type extends Message["type"] = Message["type"]> {
 export class ReplicaStage {
   readonly id: string;
   readonly epoch: string;
-  readonly config: ClusterConfig;
+  config: ClusterConfig;
   readonly disk: StageDisk;
+  /** The cluster file for the next start; see `StageOptions.file`. */
+  file: ClusterTable | undefined;
+  /** Set when the replica has asked its host to end it. */
+  ending: Exclude<HostNews, "configured"> | undefined;
   /** The lines that the replica has logged. */
   readonly said: string[] = [];
   /** The difference between the wall clock of this replica and that of the test. */
@@ -83,6 +99,9 @@ export class ReplicaStage {
   #life: number;
   /** The peers that send heartbeats while time passes. */
   readonly #present = new Set<string>();
+  /** The members that the host would dial. */
+  #dialled: readonly string[] = [];
+  readonly #joined: Known | undefined;
   #replica!: Replica;
   #runner!: Runner;
 
@@ -92,6 +111,8 @@ export class ReplicaStage {
     this.#life = options.lifeCount ?? 0;
     this.disk = options.disk ?? new StageDisk();
     this.config = configOf(options);
+    this.file = options.file;
+    this.#joined = options.joined;
     this.restart();
   }
 
@@ -118,6 +139,10 @@ export class ReplicaStage {
     this.#replies.clear();
     this.takeAll();
     const random = new Random(++this.#life * 1000 + Number(this.id.slice(1)));
+    const start = this.file && this.#startWith(this.file);
+    if (start) this.config = runningConfig(start);
+    this.ending = undefined;
+    this.#dialled = this.peers();
     const { config, id, epoch } = this;
     const log: Log = { write: (level, text) => void this.said.push(`${level}: ${text}`) };
     // Discards the log. Why: the message about the Merkle leaves of an empty disk is not from the replica.
@@ -125,6 +150,7 @@ export class ReplicaStage {
     this.disk.recover(leaves, config);
     this.#replica = new Replica({
       config,
+      start,
       id,
       epoch,
       entropy: { uint32: () => random.uint32() },
@@ -151,7 +177,29 @@ export class ReplicaStage {
       },
       flush: () => {},
       wake: () => {},
+      keep: (bytes, done) => this.disk.keep(bytes, done),
+      onNews: (news) => this.#onNews(news),
     });
+  }
+
+  /** The content of the file of the configuration. */
+  get stored(): StoredConfiguration | undefined {
+    return this.disk.configuration && decodeStored(this.disk.configuration);
+  }
+
+  #startWith(content: ClusterTable): ConfigurationStart {
+    const { id, stored } = this;
+    const isNew = this.disk.entries.size === 0;
+    const start = startOf({ id, file: configOf({ file: content }), stored, isNew, joined: this.#joined });
+    assert(start.ok, JSON.stringify(start));
+    return start.value;
+  }
+
+  #onNews(news: HostNews): void {
+    if (news !== "configured") return void (this.ending = news);
+    const added = this.peers().filter((peer) => !this.#dialled.includes(peer) && this.#present.has(peer));
+    this.#dialled = this.peers();
+    for (const peer of added) this.#feed({ kind: "link", peer, state: "up" });
   }
 
   /** The disk. The turn ends after each result. */
@@ -172,6 +220,7 @@ export class ReplicaStage {
 
   /** Feeds an event in a turn of its own. */
   #feed(event: Event): void {
+    if (this.file && event.kind === "link" && !this.#dialled.includes(event.peer)) return;
     this.#runner.feed(event);
     this.#runner.flush();
   }
@@ -369,10 +418,10 @@ export class ReplicaStage {
 }
 
 /** The parsed configuration of the cluster. */
-export function configOf({ moving, moved, agreed, ...options }: StageOptions): ClusterConfig {
+export function configOf({ moving, moved, agreed, file, ...options }: StageOptions): ClusterConfig {
   const parsed = agreedConfigOf(
     agreed ?? {
-      content: tableOf(options),
+      content: file ?? tableOf(options),
       ...(moving && { former: tableOf(moving.from), step: moving.step }),
       ...(moved && { moved }),
     },

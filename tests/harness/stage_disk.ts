@@ -22,15 +22,12 @@ import { mergeOf } from "../../src/replica/merge.ts";
 import { writeBytes } from "../../src/storage/log/frame.ts";
 import { segmentBytesMin } from "../../src/storage/log/wal.ts";
 
-interface Waiting {
-  readonly writes: readonly StoreWrite[];
-  readonly done: (result: StoreResult) => void;
-}
-
 /** The durable entries, and the writes that are not yet synced. */
 export class StageDisk implements Store {
   /** The durable entries. */
   readonly entries = new Map<ByteString, Uint8Array>();
+  /** The file of the configuration. */
+  configuration: Uint8Array | undefined;
   /** While true, writes wait for `sync`. Reads are still answered. */
   isHeld = false;
   /** The size of the largest batch that fits on the disk. */
@@ -40,7 +37,7 @@ export class StageDisk implements Store {
   readonly isCommitting = false;
   /** Receives every change, to keep the data that is derived from the entries. */
   #derive: Derivation | undefined;
-  #waiting: Waiting[] = [];
+  #waiting: (() => void)[] = [];
   #merge: Merge = mergeOf({ keyspaces: new Map() });
   #segmentBytes = Infinity;
   /** Reads the durable entries. */
@@ -61,7 +58,17 @@ export class StageDisk implements Store {
     const bytes = writes.reduce((sum, { key, value }) => sum + writeBytes(key, value), 0);
     assert(segmentBytesMin(bytes) <= this.#segmentBytes, "the writes do not fit into a segment");
     this.batchSizes.push(writes.length);
-    this.#waiting.push({ writes, done });
+    this.#waiting.push(() => done(this.#merged(writes)));
+    if (!this.isHeld) this.sync();
+  }
+
+  /** Replaces the file of the configuration. `done` gets false if it does not fit. */
+  keep(bytes: Uint8Array, done: (isKept: boolean) => void): void {
+    this.#waiting.push(() => {
+      const fits = bytes.length <= this.roomBytes;
+      if (fits) this.configuration = bytes;
+      done(fits);
+    });
     if (!this.isHeld) this.sync();
   }
 
@@ -84,7 +91,7 @@ export class StageDisk implements Store {
 
   /** Writes the waiting batches to the disk, in order; with `countMax` only the first ones. */
   sync(countMax = Infinity): void {
-    for (const { writes, done } of this.#waiting.splice(0, countMax)) done(this.#merged(writes));
+    for (const write of this.#waiting.splice(0, countMax)) write();
   }
 
   /** Writes an entry directly to the disk, without a request to the store. */

@@ -56,6 +56,11 @@ export class StagedCluster {
         else stage.tick(stepMs);
       }
       this.carry();
+      for (const [id, { ending }] of [...this.stages]) {
+        if (ending === undefined) continue;
+        if (ending === "leave") this.remove(id);
+        else this.restart(id);
+      }
     } while (leftMs > 0);
   }
 
@@ -92,6 +97,32 @@ export class StagedCluster {
     this.#down.delete(id);
     this.stage(id).tick();
     this.#connect(id);
+  }
+
+  /** Crashes a replica, and starts it at once. */
+  restart(id: string): void {
+    this.crash(id);
+    this.start(id);
+  }
+
+  /** Adds a replica with a new data directory. It is down until `start`. */
+  add(id: string, options: StageOptions): void {
+    const { nowMs } = [...this.stages.values()][0]!;
+    const epoch = `e${id.slice(1)}a${Math.round(nowMs / 50).toString(16)}`;
+    if (this.stages.has(id)) this.remove(id);
+    this.stages.set(id, new ReplicaStage({ ...options, id, epoch, lifeCount: Math.round(nowMs) }));
+    this.stage(id).nowMs = nowMs;
+    this.#down.add(id);
+  }
+
+  /** Ends a replica for good. */
+  remove(id: string): void {
+    this.stages.delete(id);
+    for (const stage of this.stages.values()) stage.lose(id);
+  }
+
+  isUp(id: string): boolean {
+    return this.stages.has(id) && !this.#down.has(id);
   }
 
   /** The values of a key on each replica. */

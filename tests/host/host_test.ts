@@ -1,14 +1,9 @@
-/** Tests of `src/host/host.ts`: its start, its replacement, and a removed data directory. @module */
+/** Tests of `src/host/host.ts`: its start, and a removed data directory. @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { Connection } from "../../src/client/connection.ts";
 import { Host } from "../../src/host/host.ts";
-import type { OpenStore } from "../../src/host/open_store.ts";
-import type { Result } from "../../src/base/failure.ts";
-import { type Failure, isDefinite } from "../../src/protocol/failure.ts";
-import type { Reply } from "../../src/protocol/reply.ts";
-import type { Request } from "../../src/protocol/request.ts";
-import { tableNumbers } from "../../src/storage/table/table_writer.ts";
+import { isDefinite } from "../../src/protocol/failure.ts";
 import { unless } from "../harness/abilities.ts";
 import { eventually } from "../harness/eventually.ts";
 import { configOf, freePorts } from "../transport/fake_replica.ts";
@@ -38,51 +33,6 @@ Deno.test({
     await host.stop();
     await Deno.remove(dataDirectory, { recursive: true });
   },
-});
-
-Deno.test("a replica continues with the open store of the replica that it replaces", async () => {
-  const dataDirectory = await Deno.makeTempDir();
-  await Deno.chmod(dataDirectory, 0o700);
-  const config = configOf({ ports: freePorts("r1") });
-  const options = { config, id: "r1", dataDirectory };
-  const halts: unknown[] = [];
-  const start = (store?: OpenStore): Promise<Host> =>
-    Host.start({ ...options, log: { write: () => {} }, halt: (cause) => halts.push(cause) }, store);
-  const ask = async (request: Request): Promise<Result<Reply, Failure>> => {
-    const connection = await Connection.open({
-      host: "127.0.0.1",
-      port: config.members[0]!.port,
-      timeoutMs: 3000,
-    });
-    const result = await connection.request(request, { timeoutMs: 3000 });
-    connection.close();
-    return result;
-  };
-  const tables = (): number[] => tableNumbers([...Deno.readDirSync(dataDirectory)].map(({ name }) => name));
-
-  let host = await start();
-  await host.ready;
-  for (let key = 0; key < 4; key++) {
-    assert((await ask({ op: "put", key, value: `${key}`, level: "ONE" })).ok);
-    const store = await host.stop({ next: options });
-    assert(store !== undefined);
-    host = await start(store);
-    await host.ready;
-    assertEquals(tables(), [], "no table is written");
-  }
-  for (let key = 0; key < 4; key++) {
-    const got = await ask({ op: "get", key, level: "ONE" });
-    assert(got.ok && JSON.stringify(got.value).includes(`"${key}"`), JSON.stringify(got));
-  }
-
-  const settings = { ...config.settings, segmentBytes: 2 * config.settings.segmentBytes };
-  const store = await host.stop({ next: { ...options, config: { ...config, settings } } });
-  assertEquals(store, undefined, "a store with other settings is closed");
-  assertEquals(tables().length, 1);
-  host = await start();
-  await host.stop();
-  assertEquals(halts, []);
-  await Deno.remove(dataDirectory, { recursive: true });
 });
 
 Deno.test({

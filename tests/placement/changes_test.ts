@@ -1,9 +1,9 @@
 /** Tests of `src/placement/changes.ts`: the steps from one agreed configuration to the next. @module */
 import { assert, assertEquals } from "@std/assert";
-import { type Agreed, type ClusterTable, configOf, votersOf } from "../../src/config/agreed.ts";
-import { afterChange, afterStep, type Change, stepProblem } from "../../src/placement/changes.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import { type Agreed, type ClusterTable, configOf, membersOf, votersOf } from "../../src/config/agreed.ts";
+import { afterChange, type Change } from "../../src/placement/changes.ts";
 import { layoutNameOf } from "../../src/replica/tombstones/collected_space.ts";
+import { handingOver, settled } from "../harness/changing_cluster.ts";
 
 /** A cluster file with these replicas, and one keyspace of each mode. */
 function table(ids: string, { copies = 2, ledger = 3, settings = {} } = {}): ClusterTable {
@@ -25,80 +25,11 @@ function changed(agreed: Agreed, change: Change): Agreed {
   return next.value;
 }
 
-/** The problem of a step in which all replicas are up and equal, and know these members of the group. */
-function problemOf(agreed: Agreed, members: string, recovering: readonly string[] = []): string | undefined {
-  const config = configOf(agreed);
-  assert(config.ok);
-  const known = members.split(" ").filter((id) => id !== "");
-  const statuses = config.value.members.map(({ id }) => {
-    const voter = known.includes(id);
-    const group = { keyspace: "ledger", role: "follower", voter, members: known.map((id) => ({ id })) };
-    const status = { id, recovering: recovering.includes(id), peers: [], groups: [group] };
-    return [id, status as unknown as Status] as const;
-  });
-  return stepProblem(agreed, config.value, new Map(statuses));
-}
-
 const THREE = { content: table("r1 r2 r3") };
-
-Deno.test("H17: a move waits until no replica knows a former member of a group, even without a leader", () => {
-  const fewer = changed({ content: table("r1 r2 r3 r4 r5", { ledger: 5 }) }, {
-    content: table("r1 r2 r3 r4 r5"),
-  });
-  assertEquals(fewer.step, "hand over");
-  assertEquals(problemOf(fewer, "r1 r2 r3 r4"), "r4 is still a member of the group of ledger");
-  assertEquals(problemOf(fewer, "r1 r2 r3"), undefined);
-});
-
-Deno.test("H17: a move that replaces a whole group waits while the new replicas have no log", () => {
-  const handingOver = afterStep(changed(THREE, { content: table("r4 r5 r6") }));
-  assertEquals(problemOf(handingOver, ""), "r4 has no vote in the group of ledger yet");
-  assertEquals(problemOf(handingOver, "r4 r5 r6"), undefined);
-});
-
-Deno.test("A step goes on if a replica has meanwhile changed to a configuration with another keyspace", () => {
-  const copying = changed(THREE, { content: table("r1 r2 r3 r4") });
-  const config = configOf(copying);
-  assert(config.ok);
-  const groups = [{ keyspace: "orders", role: "follower", members: [] }];
-  const statuses = config.value.members.map(({ id }) =>
-    [id, { id, peers: [], groups } as unknown as Status] as const
-  );
-  assertEquals(
-    stepProblem(copying, config.value, new Map(statuses)),
-    "r1 already uses a newer configuration",
-  );
-});
-
-Deno.test("H26: a step ends once all replicas run with its configuration and have compared all copies", () => {
-  const copying = changed(THREE, { content: table("r1 r2 r3 r4") });
-  const config = configOf(copying);
-  assert(config.ok);
-  const ids = config.value.members.map(({ id }) => id);
-  const problem = (missing: string, [asker, asked]: readonly string[] = []): string | undefined => {
-    const statuses = ids.filter((id) => id !== missing).map((id) => {
-      const peers = ids.filter((peer) => peer !== id).map((peer) => ({
-        id: peer,
-        hints: 0,
-        ...(id === asker && peer === asked ? {} : { agreed_ms_ago: 1 }),
-      }));
-      return [id, { id, peers } as unknown as Status] as const;
-    });
-    return stepProblem(copying, config.value, new Map(statuses));
-  };
-  assertEquals(problem(""), undefined);
-  for (const id of ids) {
-    assertEquals(problem(id), `waits for ${id}, which is down or does not use this configuration yet`);
-    for (const other of ids.filter((each) => each !== id)) {
-      assertEquals(problem("", [id, other]), `the copies of ${id} and ${other} are not equal yet`);
-    }
-  }
-});
 
 Deno.test("H14: in each step of a move, reports from other steps are no proof for tombstone collection", () => {
   const copying = changed(THREE, { content: table("r1 r2 r3", { copies: 3 }) });
-  const handingOver = afterStep(copying);
-  const names = [THREE, copying, handingOver, afterStep(handingOver)].map((agreed) => {
+  const names = [THREE, copying, handingOver(copying), settled(copying)].map((agreed) => {
     const config = configOf(agreed);
     assert(config.ok);
     return layoutNameOf(config.value);
@@ -109,14 +40,13 @@ Deno.test("H14: in each step of a move, reports from other steps are no proof fo
 Deno.test("A replica that never returns stays forgotten after later changes, and is not copied from", () => {
   const replaced = changed(THREE, { content: table("r1 r2 r4"), gone: ["r3"] });
   assertEquals([replaced.step, replaced.gone], ["copy", ["r3"]]);
-  assertEquals(problemOf(replaced, "r1 r2 r3", ["r4"]), undefined);
+  assertEquals(membersOf(replaced), ["r1", "r2", "r4"]);
   const later = changed(replaced, { content: table("r1 r2 r4", { settings: { hints_per_second: 7 } }) });
   assertEquals([later.step, later.gone], ["copy", ["r3"]]);
-  const handingOver = changed(afterStep(later), { content: later.content, gone: ["r2"] });
-  assertEquals(handingOver.gone, ["r3", "r2"]);
-  const config = configOf(handingOver);
+  const last = changed(handingOver(later), { content: later.content, gone: ["r2"] });
+  assertEquals(last.gone, ["r3"], "r2 is in the new content, so it is not gone");
+  const config = configOf(last);
   assertEquals(config.ok && config.value.members.map(({ id }) => id), ["r1", "r2", "r4"]);
-  assertEquals(problemOf(handingOver, "r1 r2 r4", ["r4"]), "r4 copies its keys");
 });
 
 Deno.test("H28: a new replica has no vote until it runs, even if no keys move, so that it or a lost one can be removed", () => {
@@ -133,17 +63,17 @@ Deno.test("H28: a new replica has no vote until it runs, even if no keys move, s
 Deno.test("H28: a move waits for a replica that was gone, and is added again with a new directory", () => {
   const removed = changed(THREE, { content: table("r1 r2 r4"), gone: ["r3"] });
   const added = changed(removed, { content: table("r1 r3 r4") });
-  assertEquals([added.step, problemOf(added, "r1 r2 r3", ["r3"])], ["copy", "r3 copies its keys"]);
+  assertEquals([added.step, added.gone, membersOf(added)], ["copy", undefined, ["r1", "r2", "r3", "r4"]]);
 });
 
 Deno.test("The copies of a cancelled move are deleted, and another move can begin before that", () => {
   const copying = changed(THREE, { content: table("r1 r2 r3", { copies: 3 }) });
   const cancelled = changed(copying, { content: THREE.content });
   assertEquals(cancelled, { content: THREE.content, former: THREE.content, step: "hand over" });
-  assertEquals(afterStep(cancelled), { content: THREE.content, moved: ["main", "ledger"] });
+  assertEquals(settled(cancelled), { content: THREE.content, moved: ["main", "ledger"] });
   const again = changed(cancelled, { content: table("r1 r2 r3 r4") });
   assertEquals([again.step, again.former], ["copy", THREE.content]);
-  const refused = afterChange(afterStep(again), { content: THREE.content });
+  const refused = afterChange(handingOver(again), { content: THREE.content });
   assert(!refused.ok && refused.failure.startsWith("the last move has not ended"));
 });
 

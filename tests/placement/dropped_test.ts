@@ -1,10 +1,9 @@
 /** Tests of keyspaces that are dropped and created again: `src/placement/changes.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { isAgreed } from "../../src/cli/replica/vote_question.ts";
 import type { Agreed, ClusterTable } from "../../src/config/agreed.ts";
-import { parseClusterConfig } from "../../src/config/cluster.ts";
-import { afterChange, afterEdit, afterStep } from "../../src/placement/changes.ts";
-import { ChangingCluster } from "../harness/changing_cluster.ts";
+import { afterChange } from "../../src/placement/changes.ts";
+import { isKnown } from "../../src/replica/messages/configuration.ts";
+import { ChangingCluster, handingOver, settled } from "../harness/changing_cluster.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, index) => `key ${index}`);
 const MAIN = { keys: "text", replication: 3 };
@@ -65,9 +64,9 @@ Deno.test("H28: a dropped keyspace has its keys though one of its replicas has l
   const fewer = afterChange(agreed, { content: table("r1 r3 r4") });
   assert(fewer.ok);
   assertEquals(
-    problemOf(afterStep(afterStep(fewer.value)), table("r1 r3 r4", MAIN)),
+    problemOf(settled(fewer.value), table("r1 r3 r4", MAIN)),
     'keyspace "carts" was dropped, and replicas with its data have left the cluster: r2 r3; ' +
-      "give the new keyspace another name",
+      "delete that data with quartet client keyspace drop carts --purge",
   );
 });
 
@@ -101,13 +100,12 @@ Deno.test("H7: a wiped replica of a dropped keyspace copies its keys, though mos
 Deno.test("H28: while a keyspace that is created again hands over its writes, its keys cannot move again", () => {
   let agreed: Agreed = { content: table("r1 r2 r3", MAIN) };
   for (const content of [table("r1 r2 r3"), table("r1 r2 r4"), table("r1 r2 r4", MAIN)]) {
-    while (agreed.step !== undefined) agreed = afterStep(agreed);
-    const next = afterChange(agreed, { content });
+    const next = afterChange(settled(agreed), { content });
     assert(next.ok);
     agreed = next.value;
   }
   assertEquals(agreed.step, "copy");
-  const problem = problemOf(afterStep(agreed), table("r1 r4 r5", MAIN));
+  const problem = problemOf(handingOver(agreed), table("r1 r4 r5", MAIN));
   assert(problem?.startsWith("the last move has not ended"), problem);
 });
 
@@ -115,14 +113,26 @@ Deno.test("H26: a keyspace cannot be dropped while former replicas hand over its
   const moving = afterChange({ content: table("r1 r2 r3", MAIN) }, { content: table("r4 r5 r6", MAIN) });
   assert(moving.ok);
   assertEquals(problemOf(moving.value, table("r4 r5 r6")), undefined);
-  const problem = problemOf(afterStep(moving.value), table("r4 r5 r6"));
-  assert(problem?.startsWith("the last move has not ended"), problem);
+  const problem = problemOf(handingOver(moving.value), table("r4 r5 r6"));
+  assert(problem?.startsWith('the former replicas of keyspace "carts" are still handing it over'), problem);
   // The keys of the other keyspace move, but not those of this one.
   const joining = afterChange({ content: table("r1 r2 r3", STRONG) }, {
     content: table("r1 r2 r3 r4", STRONG),
   });
   assert(joining.ok);
-  assertEquals(problemOf(afterStep(joining.value), table("r1 r2 r3 r4")), undefined);
+  assertEquals(problemOf(handingOver(joining.value), table("r1 r2 r3 r4")), undefined);
+});
+
+Deno.test("A purged keyspace leaves no data, and can be created again with other keys", () => {
+  for (const carts of [RING, STRONG]) {
+    const changing = new ChangingCluster(table("r1 r2 r3", carts));
+    for (const key of KEYS) changing.ask("r1", { op: "put", keyspace: "carts", key, value: "a" });
+    assertEquals(changing.propose({ content: table("r1 r2 r3"), purge: ["carts"] }), undefined);
+    changing.end();
+    assertEquals([...changing.cluster.stages.values()].flatMap(({ disk }) => disk.keys("dcarts")), []);
+    changing.change(table("r1 r2 r3", { keys: "byte" }));
+    assert(changing.ask("r2", { op: "put", keyspace: "carts", key: 7, value: "b" }).startsWith("written"));
+  }
 });
 
 Deno.test("A member without data of a dropped keyspace can leave", () => {
@@ -133,22 +143,22 @@ Deno.test("A member without data of a dropped keyspace can leave", () => {
   const fewer = afterChange(dropped.value, { content: table("r1 r3 r4") });
   assert(fewer.ok);
   assertEquals(
-    problemOf(afterStep(afterStep(fewer.value)), table("r1 r3 r4", { ...STRONG, replication: 1 })),
+    problemOf(settled(fewer.value), table("r1 r3 r4", { ...STRONG, replication: 1 })),
     undefined,
   );
 });
 
-Deno.test("A dropped keyspace is created again only with its kind of keys, also after edits of the files", () => {
+Deno.test("A dropped keyspace is created again only with its kind of keys, also after a move", () => {
   const dropped = afterChange({ content: table("r1 r2 r3", RING) }, { content: table("r1 r2 r3") });
   assert(dropped.ok);
-  const file = parseClusterConfig(table("r1 r2 r3 r4"));
-  assert(file.ok);
-  const edited = afterEdit(dropped.value, file.value);
-  assertEquals(edited.dropped, dropped.value.dropped);
+  const joining = afterChange(dropped.value, { content: table("r1 r2 r3 r4") });
+  assert(joining.ok);
+  const moved = settled(joining.value);
+  assertEquals(moved.dropped, dropped.value.dropped);
   assertEquals(
-    problemOf(edited, table("r1 r2 r3 r4", { keys: "byte" })),
+    problemOf(moved, table("r1 r2 r3 r4", { keys: "byte" })),
     'keyspace "carts" was dropped, and the replicas still have its data with keys = "text"; ' +
-      "create it with these settings, or give the new keyspace another name",
+      "create it with these settings, or delete that data with quartet client keyspace drop carts --purge",
   );
 });
 
@@ -159,7 +169,12 @@ Deno.test("A configuration is malformed if a dropped keyspace has more copies th
     step: "copy",
     dropped: { carts: { partitioner: "all", replication, on: ["r1", "r2"], kind: "text single" } },
   });
-  assertEquals([0, 1, 2, 3].map((count) => isAgreed(agreedWith(count))), [false, true, true, false]);
+  assertEquals([0, 1, 2, 3].map((count) => isKnown({ number: 1, value: agreedWith(count) })), [
+    false,
+    true,
+    true,
+    false,
+  ]);
 });
 
 /** The reason why a change is refused. */

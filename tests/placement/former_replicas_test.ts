@@ -1,12 +1,13 @@
 /** Tests of reads while former replicas hand over their writes. @module */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Result } from "../../src/base/failure.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
+import { ChangingCluster } from "../harness/changing_cluster.ts";
 import { configOf, type StageOptions } from "../harness/replica_stage.ts";
-import { StagedCluster } from "../harness/staged_cluster.ts";
+import type { StagedCluster } from "../harness/staged_cluster.ts";
 
 const MAIN = { keys: "text", replication: 3, read_repair: "off" };
 const FROM: StageOptions = { memberCount: 4, main: { ...MAIN, partitioner: "consistent-hash" } };
@@ -22,27 +23,20 @@ const KEY = Array.from({ length: 100 }, (_, index) => `key ${index}`).find((name
 const GET: Request = { op: "get", key: KEY, level: "ALL" };
 const SCAN: Request = { op: "scan", level: "ALL" };
 
-/** A cluster in the step `hand over`, in which only r4 has a write of `KEY` that it has acknowledged. */
-function handingOver(r4State: "up" | "down"): { readonly cluster: StagedCluster; readonly session: string } {
-  const copying = new StagedCluster({ ...TO, moving: { from: FROM, step: "copy" } }, {
-    before: new StagedCluster(FROM),
-  });
-  copying.tick(8000);
-  copying.isCarried = () => false;
-  const r4 = copying.stage("r4");
+/** A cluster in the step `copy`, in which only r4 has a write of `KEY` that it has acknowledged. */
+function copying(): { readonly changing: ChangingCluster; readonly session: string } {
+  const changing = new ChangingCluster(configOf(FROM).content);
+  assertEquals(changing.begin(configOf(TO).content), undefined);
+  changing.cluster.tick(8000);
+  // The write stays on r4, which sends only heartbeats, votes and the messages of reads.
+  changing.isCarried = ({ from, message }) =>
+    from !== "r4" || /^(heartbeat|vote|read|answer|scan)/.test(message.type);
+  const r4 = changing.cluster.stage("r4");
   const put = r4.request({ op: "put", key: KEY, value: "new", level: "ONE", session: "" });
   const written = r4.reply(put);
   assert(written?.ok && written.value.kind === "written", r4.outcome(put));
-  const cluster = new StagedCluster({ ...TO, moving: { from: FROM, step: "hand over" } }, {
-    before: copying,
-    up: ["r1", "r2", "r3"],
-  });
-  // The write stays on r4, which sends only heartbeats and the messages of reads.
-  cluster.isCarried = ({ from, message }) =>
-    from !== "r4" || /^(heartbeat|read|answer|scan)/.test(message.type);
-  if (r4State === "up") cluster.start("r4");
-  cluster.tick(3000);
-  return { cluster, session: written.value.receipt.session! };
+  changing.cluster.carry();
+  return { changing, session: written.value.receipt.session! };
 }
 
 function ask(cluster: StagedCluster, through: string, request: Request): Result<Reply, Failure> {
@@ -60,44 +54,51 @@ function shown(result: Result<Reply, Failure>): string {
   return reply.kind === "value" ? reply.value : reply.kind;
 }
 
-Deno.test("H26: gets and scans at ALL read a put at ONE that only a former replica has", () => {
-  const { cluster } = handingOver("up");
-  for (const through of ["r1", "r2", "r4"]) {
-    assertEquals([GET, SCAN].map((request) => shown(ask(cluster, through, request))), ["new", "new"]);
+Deno.test("H26: gets and scans at ALL read a put at ONE that only a former replica has, in every step", () => {
+  const { changing } = copying();
+  const values = (): string[] =>
+    ["r1", "r2", "r4"].flatMap((id) =>
+      [GET, SCAN].map((request) => shown(ask(changing.cluster, id, request)))
+    );
+  changing.advance("joint");
+  changing.release();
+  assertEquals([values(), changing.phase], [Array(6).fill("new"), "joint"]);
+  changing.isCarried = () => true;
+  changing.advance("hand over");
+  changing.cluster.crash("r4");
+  assertEquals([GET, SCAN].map((request) => shown(ask(changing.cluster, "r1", request))), ["new", "new"]);
+});
+
+Deno.test("H26: in the joint step, gets and scans at ALL fail if a former or a next replica does not answer", () => {
+  for (const silent of ["r4", "r1"]) {
+    const { changing } = copying();
+    changing.advance("joint");
+    const { isCarried } = changing;
+    changing.isCarried = (carried) =>
+      isCarried(carried) &&
+      (carried.from !== silent || !["answer", "scanned"].includes(carried.message.type));
+    for (const request of [GET, SCAN]) {
+      const result = ask(changing.cluster, "r2", request);
+      assert(!result.ok, `${silent}: ${shown(result)}`);
+    }
   }
 });
 
-Deno.test("H26: gets and scans at ALL are refused while a former replica is down", () => {
-  const { cluster } = handingOver("down");
-  for (const request of [GET, SCAN]) {
-    const result = ask(cluster, "r1", request);
-    assert(!result.ok, shown(result));
-    assertEquals(result.failure.code, "unavailable");
-    assertStringIncludes(result.failure.message, "ALL also needs 3 of their former replicas");
-  }
-});
-
-Deno.test("H26: gets and scans at ALL fail if a former replica lives but does not answer", () => {
-  const { cluster } = handingOver("up");
-  const { isCarried } = cluster;
-  cluster.isCarried = (carried) =>
-    isCarried(carried) && (carried.from !== "r4" || !["answer", "scanned"].includes(carried.message.type));
-  for (const request of [GET, SCAN]) {
-    const result = ask(cluster, "r1", request);
-    assert(!result.ok, shown(result));
-    assertStringIncludes(result.failure.message, "ALL also needs 3 of their former replicas");
-  }
-});
-
-Deno.test("Gets and scans at QUORUM need no former replica", () => {
-  const { cluster } = handingOver("down");
-  const results = [GET, SCAN].map((request) => shown(ask(cluster, "r1", { ...request, level: "QUORUM" })));
-  assertEquals(results, ["not_found", ""]);
+Deno.test("While a former replica is down, gets and scans are refused at ALL, and answered at QUORUM", () => {
+  const { changing } = copying();
+  changing.advance("joint");
+  changing.cluster.crash("r4");
+  const results = (["ALL", "QUORUM"] as const).flatMap((level) =>
+    [GET, SCAN].map((request) => shown(ask(changing.cluster, "r1", { ...request, level } as Request)))
+  );
+  assertEquals(results, ["unavailable", "unavailable", "not_found", ""]);
 });
 
 Deno.test("H12: a get says that it may lack a write that only an unreachable former replica has", () => {
-  const { cluster, session } = handingOver("down");
-  const found = ask(cluster, "r1", { op: "get", key: KEY, level: "QUORUM", session });
+  const { changing, session } = copying();
+  changing.advance("joint");
+  changing.cluster.crash("r4");
+  const found = ask(changing.cluster, "r1", { op: "get", key: KEY, level: "QUORUM", session });
   assert(!found.ok, shown(found));
   assertEquals([found.failure.code, found.failure.maybe_stale], ["not_found", true]);
 });

@@ -3,8 +3,9 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
+import type { ClusterTable } from "../../src/config/agreed.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
-import { stepProblem } from "../../src/placement/changes.ts";
+import { ChangingCluster } from "../harness/changing_cluster.ts";
 import { configOf, type ReplicaStage, type StageOptions } from "../harness/replica_stage.ts";
 import { StagedCluster } from "../harness/staged_cluster.ts";
 
@@ -51,27 +52,20 @@ const CHANGES: readonly [string, StageOptions, StageOptions][] = [
 
 for (const [name, from, to] of CHANGES) {
   Deno.test(`H26: ${name}: requests never wait, and only the right replicas keep keys`, () => {
-    const before = new StagedCluster(from);
-    before.tick(100);
-    put(before, "a");
-    const copying = new StagedCluster({ ...to, moving: { from, step: "copy" } }, { before });
-    copying.tick(50);
-    assertEquals(wrong(copying, "a"), [], "the former replicas count");
-    put(copying, "b");
-    copying.tick(8000);
-    put(copying, "c", KEYS.slice(30));
-    const handingOver = new StagedCluster({ ...to, moving: { from, step: "hand over" } }, {
-      before: copying,
-    });
-    handingOver.tick(500);
-    put(handingOver, "d");
-    assertEquals(wrong(handingOver, "d"), []);
-    handingOver.tick(8000);
-    const after = new StagedCluster({ ...to, moved: ["main"] }, { before: handingOver });
-    after.tick(8000);
-    assertEquals(wrong(after, "d"), []);
-    const { config } = after.stage("r1");
-    const copies = [...after.stages.keys()].reduce((sum, id) => sum + stored(after, id).length, 0);
+    const changing = new ChangingCluster(configOf(from).content);
+    const { cluster } = changing;
+    put(cluster, "a");
+    assertEquals(changing.begin(configOf(to).content), undefined);
+    let value = "a";
+    for (const phase of ["copy", "joint", "hand over", undefined] as const) {
+      changing.advance(phase);
+      assertEquals(wrong(cluster, value), [], phase);
+      put(cluster, value += "b");
+    }
+    cluster.tick(8000);
+    assertEquals(wrong(cluster, value), []);
+    const { config } = cluster.stage("r1");
+    const copies = [...cluster.stages.keys()].reduce((sum, id) => sum + stored(cluster, id).length, 0);
     assertEquals(copies, KEYS.length * config.keyspaces.get("main")!.replication);
   });
 }
@@ -144,45 +138,39 @@ for (const [from, to] of [["all", "consistent-hash"], ["consistent-hash", "all"]
 
 for (const partitioner of ["all", "consistent-hash"]) {
   Deno.test(`H26: without anti-entropy and hints a removed member hands over writes that only it has: ${partitioner}`, () => {
-    const about = (memberCount: number): StageOptions => ({
-      memberCount,
-      main: {
-        partitioner,
-        replication: memberCount - 1 + Number(partitioner === "all"),
-        ...{ read_repair: "off", hinted_handoff: false, anti_entropy: false },
-      },
-    });
-    const before = new StagedCluster(about(4));
-    before.tick(100);
-    before.isCarried = ({ message }) => message.type !== "write";
-    const leaving = before.stage("r4");
+    const about = (memberCount: number): ClusterTable =>
+      configOf({
+        memberCount,
+        main: {
+          partitioner,
+          replication: memberCount - 1 + Number(partitioner === "all"),
+          ...{ read_repair: "off", hinted_handoff: false, anti_entropy: false },
+        },
+      }).content;
+    const changing = new ChangingCluster(about(4));
+    const { cluster } = changing;
+    changing.isCarried = ({ message }) => message.type !== "write";
+    const leaving = cluster.stage("r4");
     const main = keyspacesOf(leaving.config).get("main")!;
     const own = BYTES.filter((key) => main.replicasOfPlace(key).includes("r4"));
     for (const key of own) {
       assertEquals(leaving.outcome(leaving.put(key, "x")).slice(0, 17), "written acked=r4 ");
     }
-    const moving = { from: about(4), step: "hand over" } as const;
-    const handingOver = new StagedCluster({ ...about(3), moving }, { before, up: ["r1", "r2", "r3"] });
-    const { config } = handingOver.stage("r1");
-    const isOver = (): boolean => {
-      const statuses = new Map([...handingOver.stages].map(([id, stage]) => [id, stage.status()]));
-      return stepProblem({ content: {}, step: "hand over" }, config, statuses) === undefined;
-    };
-    handingOver.tick(3000);
-    assert(!isOver(), "r4 is away");
+    assertEquals(changing.begin(about(3), ["r4"]), undefined);
+    changing.release();
+    cluster.tick(3000);
+    assertEquals(changing.phase, "copy", "r4 is away");
     // At first r4 sends no keys.
     const brought = ["filled", "given", "compared", "listed"];
-    handingOver.isCarried = ({ from, message }) => from !== "r4" || !brought.includes(message.type);
-    handingOver.start("r4");
-    handingOver.tick(3000);
-    assert(!isOver(), "only r4 has the writes");
-    handingOver.isCarried = () => true;
-    for (let i = 0; i < 1000 && !isOver(); i++) handingOver.tick(50);
-    assert(isOver());
-    const after = new StagedCluster({ ...about(3), moved: ["main"] }, { before: handingOver });
-    after.tick(100);
+    changing.isCarried = ({ from, message }) => from !== "r4" || !brought.includes(message.type);
+    cluster.start("r4");
+    cluster.tick(3000);
+    assertEquals(changing.phase, "copy", "only r4 has the writes");
+    changing.isCarried = () => true;
+    changing.end();
+    assert(!cluster.isUp("r4"));
     const lost = own.filter((key) =>
-      ask(after, "r1", { op: "get", key, level: "ALL" }).slice(0, 8) !== "value x "
+      ask(cluster, "r1", { op: "get", key, level: "ALL" }).slice(0, 8) !== "value x "
     );
     assertEquals(lost, []);
   });

@@ -31,25 +31,6 @@ Deno.test("a result has the value before and after each write", async () => {
   ]);
 });
 
-Deno.test("a settled store has committed all queued writes, and keeps nothing for old snapshots", async () => {
-  const store = await StoreUnderTest.opened();
-  await store.put("a", "1");
-  store.engine.reader.snapshot();
-  const answered: string[] = [];
-  for (const name of ["b", "c"]) {
-    store.engine.apply([write(name, "2")], () => answered.push(name));
-    store.engine.flush();
-  }
-  store.engine.apply([write("d", "2")], () => answered.push("d"));
-  await store.time.finish(store.engine.settle());
-  assertEquals(answered, ["b", "c", "d"]);
-  const before = store.engine.size.memoryBytes;
-  await store.put("a", "2");
-  assertEquals(store.engine.size.memoryBytes, before, "no old value is kept");
-  await store.powerCut();
-  assertEquals(store.all(), [["a", "2"], ["b", "2"], ["c", "2"], ["d", "2"]]);
-});
-
 Deno.test("commands that arrive during a sync share the next one", async () => {
   const store = await StoreUnderTest.opened();
   const before = store.engine.counters;

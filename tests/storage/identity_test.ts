@@ -1,7 +1,8 @@
 /** Tests of `src/storage/identity.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import { DirectoryError, openIdentity } from "../../src/storage/identity.ts";
+import { closeWayBack, DirectoryError, IDENTITY_FILES, openIdentity } from "../../src/storage/identity.ts";
+import { readSealed } from "../../src/storage/sealed_file.ts";
 import { deriveOneEntry, StoreUnderTest } from "./store_under_test.ts";
 
 let drawn = 0;
@@ -33,6 +34,30 @@ Deno.test("a directory keeps its epoch, and a new one draws another", async () =
   assertEquals((await restart(store)).epoch, first.epoch);
   const other = await restart(new StoreUnderTest());
   assert(other.epoch !== first.epoch);
+});
+
+Deno.test("a directory that closes the way back keeps its epoch, even after a crash between the two copies", async () => {
+  const store = new StoreUnderTest();
+  const { epoch } = await restart(store);
+  await store.open();
+  /** For each copy, whether a release that knows only format 1 finds it too new. */
+  const tooNew = async (): Promise<boolean[]> => {
+    const disk = store.disk.mount();
+    const copies = IDENTITY_FILES.map((file) => readSealed(disk, file, "identity", 1));
+    return (await store.time.finish(Promise.all(copies))).map((copy) =>
+      !copy.ok && copy.failure.isNewer === true
+    );
+  };
+  const disk = store.disk.mount();
+  const rename = disk.rename.bind(disk);
+  disk.rename = (from, to) =>
+    to === IDENTITY_FILES[1] ? Promise.reject(new Error("crash")) : rename(from, to);
+  assert(await failure(store.time.finish(closeWayBack(disk))));
+  store.disk.powerCut();
+  assertEquals([await restart(store), await tooNew()], [{ epoch, isNew: false, said: [] }, [true, false]]);
+  await store.time.finish(closeWayBack(store.disk.mount()));
+  store.disk.powerCut();
+  assertEquals([await restart(store), await tooNew()], [{ epoch, isNew: false, said: [] }, [true, true]]);
 });
 
 Deno.test("a directory names its owner when another replica opens it", async () => {

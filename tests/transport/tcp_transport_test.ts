@@ -42,23 +42,6 @@ Deno.test("A client without a hello gets replies with its request ids", async ()
   }
 });
 
-Deno.test("A connection between two replicas of a process leads to the same process as later ones", async () => {
-  await using replica = lone();
-  const { transport } = replica;
-  const runId = async (): Promise<string> => {
-    using client = await RawClient.open(transport.port);
-    return (await client.line()).hello.run_id;
-  };
-  await transport.leave({ drainMs: 0 });
-  const between = await runId();
-  const ignore = (): void => {};
-  transport.serve({
-    ...{ config: configOf({ ports: { r1: 0 } }), selfId: "r1", epoch: "9f3a", log: { write: ignore } },
-    ...{ onMessages: ignore, onLink: ignore, onRequest: ignore, halt: ignore },
-  });
-  assertEquals(await runId(), between);
-});
-
 Deno.test("After a half-close pending replies are still sent, and then the connection closes", async () => {
   await using replica = lone();
   replica.isAnswering = false;
@@ -311,20 +294,6 @@ Deno.test("A stop answers requests in flight, accepts no more, and then closes",
   assertEquals((await client.line()).value, "1");
   await stopping;
   assertEquals(replica.requests.length, 1);
-});
-
-Deno.test("H15 when a replica is replaced, unanswered reads fail definitely, and writes may have happened", async () => {
-  await using replica = lone();
-  replica.isAnswering = false;
-  using client = await RawClient.open(replica.transport.port);
-  await client.line();
-  await client.send('[{"id":1,"op":"get","key":7},{"id":2,"op":"put","key":7,"value":"x"}]\n');
-  await replica.until(() => replica.requests.length === 2);
-  await replica.transport.leave({ drainMs: 0 });
-  const [get, put] = [await client.line(), await client.line()];
-  assertEquals([get.error, get.definite, put.error, put.definite], ["timeout", true, "timeout", false]);
-  assertStringIncludes(get.message, "try again");
-  assertStringIncludes(put.message, "may have happened");
 });
 
 Deno.test("At a stop, requests that have not started are refused, and may go to another replica", async () => {

@@ -1,60 +1,67 @@
 /** Tests of `src/cli/replica/view.ts`. @module */
-import { assert, assertEquals } from "@std/assert";
-import { bridgeBetween, holdersOf, isSameView, parseView, viewOf } from "../../../src/cli/replica/view.ts";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { join } from "@std/path";
+import { openView, VIEW_FILE } from "../../../src/cli/replica/view.ts";
+import { openLockedDisk } from "../../../src/host/data_directory.ts";
+import { runningConfig } from "../../../src/replica/configuration/stored.ts";
+import { openIdentity } from "../../../src/storage/identity.ts";
+import { MANIFEST } from "../../../src/storage/manifest.ts";
 
-const [A, B, C, D] = ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80", "10.0.0.10:80"] as const;
+const [A, B, C] = ["127.0.0.1:81", "127.0.0.1:82", "127.0.0.1:83"] as const;
 
-Deno.test("The first K members by address hold the copies; without K all do", () => {
-  assertEquals(viewOf(1, [D, B, A, B], undefined).members, [A, B, D]);
-  assertEquals(holdersOf(viewOf(1, [D, B, A], 2)), [A, B]);
-  assertEquals(holdersOf(viewOf(1, [D, B, A], undefined)), [A, B, D]);
-  assertEquals(holdersOf(viewOf(1, [B], 2)), [B]);
+function open(data: string, env: Readonly<Record<string, string>> = {}): ReturnType<typeof openView> {
+  const options = { data, secret: undefined, isRebuilt: false, onLeft: () => {} };
+  return openView(new Map(Object.entries({ VIEW: A, IPPORT: A, ...env })), options);
+}
+
+Deno.test("The members that an earlier release has stored count until VIEW changes, and are checked", async () => {
+  const data = await Deno.makeTempDir({ prefix: "quartet-view-" });
+  const ports = async (env = {}): Promise<unknown> => {
+    const opened = await open(data, env);
+    return opened.ok
+      ? runningConfig(opened.value.start!).members.map(({ http }) => http!.port)
+      : opened.failure;
+  };
+  const path = join(data, VIEW_FILE);
+  const store = (members: readonly unknown[]): Promise<void> => {
+    const configured = JSON.stringify({ at_ms: 0, members: [A] });
+    return Deno.writeTextFile(path, JSON.stringify({ configured, view: { at_ms: 7, members } }));
+  };
+  await store([A, B]);
+  assertEquals([await ports(), await ports({ VIEW: `${A},${C}` })], [[81, 82], [81, 83]]);
+  await store([7]);
+  assertEquals(await ports(), `${path} is damaged; remove it to start with the members in VIEW`);
+  await Deno.remove(data, { recursive: true });
 });
 
-Deno.test("Between two views all old and all new holders have copies", () => {
-  for (
-    const { before, after, copies, holders } of [
-      // A leaves, so that B and C hold the copies instead of A and B.
-      { before: [A, B, C], after: [B, C], copies: 2, holders: [A, B, C] },
-      // A joins before B and C.
-      { before: [B, C, D], after: [A, B, C, D], copies: 2, holders: [A, B, C] },
-      { before: [A, B], after: [A, B, C], copies: 2, holders: [A, B] },
-      { before: [A, B], after: [A], copies: 1, holders: [A] },
-      { before: [A, B], after: [B], copies: 1, holders: [A, B] },
-      { before: [A, B], after: [B, C], copies: undefined, holders: [A, B, C] },
-    ]
-  ) {
-    const bridge = bridgeBetween(viewOf(1, before, copies), viewOf(2, after, copies));
-    assertEquals([bridge.at_ms, holdersOf(bridge)], [2, holders]);
-    assertEquals(bridge.members, [...new Set([...before, ...after])].sort((a, b) => order(a) - order(b)));
+Deno.test("A replica starts though its process ended while it moved its old data away", async () => {
+  const { rename } = Deno;
+  for (let crashAt = 1; crashAt <= 4; crashAt++) {
+    const data = await Deno.makeTempDir({ prefix: "quartet-view-" });
+    const start = async (): Promise<() => Promise<unknown>> => {
+      const opened = await open(data);
+      assert(opened.ok, JSON.stringify(opened));
+      const { id, start, afterLeaving } = opened.value;
+      const disk = await openLockedDisk(data);
+      const who = { cluster: start!.file.cluster, id, entropy: { uint32: () => 7 } };
+      await openIdentity(disk, who).finally(() => disk.close());
+      return afterLeaving!;
+    };
+    const leave = await start();
+    await Deno.writeTextFile(join(data, MANIFEST), "");
+    let count = 0;
+    Deno.rename = async (from, to) => {
+      if (++count >= crashAt) throw new Error("the process has ended");
+      await rename(from, to);
+    };
+    try {
+      await assertRejects(leave, Error, "the process has ended");
+    } finally {
+      Deno.rename = rename;
+    }
+    await start();
+    const names = (await Array.fromAsync(Deno.readDir(data))).map(({ name }) => name);
+    assertEquals(names.includes(MANIFEST), crashAt === 1, `crash at rename ${crashAt}`);
+    await Deno.remove(data, { recursive: true });
   }
 });
-
-Deno.test("Views are the same if members and holders are", () => {
-  const view = viewOf(1, [A, B], 2);
-  assert(isSameView(view, viewOf(5, [B, A], undefined)));
-  assert(!isSameView(view, viewOf(1, [A, B], 1)));
-  assert(!isSameView(view, viewOf(1, [A, C], 2)));
-});
-
-Deno.test("A view from another member is checked", () => {
-  const view = viewOf(1, [A, B], 1);
-  assertEquals(parseView(JSON.parse(JSON.stringify(view))), view);
-  assertEquals(parseView({ at_ms: 1, members: [B, A] }), viewOf(1, [A, B], undefined));
-  const wrong = [
-    undefined,
-    null,
-    [],
-    { members: [A] },
-    { at_ms: -1, members: [A] },
-    { at_ms: 1, members: [] },
-    { at_ms: 1, members: [7] },
-    { at_ms: 1, members: [A], copies: 0 },
-    { at_ms: 1, members: [A], copies: 1.5 },
-  ];
-  for (const input of wrong) assertEquals(parseView(input), undefined, JSON.stringify(input));
-});
-
-function order(address: string): number {
-  return [A, B, C, D].findIndex((each) => each === address);
-}

@@ -5,7 +5,7 @@ import { configOf, type StageOptions } from "../../harness/replica_stage.ts";
 
 /** The plan for the change from one configuration to another. */
 function planFrom(before: StageOptions, after: StageOptions, gone?: string[]): ChangePlan {
-  return planOf(configOf(before), configOf(after), gone);
+  return planOf(configOf(before), configOf(after), { gone });
 }
 
 Deno.test("A plan names members, keyspaces, settings and the keys that replicas copy", () => {
@@ -77,9 +77,9 @@ Deno.test("A replica that a move adds can be removed with --gone before it count
     ReturnType<typeof configOf>,
     ReturnType<typeof configOf>,
   ];
-  assertEquals(planOf(two, one, ["r2"], one).refusal, undefined);
+  assertEquals(planOf(two, one, { gone: ["r2"], counting: one }).refusal, undefined);
   assertEquals(
-    planOf(two, one, ["r2"]).refusal,
+    planOf(two, one, { gone: ["r2"] }).refusal,
     "keyspace main has lost its majority; start one of its replicas with --accept-loss main first",
   );
 });

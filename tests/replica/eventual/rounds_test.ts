@@ -126,8 +126,8 @@ function scanVerdict(round: ScanRound): string {
       return "waiting";
     case "failed":
       return `failed for ${list(verdict.replicas)} answered=${list(verdict.answered)}`;
-    case "former failed":
-      return `failed for former ${list(verdict.former.replicas)}`;
+    case "next failed":
+      return `failed for next ${list(verdict.next.replicas)}`;
     case "answered": {
       const { entries, more, last } = round.page({ countMax: 9, bytesMax: 99 });
       const keys = entries.map(({ key, held }) => `${key}=${showHeld(held)}`).join(" ") || "nothing";

@@ -15,7 +15,11 @@ import { StoreUnderTest } from "../../storage/store_under_test.ts";
 const KEY_COUNT = 3000;
 
 Deno.test("after a move, the entries of a strong keyspace are deleted, and deleted ones are not read again", async () => {
-  const config = configOf({ memberCount: 4, main: { mode: "strong", keys: "text", replication: 3 } });
+  const config = configOf({
+    memberCount: 4,
+    main: { mode: "strong", keys: "text", replication: 3 },
+    moved: ["main"],
+  });
   const store = await StoreUnderTest.opened({ segmentBytes: 1024 * 1024 });
   const names = Array.from({ length: KEY_COUNT }, (_, i) => utf8ByteString(`k${1000 + i}`));
   const value = encodeText("x".repeat(20));
@@ -40,7 +44,7 @@ Deno.test("after a move, the entries of a strong keyspace are deleted, and delet
     queue,
     store: reader,
     leaves: leavesOf(config, { write: () => {} }),
-    keyspaces: [...keyspacesOf(config).values()],
+    config,
     selfId: "r4",
   });
   let isRefused = false;
@@ -72,7 +76,7 @@ Deno.test("after a move, the entries of a strong keyspace are deleted, and delet
 
 Deno.test("after a move, the keys of an eventual keyspace are deleted in one search of the cells", () => {
   const main = { keys: "text", partitioner: "consistent-hash", replication: 3 };
-  const config = configOf({ memberCount: 4, main });
+  const config = configOf({ memberCount: 4, main, moved: ["main"] });
   const [keyspace] = keyspacesOf(config).values();
   const disk = new StageDisk();
   const leaves = leavesOf(config, { write: () => {} });
@@ -88,7 +92,7 @@ Deno.test("after a move, the keys of an eventual keyspace are deleted in one sea
     return keysOf(cell);
   };
   const queue = new EffectQueue();
-  const surplus = new Surplus({ queue, store: disk.reader, leaves, keyspaces: [keyspace!], selfId: "r4" });
+  const surplus = new Surplus({ queue, store: disk.reader, leaves, config, selfId: "r4" });
   let batchCount = 0;
   for (let tick = 0; tick < 100; tick++) {
     surplus.tick();

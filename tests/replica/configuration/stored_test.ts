@@ -1,0 +1,81 @@
+/** Tests of `src/replica/configuration/stored.ts`: what a start makes of an edited cluster file. @module */
+import { assert, assertEquals } from "@std/assert";
+import { encodeText } from "../../../src/base/bytes.ts";
+import { type ClusterTable, FORMAT } from "../../../src/config/agreed.ts";
+import { editsText } from "../../../src/config/edits.ts";
+import {
+  type ConfigurationStart,
+  decodeStored,
+  encodeStored,
+  openEdits,
+  runningConfig,
+  startOf,
+  type StoredConfiguration,
+  withLearned,
+} from "../../../src/replica/configuration/stored.ts";
+import { configOf } from "../../harness/replica_stage.ts";
+
+function table(memberCount: number, settings: Readonly<Record<string, number>> = {}): ClusterTable {
+  return configOf({ memberCount, settings }).content;
+}
+
+function start(stored: StoredConfiguration | undefined, file: ClusterTable): ConfigurationStart {
+  const result = startOf({ id: "r1", file: configOf({ file }), stored, isNew: false });
+  assert(result.ok, JSON.stringify(result));
+  return result.value;
+}
+
+/** The state after the cluster has agreed on these contents, one after the other. */
+function after(begun: ConfigurationStart, ...contents: ClusterTable[]): StoredConfiguration {
+  return contents.reduce<StoredConfiguration>((stored, content) => {
+    const value = { content, format: FORMAT, identity: "lab" };
+    return withLearned(
+      stored,
+      { chosen: { number: stored.vote.chosen.number + 1, value } },
+      begun.file.content,
+    );
+  }, begun.stored);
+}
+
+/** The number of members and the rate of hints with which the replica runs, and its open edits. */
+function shown(begun: ConfigurationStart): [number, number, string] {
+  const { members, settings } = runningConfig(begun);
+  return [members.length, settings.hintsPerSecond, editsText(openEdits(begun))];
+}
+
+const FIRST = start(undefined, table(3));
+const SEVEN = { hints_per_second: 7 };
+
+Deno.test("A cluster file with an earlier agreed configuration is outdated, not edited", () => {
+  const contents = [table(3), table(4), table(4, SEVEN)];
+  const stored = after(FIRST, ...contents.slice(1));
+  for (const file of contents) assertEquals(shown(start(stored, file)), [4, 7, ""]);
+});
+
+Deno.test("An edited setting takes effect at the start, and undoes no agreed change", () => {
+  assertEquals(shown(start(after(FIRST, table(4)), table(3, SEVEN))), [4, 7, "settings.hints_per_second"]);
+});
+
+Deno.test("An edit of the members is a wish, which ends when it is agreed or reverted", () => {
+  for (const stored of [FIRST.stored, after(FIRST, table(3))]) {
+    const wishing = start(stored, table(4));
+    assertEquals(shown(wishing), [3, 5000, "replica r4"]);
+    assertEquals(shown(start(wishing.stored, table(4))), [3, 5000, "replica r4"]);
+    assertEquals(shown(start(wishing.stored, table(3))), [3, 5000, ""]);
+    assertEquals(shown(start(after(wishing, table(4)), table(4))), [4, 5000, ""]);
+    assertEquals(shown(start(after(wishing, table(4), table(3)), table(4))), [3, 5000, ""]);
+  }
+});
+
+Deno.test("An edit ends when a later change sets the same value otherwise", () => {
+  const edited = start(after(FIRST, table(3)), table(3, SEVEN));
+  assertEquals(shown(start(after(edited, table(3, { hints_per_second: 9 })), table(3, SEVEN))), [3, 9, ""]);
+});
+
+Deno.test("A changed digit in the file is noticed, and the file of an earlier release is read", () => {
+  const { vote, file } = FIRST.stored;
+  const text = new TextDecoder().decode(encodeStored(FIRST.stored));
+  assertEquals(decodeStored(encodeText(text)), FIRST.stored);
+  assertEquals(decodeStored(encodeText(text.replace('"number":0', '"number":1'))), undefined);
+  assertEquals(decodeStored(encodeText(JSON.stringify({ vote, file }))), { vote, file });
+});

@@ -1,0 +1,136 @@
+/** Tests of votes on the configuration: `src/replica/configuration/`. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import type { Agreed, ClusterTable } from "../../../src/config/agreed.ts";
+import type { Answer } from "../../../src/consensus/register.ts";
+import type { VoteMessage } from "../../../src/replica/messages/configuration.ts";
+import { ChangingCluster } from "../../harness/changing_cluster.ts";
+import { configOf, type ReplicaStage } from "../../harness/replica_stage.ts";
+
+function table(hints = 5000, memberCount = 3): ClusterTable {
+  return configOf({ memberCount, settings: { hints_per_second: hints } }).content;
+}
+
+/** Delivers a question of r2, and returns the answers that have left. */
+function ask(stage: ReplicaStage, question: VoteMessage["question"] & object): Answer<Agreed>[] {
+  stage.deliver("r2", { type: "vote", round: 9, chosen: stage.stored!.vote.chosen, question });
+  return answersOf(stage);
+}
+
+function answersOf(stage: ReplicaStage): Answer<Agreed>[] {
+  return stage.takeSent("voted").map(({ message }) => message.answer);
+}
+
+const prepare = (round: number) => ({ kind: "prepare", number: 1, ballot: { round, by: "r2" } } as const);
+
+/** A cluster in which r1 and r2 have chosen a rate of 7, which only r2 knows. r2 is down. */
+function halfChosen(): ChangingCluster {
+  const changing = new ChangingCluster(table());
+  changing.isCarried = ({ from, to, message }) =>
+    from !== "r2" || to === "r1" && message.type === "vote" && message.chosen.number === 0;
+  assertEquals(changing.propose({ content: table(7) }, "r2"), undefined);
+  changing.cluster.crash("r2");
+  changing.isCarried = () => true;
+  assertEquals(["r1", "r3"].map((id) => changing.status(id).number), [0, 0]);
+  return changing;
+}
+
+/** Asks r3 for a rate of 9 as the first change. Returns the rate with which r3 runs afterwards, and the outcome. */
+function rival(changing: ChangingCluster): [number, string] {
+  const outcome = changing.ask("r3", { op: "configure", number: 0, content: table(9) });
+  return [changing.cluster.stage("r3").config.settings.hintsPerSecond, outcome];
+}
+
+Deno.test("H17: a vote on a change is on disk before it is answered, and is not given if it cannot be stored", () => {
+  const r1 = new ChangingCluster(table()).cluster.stage("r1");
+  r1.disk.isHeld = true;
+  assertEquals(ask(r1, prepare(5000)), []);
+  r1.disk.isHeld = false;
+  r1.disk.sync();
+  assertEquals(answersOf(r1).map(({ isGranted }) => isGranted), [true]);
+  assertEquals(r1.stored!.vote.promised, { round: 5000, by: "r2" });
+  r1.disk.roomBytes = 0;
+  assertEquals([ask(r1, prepare(5001)), ask(r1, prepare(5001))], [[], []]);
+});
+
+Deno.test("A malformed configuration in a question is refused, and ends no replica", () => {
+  const changing = new ChangingCluster(table());
+  const content = table();
+  const other = { ...content, keyspace: { ...content.keyspace as object, carts: {} } };
+  const moving = { content: other, former: content, step: "hand over" };
+  for (
+    const value of [
+      { ...moving, gone: 5 },
+      { content, step: "copy" },
+      { content, former: 7, step: "copy" },
+      { ...moving, dropped: { carts: { partitioner: "all", replication: 1 } } },
+    ]
+  ) {
+    const question = { kind: "learn", chosen: { number: 1, value } };
+    const outcome = changing.ask("r1", { op: "vote", question, from: "r2" });
+    assertEquals(outcome, "malformed_request definite", JSON.stringify(value));
+  }
+});
+
+Deno.test("A change without a majority names the replicas that voted", () => {
+  const changing = new ChangingCluster(table());
+  assertEquals(
+    changing.begin(table(7), ["r2", "r3"]),
+    "a change needs the votes of more than half of r1 r2 r3; only r1 voted",
+  );
+});
+
+Deno.test("H17: a wiped voter still abstains after another restart", () => {
+  const changing = halfChosen();
+  changing.cluster.start("r1", { epoch: "f1" });
+  changing.cluster.tick(3000);
+  assertEquals(rival(changing), [5000, "unavailable definite"]);
+  changing.cluster.restart("r1");
+  changing.cluster.tick(3000);
+  assertEquals(rival(changing), [5000, "unavailable definite"]);
+});
+
+for (const [name, file] of Object.entries({ "another setting": table(8), "other members": table(5000, 4) })) {
+  Deno.test(`H17: a voter keeps its vote when it restarts with ${name} in its cluster file`, () => {
+    const changing = halfChosen();
+    changing.cluster.stage("r1").file = file;
+    changing.cluster.restart("r1");
+    changing.cluster.tick(1000);
+    assertEquals(rival(changing), [7, "conflict definite"]);
+  });
+}
+
+Deno.test("H17: a voter keeps its vote when its edited cluster file does not contain it", () => {
+  const changing = halfChosen();
+  changing.cluster.stage("r1").file = { ...table(), replica: (table().replica as unknown[]).slice(1) };
+  changing.cluster.restart("r1");
+  changing.cluster.tick(1000);
+  assertEquals(rival(changing), [7, "conflict definite"]);
+});
+
+Deno.test("A removed replica serves nobody, and stays until a member knows of the removal", () => {
+  const changing = new ChangingCluster(table());
+  const { cluster } = changing;
+  changing.isCarried = ({ from, message }) =>
+    from !== "r3" || message.type === "vote" && message.chosen.number === 0;
+  assertEquals(changing.propose({ content: table(5000, 2), gone: ["r3"] }, "r3"), undefined);
+  cluster.tick(3000);
+  assertEquals([cluster.isUp("r3"), changing.status("r1").number], [true, 0]);
+  assertEquals(changing.ask("r3", { op: "get", key: 1, level: "ONE" }), "unavailable definite");
+  changing.isCarried = () => true;
+  changing.until(() => !cluster.isUp("r3"));
+  assert(["r1", "r2"].some((id) => changing.status(id).number > 0));
+});
+
+Deno.test("Edited members take effect when all replicas that stay have the edit", () => {
+  const changing = new ChangingCluster(table());
+  const { cluster } = changing;
+  for (const id of ["r1", "r2"]) {
+    assertEquals(changing.known.number, 0);
+    cluster.stage(id).file = table(5000, 2);
+    cluster.restart(id);
+    assertStringIncludes(changing.status(id).file_differs!, "no replica r3");
+    cluster.tick(3000);
+  }
+  changing.until(() => !cluster.isUp("r3"));
+  assertEquals([changing.phase, cluster.stage("r1").peers()], [undefined, ["r2"]]);
+});
