@@ -162,8 +162,7 @@ async function planChange(
   }
   const [after, before, running] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
   const replicas = after.members.map(({ id }) => id);
-  const silent = views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
-  const gone = isForced ? silent.filter((id) => !replicas.includes(id)) : named;
+  const gone = isForced ? await silentExcept(call, current, replicas) : named;
   const { changes, refusal } = planOf(before, after, {
     gone: isUpgrade ? [] : gone,
     counting: running,
@@ -192,6 +191,15 @@ async function planChange(
     replicas,
     refusal: refusal ?? (problem && `nothing has changed: ${problem}`),
   });
+}
+
+/** The members that do not answer, except those in `staying`. The client's file may not list them. */
+async function silentExcept(call: Call, current: Agreed, staying: readonly string[]): Promise<string[]> {
+  const config = configOf(current);
+  const leaving = config.ok ? config.value.members.filter(({ id }) => !staying.includes(id)) : [];
+  call.caller.learn(leaving);
+  const views = await askStatuses(call.caller, leaving, ANSWER_MS);
+  return views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {

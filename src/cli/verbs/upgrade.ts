@@ -2,13 +2,13 @@
 import { fail, ok } from "../../base/failure.ts";
 import { membersOf } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
-import { parseCommand, wordCountError } from "../text/arguments.ts";
+import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The `upgrade` verb. */
 export const UPGRADE: Verb = {
   name: "upgrade",
-  words: "finish",
+  words: "finish [IDS]",
   summary: "ends an upgrade, and closes the way back",
   details:
     `Replicas are upgraded one after the other, and each can go back to the previous release. upgrade finish gives the cluster
@@ -19,12 +19,15 @@ EXAMPLES
   quartet client upgrade finish --gone r3    r3 is down, and never returns with the previous release`,
   flags: {
     ...CHANGE_FLAGS,
-    gone: { value: "IDS", help: "replicas that need not be upgraded first, such as r3,r4" },
+    gone: { help: "the replicas IDS, such as r3,r4, need not be upgraded first" },
   },
   parse({ words, flags }): Action {
     parseCommand("upgrade", words[0], ["finish"]);
-    if (words.length > 1) throw wordCountError(this, words);
-    const gone = flags.get("gone")?.split(",") ?? [];
+    if (words.length > 2) throw wordCountError(this, words);
+    const gone = words[1]?.split(",") ?? [];
+    if (flags.has("gone") !== gone.length > 0) {
+      throw new UsageError("name lost replicas like this: upgrade finish --gone r3,r4");
+    }
     return (call) =>
       changeConfiguration(call, (current) => {
         const members = membersOf(current);
