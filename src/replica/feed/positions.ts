@@ -115,7 +115,9 @@ export class Positions {
     assert(this.#members.size === peerIds.length + 1, "the feed has other readers than the members");
     for (const [id, { cursor, told, gapUntil }] of this.#members) {
       assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
-      assert(cursor < oldestMissing(id), () => `the cursor of ${id} has passed a frame that it lacks`);
+      // A new directory lacks frames that the earlier one had. They lie in its gap.
+      const missing = oldestMissing(id);
+      assert(cursor < missing || missing <= gapUntil, () => `the cursor of ${id} has passed a frame that it lacks`);
       assert(cursor <= clock.last, () => `the cursor of ${id} is beyond the clock`);
       assert(gapUntil <= this.#gapsUntil, () => `a gap of ${id} is not counted`);
     }
