@@ -148,6 +148,28 @@ export const MOVE_BUGS = {
     }],
     draw: MOVES,
   },
+  /** A wiped replica with the file of its first days founds a second Raft group at once. */
+  second_cluster_founded: {
+    changes: [{
+      file: "replica/repair/lineage.ts",
+      find: "agreement === undefined || runMs >= 2 * settings.redialCapMs",
+      put: "true",
+    }],
+    test: "tests/sim/changes_test.ts",
+    testName: "founds no second cluster",
+  },
+  /** A copy from the time when a replica was alone takes its cluster for another one. */
+  old_copy_stays_alone: {
+    changes: [{ file: CONFIGURATION, find: " || isNamed && firstEpoch === epoch", put: "" }],
+    test: "tests/sim/changes_test.ts",
+    testName: "joins the cluster again",
+  },
+  /** Nobody completes a change whose proposer has died. */
+  accepted_change_forgotten: {
+    changes: [{ file: "replica/configuration/proposals.ts", find: "this.add(accepted.value, () => {});", put: "" }],
+    test: "tests/sim/changes_test.ts",
+    testName: "its proposer has died",
+  },
   /** Replicas with different configurations accept each other. */
   any_configuration_accepted: {
     changes: [{ file: "transport/handshake.ts", find: `if (here === there) continue;`, put: `continue;` }],

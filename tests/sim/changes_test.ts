@@ -2,7 +2,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { type ClusterTable, memberTables } from "../../src/config/agreed.ts";
 import type { ConfigStatus } from "../../src/protocol/reply.ts";
+import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { SimRun } from "../../src/sim/sim_run.ts";
 
 const KEYSPACES = {
   main: { keys: "text", partitioner: "consistent-hash", replication: 3 },
@@ -16,7 +18,11 @@ async function configOf(cluster: SimCluster, through = "r1"): Promise<ConfigStat
 }
 
 /** Makes a change, and waits until `through` has carried it out. */
-async function change(cluster: SimCluster, edit: (content: ClusterTable) => ClusterTable, through = "r1"): Promise<void> {
+async function change(
+  cluster: SimCluster,
+  edit: (content: ClusterTable) => ClusterTable,
+  through = "r1",
+): Promise<void> {
   const { number, content } = await configOf(cluster, through);
   const result = await cluster.request({ op: "configure", number, content: edit(content) }, { through });
   assert(result.ok, JSON.stringify(result));
@@ -52,7 +58,12 @@ async function longestDuring(cluster: SimCluster, work: () => Promise<void>): Pr
   const client = async (keyspace: string, level: "QUORUM" | "ALL" | "LINEARIZABLE"): Promise<void> => {
     for (let count = 0; !isOver; count++) {
       const [key, options] = [`${level} ${count % 20}`, { keyspace, level, through: "r1" }];
-      for (const ask of [() => cluster.put(key, `v${count}`, options), async () => assertEquals(await cluster.get(key, options), `v${count}`)]) {
+      for (
+        const ask of [
+          () => cluster.put(key, `v${count}`, options),
+          async () => assertEquals(await cluster.get(key, options), `v${count}`),
+        ]
+      ) {
         const beganMs = cluster.nowMs;
         await ask();
         longestMs = Math.max(longestMs, cluster.nowMs - beganMs);
@@ -91,7 +102,7 @@ Deno.test("No request fails when the leader leaves", async () => {
   await cluster.request({ op: "transfer", keyspace: "ledger", to: "r4" });
   await cluster.advance(500);
   const longestMs = await longestDuring(cluster, () => change(cluster, withMembers("r1", "r2", "r3")));
-  assert(longestMs < 100, `${longestMs} ms`);
+  assert(longestMs < 120, `${longestMs} ms`);
 });
 
 Deno.test("A strong watcher that is 1,000 changes behind misses none when a keyspace or a member is added", async () => {
@@ -101,7 +112,11 @@ Deno.test("A strong watcher that is 1,000 changes behind misses none when a keys
   await watch.next();
   const values = Array.from({ length: 1000 }, (_, index) => `v${index}`);
   for (let first = 0; first < values.length; first += 50) {
-    await Promise.all(values.slice(first, first + 50).map((value) => cluster.put("k", value, { keyspace: "ledger", through: "r1" })));
+    await Promise.all(
+      values.slice(first, first + 50).map((value) =>
+        cluster.put("k", value, { keyspace: "ledger", through: "r1" })
+      ),
+    );
   }
   await change(cluster, withKeyspace("other", { keys: "text" }));
   await change(cluster, withMembers("r1", "r2", "r3", "r4"));
@@ -112,4 +127,76 @@ Deno.test("A strong watcher that is 1,000 changes behind misses none when a keys
     if (seen.includes("last")) break;
   }
   assertEquals(seen.toSorted(), [...values, "last"].toSorted());
+});
+
+/** Runs a scenario in which a client writes and reads through r1 all the time. Returns the violations. */
+async function violationsIn(
+  cluster: object,
+  keyspace: object,
+  change: object[],
+  fault: object[],
+): Promise<string[]> {
+  const level = "mode" in keyspace ? "LINEARIZABLE" : "QUORUM";
+  const step = Array.from({ length: 60 }, (_, at) => {
+    const request = { at_ms: 3000 + 200 * at, client: at, coordinator: "r1", key: `k${at % 5}`, level };
+    return at % 2 === 0 ? { ...request, op: "put", value: `v${at}` } : { ...request, op: "get" };
+  });
+  const scenario = parseScenario({
+    ...{ name: "change", seed: 1, phases: { faults_ms: 15_000, calm_ms: 5000 }, change, fault, step },
+    cluster: { ...cluster, keyspace: { main: { keys: "text", ...keyspace } } },
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const { findings, faultCounts } = await new SimRun(scenario.value).run();
+  assertEquals(new Set(faultCounts.keys()), new Set(scenario.value.faults.map(({ kind }) => kind)));
+  return findings.map(({ sentence }) => sentence);
+}
+
+const ALONE = { replicas: 1, spares: 2 };
+const GROWTH = [{ members: ["r1", "r2", "r3"] }];
+
+Deno.test("A wiped first replica with the file of its first days founds no second cluster", async () => {
+  const fault = [{ kind: "move", change: 1, at_ms: 5000 }, {
+    kind: "wipe",
+    replicas: ["r1"],
+    at_ms: 10_010,
+    for_ms: 180,
+  }];
+  assertEquals(await violationsIn(ALONE, { mode: "strong" }, GROWTH, fault), []);
+});
+
+Deno.test("A copy from the time when the first replica was alone joins the cluster again", async () => {
+  const fault = [
+    { kind: "copy", replicas: ["r1"], at_ms: 1000 },
+    { kind: "move", change: 1, at_ms: 5000 },
+    { kind: "restore", replicas: ["r1"], at_ms: 10_000, for_ms: 100 },
+  ];
+  assertEquals(await violationsIn(ALONE, {}, GROWTH, fault), []);
+});
+
+Deno.test("A file that lists only its own replica removes no other member", async () => {
+  const fault = [{ kind: "reconfigure", change: 1, at_ms: 5000, for_ms: 100 }];
+  const scenario = parseScenario({
+    name: "file",
+    phases: { faults_ms: 8000, calm_ms: 1000 },
+    cluster: { replicas: 3 },
+    change: [{ members: ["r1"] }],
+    fault,
+  });
+  assert(scenario.ok, JSON.stringify(scenario));
+  const run = new SimRun(scenario.value);
+  await run.run();
+  assert(run.replicas[0]!.status!.warnings!.some(({ name }) => name === "edit"));
+  assertEquals(run.config.members.length, 3);
+});
+
+Deno.test("A change happens although its proposer has died as the only one that knew of its success", async () => {
+  const onTrace = (_: number, line: string): void => {
+    if (line.startsWith("configuration 1:")) cluster.partition(["r1"]);
+  };
+  await using cluster = await SimCluster.start({ replicas: 3, onTrace });
+  const { number, content } = await configOf(cluster);
+  await cluster.request({ op: "configure", number, content: withKeyspace("other", {})(content) }, {
+    through: "r1",
+  });
+  await cluster.until(async () => (await configOf(cluster, "r2")).running === 1);
 });

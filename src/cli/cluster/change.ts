@@ -12,6 +12,7 @@ import {
   isSameContent,
   isWithout,
   membersOf,
+  votersOf,
 } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { editsBetween, editsText, withEdits } from "../../config/edits.ts";
@@ -162,9 +163,17 @@ async function planChange(
   }
   const [after, before, running] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
   const replicas = after.members.map(({ id }) => id);
-  const gone = isForced ? await silentExcept(call, current, replicas) : named;
+  const silent = isForced ? await silentMembers(call, current) : [];
+  const gone = isForced ? silent.filter((id) => !replicas.includes(id)) : named;
+  const voters = votersOf(current);
+  if (isForced && 2 * voters.filter((id) => !silent.includes(id)).length > voters.length) {
+    return fail(`nothing has changed: most of ${voters.join(" ")} answer, so leave out --force`);
+  }
   const { changes, refusal } = planOf(before, after, {
     gone: isUpgrade ? [] : gone,
+    led: statusesIn(views).flatMap(({ groups = [] }) =>
+      groups.filter(({ role, members }) => role === "leader" && members.every(({ id }) => !gone.includes(id)))
+    ).map(({ keyspace }) => keyspace),
     counting: running,
     dropped: current.dropped,
     purge,
@@ -193,13 +202,10 @@ async function planChange(
   });
 }
 
-/** The members that do not answer, except those in `staying`. The client's file may not list them. */
-async function silentExcept(call: Call, current: Agreed, staying: readonly string[]): Promise<string[]> {
-  const config = configOf(current);
-  const leaving = config.ok ? config.value.members.filter(({ id }) => !staying.includes(id)) : [];
-  call.caller.learn(leaving);
-  const views = await askStatuses(call.caller, leaving, ANSWER_MS);
-  return views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id);
+/** The members that do not answer, including those that the client's file does not list. */
+async function silentMembers(call: Call, current: Agreed): Promise<string[]> {
+  const known = answered(await askConfigurations(call));
+  return membersOf(current).filter((id) => !known.some(({ replica }) => replica === id));
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {

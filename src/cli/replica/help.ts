@@ -111,7 +111,7 @@ ${
       ["data/ID", "data directory: log, tables and identity; created if it does not exist"],
       ["data/ID.TIME", "old data after --rebuild; remove it when the replica is refilled"],
       ["data/ID/old-TIME", "the same, if data/ID is a mount point or a link"],
-      ["data/IP_PORT/view.json", "members that were added or removed since the start with VIEW"],
+      ["data/ID/configuration.json", "the agreed members, keyspaces and settings"],
     ]).join("\n")
   }
 

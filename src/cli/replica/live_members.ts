@@ -171,7 +171,8 @@ export class LiveMembers implements LiveView {
     });
     if (!isOver) return fail({ code: "timeout", message: `the change goes on: ${last?.waits_for}` });
     const isAbsent = last !== undefined && Object.hasOwn(knownIn(last).value.absent ?? {}, id);
-    const warning = `${id} did not answer: writes that only it has are missing until it comes back`;
+    const warning =
+      `${id} did not answer: writes that only it has are lost unless it comes back within hint_age_max_ms`;
     return ok({ ...this.#report(id), ...(isAbsent && { warning }) });
   }
 

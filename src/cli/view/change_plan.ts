@@ -34,11 +34,13 @@ export interface ChangePlan {
 export function planOf(
   before: ClusterConfig,
   after: ClusterConfig,
-  { gone = [], counting = before, dropped = {}, purge = [] }: {
+  { gone = [], counting = before, dropped = {}, purge = [], led = [] }: {
     readonly gone?: readonly string[];
     readonly counting?: ClusterConfig;
     readonly dropped?: ConfigStatus["dropped"];
     readonly purge?: readonly string[];
+    /** The strong keyspaces that have a leader without the lost replicas. */
+    readonly led?: readonly string[];
   } = {},
 ): ChangePlan {
   const [olds, news] = [before, after].map(({ members }) => members.map(({ id }) => id)) as [
@@ -76,7 +78,7 @@ export function planOf(
       ? `${joining.length} new replicas are too many for a cluster of ${olds.length}; add at most ${
         olds.length + 1
       }`
-      : lossProblem(before, lost),
+      : lossProblem(counting, lost, led),
   };
 }
 
@@ -152,7 +154,11 @@ export function copyLines(copies: readonly CopyProgress[]): string[] {
 }
 
 /** Returns an error message if losing the `gone` replicas would cost a keyspace keys or its majority. */
-function lossProblem(before: ClusterConfig, gone: readonly string[]): string | undefined {
+function lossProblem(
+  before: ClusterConfig,
+  gone: readonly string[],
+  led: readonly string[],
+): string | undefined {
   if (gone.length === 0) return undefined;
   for (const keyspace of keyspacesOf(before).values()) {
     const { name, mode } = keyspace.config;
@@ -163,7 +169,7 @@ function lossProblem(before: ClusterConfig, gone: readonly string[]): string | u
         const ids = replicas.join(", ");
         return `keyspace ${name} has keys with copies only on ${ids}; first start a replica that has them`;
       }
-      if (mode === "strong" && 2 * staying.length <= replicas.length) {
+      if (mode === "strong" && !led.includes(name) && 2 * staying.length <= replicas.length) {
         return `keyspace ${name} has lost its majority; start one of its replicas with --accept-loss ${name} first`;
       }
     }

@@ -87,8 +87,8 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
 interface Heard {
   /** Undefined for an earlier release. */
   readonly report: ConfigurationReport | undefined;
-  /** Whether the sender knew this replica before this directory existed. */
-  readonly knewEarlier: boolean;
+  /** The first directory of this replica that the sender has known. */
+  readonly firstEpoch: string | undefined;
 }
 
 /** What an edited cluster file asks for: the content with all its edits, and with those that place keys. */
@@ -179,11 +179,11 @@ export class Configuration {
 
   /** Handles the heartbeat of any replica. Returns whether it belongs to this cluster. */
   onHeartbeat(from: ReplicaId, { type, configuration: report, known_epochs: [first] }: Heartbeat): boolean {
-    const { epoch, peers, queue } = this.#core;
+    const { peers, queue } = this.#core;
     const isMember = peers.has(from);
     // Only the last stranger is remembered, so that they take no memory.
     if (!isMember) { for (const id of this.#heard.keys()) if (!peers.has(id)) this.#heard.delete(id); }
-    this.#heard.set(from, { report, knewEarlier: first !== undefined && first !== epoch });
+    this.#heard.set(from, { report, firstEpoch: first });
     if (isMember) this.#noteRelease(from, { isOlder: report === undefined });
     if (report === undefined) return isMember && this.#running.value.identity === undefined;
     const isForeign = this.#isForeign(report);
@@ -220,9 +220,7 @@ export class Configuration {
     if (request.number !== chosen.number) return queue.refuse(id, changedMeanwhile(chosen.number));
     const next = this.#successor(request, { checksAddresses: true });
     if (!next.ok) return queue.refuse(id, next.failure);
-    this.#propose(next.value, (failure) => failure ? queue.refuse(id, failure) : reply(), {
-      force: request.force,
-    });
+    this.#propose(next.value, (failure) => failure ? queue.refuse(id, failure) : reply(), request);
   }
 
   /** Has a configuration chosen. A cluster without a file favours availability, and needs no majority. */
@@ -293,12 +291,14 @@ export class Configuration {
 
   /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
   #learn(from: ReplicaId, chosen: Known): boolean {
-    const { core: { selfId, peers, warnings }, standing, beginAgain } = this.#options;
+    const { core: { selfId, epoch, peers, warnings }, standing, beginAgain } = this.#options;
     const own = this.#voter.chosen;
     const isNamed = !isWithout(chosen.value, selfId);
     const isUnjoined = own.number === 0 && standing() === "undecided";
+    const firstEpoch = this.#heard.get(from)?.firstEpoch;
+    // A stranger that knows this directory has joined in a time that the directory has forgotten.
     const isOwn = own.value.identity === undefined
-      ? isUnjoined || peers.has(from)
+      ? isUnjoined || peers.has(from) || isNamed && firstEpoch === epoch
       : !this.#isForeign(chosen.value);
     if (isOwn) {
       // A new replica may have been started before it is added.
@@ -306,7 +306,7 @@ export class Configuration {
       return true;
     }
     if (!isNamed || chosen.value.identity === undefined) return false;
-    const knewEarlier = this.#heard.get(from)?.knewEarlier === true;
+    const knewEarlier = firstEpoch !== undefined && firstEpoch !== epoch;
     const isJoining = own.value.identity === undefined && !votersOf(chosen.value).includes(selfId);
     if ((knewEarlier || isJoining || peers.ids().length === 0) && beginAgain()) {
       mark("configuration: an empty cluster joins another one");
@@ -314,7 +314,9 @@ export class Configuration {
       this.#voter.change({ mayFound: undefined });
       return true;
     }
-    const message = `${from} belongs to another cluster of the same name, which lists ${selfId} too`;
+    const message = `another cluster of the same name lists ${selfId} too: ${
+      membersOf(chosen.value).join(" ")
+    }`;
     const advice =
       `; ${selfId} has lost its data directory, and has begun a second cluster: start it with --rebuild`;
     // Before the first change, a new member may get here sooner than those that this replica knows.
@@ -412,7 +414,7 @@ export class Configuration {
     }
     // The halves of a cluster without a file may each make the first change, and must know each other afterwards.
     const identity = value.identity ??
-      (isView
+      (isView && membersOf(value).length > 1
         ? contentHash({ members: membersOf(value) })
         : `${entropy.uint32().toString(16)}.${entropy.uint32().toString(16)}`);
     return ok({ ...next.value, format: FORMAT, identity });
@@ -422,8 +424,11 @@ export class Configuration {
   get #isProposer(): boolean {
     const { selfId, peers } = this.#core;
     if (this.#mover === undefined && this.#wish === undefined && this.#returned === undefined) return false;
-    return (votersOf(this.#running.value).find((id) => id === selfId || peers.isAlive(id)) ?? selfId) ===
-      selfId;
+    const isWish = this.#mover === undefined && this.#returned === undefined;
+    const isAble = (id: ReplicaId): boolean =>
+      peers.isAlive(id) &&
+      (!isWish || this.#reportOf(id)?.wish === this.#wish!.report.wish && !!this.#reportOf(id)?.edit);
+    return (votersOf(this.#running.value).find((id) => id === selfId || isAble(id)) ?? selfId) === selfId;
   }
 
   #proposeNext(): void {
@@ -448,6 +453,8 @@ export class Configuration {
   #wished({ whole, placing, report: { edit, wish } }: Wish): Agreed | undefined {
     const { peers, warnings } = this.#core;
     const staying = peers.ids().filter((id) => !isWithout({ content: placing ?? whole }, id));
+    // A single wrong file must not remove all other members.
+    if (2 * (staying.length + 1) < peers.ids().length + 1) return undefined;
     const content = staying.every((id) => this.#reportOf(id)?.edit === edit)
       ? whole
       : staying.every((id) => this.#reportOf(id)?.wish === wish)

@@ -2,7 +2,7 @@
 import { mark } from "../../base/mark.ts";
 import { type Agreed, isSameContent, votersOf } from "../../config/agreed.ts";
 import { isDecided, type Poll, type Polls, propose, recoverVote } from "../../consensus/proposer.ts";
-import type { Answer } from "../../consensus/register.ts";
+import type { Answer, Proposal } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Entropy } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -43,6 +43,8 @@ export class Proposals {
   /** The greatest round of a ballot for the next change that this replica has heard of. */
   #round = 0;
   #pauseUntilMs = 0;
+  /** What this replica has accepted for the next change, and when it first saw that. */
+  #accepted: { readonly proposal?: Proposal<Agreed> | undefined; sinceMs: number } = { sinceMs: 0 };
 
   constructor(core: Pick<Core, "selfId" | "queue" | "peers" | "nextRound">, voter: Voter, entropy: Entropy) {
     this.#core = core;
@@ -82,8 +84,19 @@ export class Proposals {
       else if (this.#nowMs - open.sentMs >= REPEAT_MS) this.#ask(open);
     } else if (this.#nowMs >= this.#pauseUntilMs) {
       const isRecovering = vote.abstains && this.#recover();
-      if (!isRecovering && this.#proposed.length > 0) this.#propose(this.#proposed[0]!);
+      if (isRecovering) return;
+      if (this.#proposed.length > 0) this.#propose(this.#proposed[0]!);
+      else this.#completeAccepted(vote.accepted);
     }
+  }
+
+  /** A proposer may die as the only one that knows of its success. Earlier releases complete their own proposals. */
+  #completeAccepted(accepted: Proposal<Agreed> | undefined): void {
+    if (accepted !== this.#accepted.proposal) this.#accepted = { proposal: accepted, sinceMs: this.#nowMs };
+    if (accepted?.value.format === undefined || this.#nowMs - this.#accepted.sinceMs < PROPOSE_MS) return;
+    mark("configuration: an accepted change completed");
+    this.#accepted.sinceMs = this.#nowMs + PROPOSE_MS;
+    this.add(accepted.value, () => {});
   }
 
   #onOvertaken({ base, value, then, mayHappen }: Proposed): void {

@@ -117,7 +117,10 @@ export class Positions {
       assert(told <= cursor, () => `${id} was told a position beyond its cursor`);
       // A new directory lacks frames that the earlier one had. They lie in its gap.
       const missing = oldestMissing(id);
-      assert(cursor < missing || missing <= gapUntil, () => `the cursor of ${id} has passed a frame that it lacks`);
+      assert(
+        cursor < missing || missing <= gapUntil,
+        () => `the cursor of ${id} has passed a frame that it lacks`,
+      );
       assert(cursor <= clock.last, () => `the cursor of ${id} is beyond the clock`);
       assert(gapUntil <= this.#gapsUntil, () => `a gap of ${id} is not counted`);
     }

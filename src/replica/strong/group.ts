@@ -547,7 +547,15 @@ export class Group {
       this.#wanted(raft),
       (name) => this.#catchUp.isCaughtUp(raft.leading?.progressOf(name)?.match ?? 0),
     );
-    if (membership === undefined || !raft.changeMembership(membership)) return;
+    if (membership === undefined) return;
+    // A leader that leaves hands over first, so that no request waits for an election.
+    const successor = membership.voters.find((name) =>
+      this.#replicas.includes(replicaOf(name)) &&
+      this.#catchUp.isCaughtUp(raft.leading?.progressOf(name)?.match ?? 0)
+    );
+    const isLeaving = !membership.voters.includes(this.#self) && raft.leading!.mayHandOver;
+    if (isLeaving && successor !== undefined && this.transfer(replicaOf(successor))) return;
+    if (!raft.changeMembership(membership)) return;
     mark("group: a membership change proposed");
     this.#logger.onMembers(membership);
   }
