@@ -166,7 +166,11 @@ export const MOVE_BUGS = {
   },
   /** Nobody completes a change whose proposer has died. */
   accepted_change_forgotten: {
-    changes: [{ file: "replica/configuration/proposals.ts", find: "this.add(accepted.value, () => {});", put: "" }],
+    changes: [{
+      file: "replica/configuration/proposals.ts",
+      find: "this.add(accepted.value, () => {});",
+      put: "",
+    }],
     test: "tests/sim/changes_test.ts",
     testName: "its proposer has died",
   },
