@@ -58,10 +58,10 @@ export class ChangingCluster {
   }
 
   /** Makes a change with these replicas down, and starts the other new members. Returns the problem, if any. */
-  begin(content: ClusterTable, down: readonly string[] = [], gone?: readonly string[]): string | undefined {
+  begin(content: ClusterTable, down: readonly string[] = [], gone: readonly string[] = []): string | undefined {
     const before = membersOf(this.agreed);
     for (const id of down) if (this.cluster.isUp(id)) this.cluster.crash(id);
-    const problem = this.propose({ content, ...(gone && { gone }) });
+    const problem = this.propose({ content, gone });
     if (problem !== undefined) return problem;
     for (const id of membersOf(this.agreed).filter((id) => !before.includes(id))) {
       this.cluster.add(id, { file: content, joined: this.known });
@@ -106,7 +106,7 @@ export class ChangingCluster {
     const states = up.map((id) => this.status(id)).map((each) =>
       `${each.replica} ${each.running}: ${each.waits_for}`
     );
-    assert(false, `stuck in ${this.known.number} (${this.phase}); ${states.join("; ")}`);
+    throw new Error(`stuck in ${this.known.number} (${this.phase}); ${states.join("; ")}`);
   }
 
   /** What a replica says about the configuration. */

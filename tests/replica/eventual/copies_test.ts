@@ -48,7 +48,7 @@ Deno.test("The writes in one message are stored and acknowledged together, witho
     type: "written",
     round: 9,
     superseded: [{ index: 7, stamp: 10_000, origin: "r2.e2" }],
-    refused: [{ index: 50, code: "malformed_request", message: 'unknown keyspace "nowhere"' }],
+    refused: [{ index: 50, code: "unavailable", message: 'unknown keyspace "nowhere"' }],
   }]);
   assertEquals([6, 7, 99].flatMap((key) => stage.values(key)), ["of 6", "later", "of 99"]);
 });

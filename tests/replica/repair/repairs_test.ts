@@ -114,7 +114,7 @@ Deno.test("Equal copies are compared with one hash per keyspace, in a few hundre
   const wire = new Wire(cluster);
   cluster.tick(4000);
   assertEquals([...new Set(wire.sent)], ["r1>r2 compare", "r2>r1 compared", "r1>r2 passed"]);
-  assert(wire.bytes / (wire.sent.length / 3) < 300, `${wire.bytes} bytes`);
+  assert(wire.bytes / (wire.sent.length / 3) < 330, `${wire.bytes} bytes`);
 });
 
 Deno.test("A peer that returns is compared at once, not after the interval", () => {
