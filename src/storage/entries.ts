@@ -169,11 +169,6 @@ export class Entries implements StoreView {
     return snapshot;
   }
 
-  /** Ends all snapshots. */
-  endSnapshots(): void {
-    this.#snapshots.clear();
-  }
-
   /** Whether a snapshot reads this table. */
   isInSnapshot(table: Table): boolean {
     for (const snapshot of this.#snapshots) if (snapshot.uses(table)) return true;

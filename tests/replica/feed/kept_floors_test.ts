@@ -46,7 +46,7 @@ function reportOf(promise: number): FloorReport {
 
 function answersTo(stage: ReplicaStage, message: Message): string[] {
   stage.takeAll();
-  stage.deliver("r2", message);
+  stage.deliver(stage.peers()[0]!, message);
   return stage.takeAll().map(({ message: answer }) =>
     answer.type === "refused" ? `refused ${answer.code}` : answer.type
   );
@@ -169,11 +169,11 @@ Deno.test("H14: a floor from an earlier configuration does not refuse keys that 
   const options = { memberCount: 3, id: "r2", epoch: "e2", disk };
   const before = new ReplicaStage({ ...options, main: placed });
   before.tick();
-  before.meet("r2", { isRecovering: true });
+  before.meet("r1", { isRecovering: true });
   assertEquals([answersTo(before, giveTo("e2")), before.values(7)], [["given"], []]);
   const after = new ReplicaStage({ ...options, main: { ...placed, replication: 3 } });
   after.tick();
-  after.meet("r2", { isRecovering: true });
+  after.meet("r1", { isRecovering: true });
   assertEquals([answersTo(after, giveTo("e2")), after.values(7)], [["given"], ["old"]]);
   assertEquals(answersTo(after, writeOf("repair")), ["refused clock_skew"], "only passes bring old versions");
 });
@@ -184,7 +184,7 @@ Deno.test("H14: a floor is forgotten with the copies, and does not refuse them w
   new ReplicaStage({ ...options, main: { replication: 1 } }).tick();
   const after = new ReplicaStage({ ...options, main: { replication: 3 } });
   after.tick();
-  after.meet("r2", { isRecovering: true });
+  after.meet("r1", { isRecovering: true });
   assertEquals([answersTo(after, giveTo("e2")), after.values(7)], [["given"], ["old"]]);
 });
 
@@ -198,7 +198,7 @@ Deno.test("H14: collected deletes do not return if anti-entropy is turned off", 
     main: { anti_entropy: false },
   });
   stage.tick();
-  stage.meet("r2", { isRecovering: true });
+  stage.meet("r1", { isRecovering: true });
   assertEquals(answersTo(stage, writeOf("hint")), ["written"]);
   assertEquals(answersTo(stage, writeOf("put")), ["refused clock_skew"]);
   assertEquals(stage.held(7), []);
