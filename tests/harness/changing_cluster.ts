@@ -58,7 +58,11 @@ export class ChangingCluster {
   }
 
   /** Makes a change with these replicas down, and starts the other new members. Returns the problem, if any. */
-  begin(content: ClusterTable, down: readonly string[] = [], gone: readonly string[] = []): string | undefined {
+  begin(
+    content: ClusterTable,
+    down: readonly string[] = [],
+    gone: readonly string[] = [],
+  ): string | undefined {
     const before = membersOf(this.agreed);
     for (const id of down) if (this.cluster.isUp(id)) this.cluster.crash(id);
     const problem = this.propose({ content, gone });

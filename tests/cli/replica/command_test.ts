@@ -182,13 +182,19 @@ Deno.test("flags and the cluster file are checked before anything is written", a
   await withGround(async ({ configFile, directory, run }) => {
     const cases: [string[], string][] = [
       [[], `error: --id is missing; replicas in ${configFile}: r1\n`],
-      [["--id", "r9"], `error: --id r9: no such replica; replicas in ${configFile}: r1\n`],
       [["r1"], 'error: quartet replica takes only flags, not "r1"\n'],
     ];
     for (const [flags, expected] of cases) {
       const { code, stderr, stdout } = await run(...flags);
       assertEquals([code, stdout, stderr], [64, "", expected]);
     }
+    // The cluster may be adding this replica, so a later start can succeed.
+    const unknown = await run("--id", "r9");
+    assertEquals([unknown.code, unknown.stdout], [5, ""]);
+    assertStringIncludes(
+      unknown.stderr,
+      'no replica "r9" in the file (known: r1), and none of these answers',
+    );
     const missing = await runQuartet(["replica", "--config", join(directory, "nope.toml"), "--id", "r1"]);
     assertEquals([missing.code, missing.stderr], [
       64,

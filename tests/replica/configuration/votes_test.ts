@@ -107,11 +107,17 @@ Deno.test("H17: a voter keeps its vote when its edited cluster file does not con
   assertEquals(rival(changing), [7, "conflict definite"]);
 });
 
+Deno.test("A change that only its dead proposer knows to be chosen is completed by the others", () => {
+  const changing = halfChosen();
+  changing.until(() => changing.cluster.stage("r3").config.settings.hintsPerSecond === 7);
+});
+
 Deno.test("A removed replica serves nobody, and stays until a member knows of the removal", () => {
   const changing = new ChangingCluster(table());
   const { cluster } = changing;
+  // Only r3 can ask for votes, and nobody hears of the result.
   changing.isCarried = ({ from, message }) =>
-    from !== "r3" || message.type === "vote" && message.chosen.number === 0;
+    from === "r3" ? message.type === "vote" && message.chosen.number === 0 : message.type !== "vote";
   assertEquals(changing.propose({ content: table(5000, 2), gone: ["r3"] }, "r3"), undefined);
   cluster.tick(3000);
   assertEquals([cluster.isUp("r3"), changing.status("r1").number], [true, 0]);
