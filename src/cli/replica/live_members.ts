@@ -220,7 +220,7 @@ async function holdsWithin(ms: number, holds: () => boolean | Promise<boolean>):
  * or `0.0.0.0`, and some send a URL.
  */
 function reachable(given: string, self: string): string {
-  const address = given.trim().replace(/^http:\/\//, "").replace(/\/$/, "");
+  const address = given.trim().toLowerCase().replace(/^http:\/\//, "").replace(/\/$/, "");
   const [, host = "", port = ""] = /^(.*):([0-9]+)$/.exec(address) ?? [];
   const isHere = /^(localhost|0\.0\.0\.0|\[::1?\])$/i.test(host);
   return isHere ? `${self.slice(0, self.lastIndexOf(":"))}:${port}` : address;

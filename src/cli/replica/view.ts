@@ -8,6 +8,7 @@ import { hasStore, readStored } from "./find_cluster.ts";
 import { LiveMembers } from "./live_members.ts";
 import { emptyOut, finishEmptying } from "./set_aside.ts";
 import { findView } from "./view_directory.ts";
+import { parseView, SPELLINGS } from "./view_start.ts";
 
 /** The file in which earlier releases kept the members. It counts until the directory has a configuration. */
 export const VIEW_FILE = "view.json";
@@ -40,14 +41,13 @@ export async function openView(
   const self = addresses[config.members.findIndex((member) => member.id === id)]!;
   const copies = Number(env.get("K")) || undefined;
   /** A start from other members than those in the environment. */
-  const startWith = async (
+  const startWith = (
     members: readonly string[],
     { isNew }: { readonly isNew: boolean },
-  ): Promise<Result<ConfigurationStart, string>> => {
-    const other = await findView(
-      new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]),
-      dataDirectory,
-    );
+  ): Result<ConfigurationStart, string> => {
+    const changed = new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]);
+    const views = SPELLINGS.map((spell) => parseView(changed, spell));
+    const other = views.find((each) => each.ok && each.value.id === id) ?? views[0]!;
     if (!other.ok) return other;
     return startOf({
       id,
@@ -59,7 +59,7 @@ export async function openView(
   };
   const afterLeaving = async (): Promise<ConfigurationStart> => {
     onLeft(await emptyOut(dataDirectory));
-    const alone = await startWith([self], { isNew: true });
+    const alone = startWith([self], { isNew: true });
     if (!alone.ok) throw new TypeError(alone.failure);
     return alone.value;
   };
@@ -73,7 +73,7 @@ export async function openView(
   const isNew = isRebuilt || !await hasStore(dataDirectory);
   // A configuration that the earlier release has outlived, after a step back to it, is still number 0.
   const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
-  const start = isViewNewer ? await startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
+  const start = isViewNewer ? startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
   const isRemoved = !start.ok && start.failure.startsWith(`${id} was removed`);
   if (!start.ok && !isRemoved) return start;
   return ok({

@@ -65,11 +65,12 @@ export function parseView(
     cluster: CLUSTER,
     default_keyspace: KEYSPACE,
     http_keyspace: KEYSPACE,
+    // Equal views have equal contents, so that another order or case is no edit.
     replica: places.map((place) => ({
       id: memberId(place),
-      address: placeText({ ...place, port: place.port + WIRE_PORT_OFFSET }),
-      http: placeText(place),
-    })),
+      address: nameOf({ ...place, port: place.port + WIRE_PORT_OFFSET }),
+      http: nameOf(place),
+    })).sort((a, b) => a.id < b.id ? -1 : 1),
     keyspace: {
       [KEYSPACE]: {
         keys: "text",

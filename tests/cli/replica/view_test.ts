@@ -34,6 +34,17 @@ Deno.test("The members that an earlier release has stored count until VIEW chang
   await Deno.remove(data, { recursive: true });
 });
 
+Deno.test("A removed member goes on alone under its id, however its host name is typed", async () => {
+  for (const address of ["node1:81", "Node1:81"]) {
+    const data = await Deno.makeTempDir({ prefix: "quartet-view-" });
+    const opened = await open(data, { VIEW: `${address},${B}`, IPPORT: address });
+    assert(opened.ok);
+    const { members } = runningConfig(await opened.value.afterLeaving!());
+    assertEquals(members.map(({ id }) => id), [opened.value.id]);
+    await Deno.remove(data, { recursive: true });
+  }
+});
+
 Deno.test("A replica starts though its process ended while it moved its old data away", async () => {
   const { rename } = Deno;
   for (let crashAt = 1; crashAt <= 4; crashAt++) {
