@@ -56,6 +56,8 @@ export class Keyspace {
   readonly #stored: Placement;
   /** The next replicas of an eventual keyspace, during the joint step of a move. */
   readonly #next: Placement | undefined;
+  /** The lists of replicas to which the keys of an eventual keyspace move; empty if they are handed over. */
+  readonly nextLists: readonly (readonly ReplicaId[])[];
   /** Equal for two keyspaces whose keys have the same replicas that count. */
   readonly countingName: string;
   /** Equal for two keyspaces whose keys have the same replicas, in the same step of a move. */
@@ -98,6 +100,7 @@ export class Keyspace {
       () => this.#placement.with(placementOf(also), named),
     );
     this.#next = also !== undefined && config.isJoint ? placementOf(also) : undefined;
+    this.nextLists = also === undefined || config.isHandedOver ? [] : placementOf(also).replicas;
     this.countingName = JSON.stringify([partitioner, replication, on ?? ids]);
     const hash = new TraceHash();
     hash.add(

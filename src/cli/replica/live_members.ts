@@ -16,7 +16,7 @@ import { isAnyAddress, isLinkLocal } from "./view_start.ts";
 /** Time limit for a change, which may copy a lot of data. */
 const CHANGE_MS = 120_000;
 
-/** Time limit for a new member to connect. */
+/** Time limit for a new member to connect, and for a removed one to start again. */
 const MEET_MS = 5000;
 
 /** How long `add` retries. */
@@ -101,8 +101,16 @@ export class LiveMembers implements LiveView {
         message: `${address} is not a member that can be removed; members: ${members}`,
       });
     }
-    return await this.#change((members) => members.filter((member) => member.id !== id)) ??
+    const wasAlive = this.#alive.includes(id);
+    const result = await this.#change((members) => members.filter((member) => member.id !== id)) ??
       await this.#settled(id);
+    if (!result.ok || !wasAlive || result.value.warning !== undefined) return result;
+    // The removed server starts again alone, and the next request may be for it.
+    await holdsWithin(MEET_MS, async () => {
+      const seen = await this.#requests.look(address);
+      return seen.ok && seen.value.number === 0;
+    });
+    return result;
   }
 
   async #admit({ address, member, memberCount, isEmpty, identity, number }: SeenServer): Promise<Changed> {

@@ -18,8 +18,9 @@
  * `copy` does the bulk of this work while no request depends on it. Raft groups change their members in `hand over`.
  *
  * ScyllaDB changes its topology with such barriers. The price is that a move waits for every member, until a person
- * declares it gone. Only a cluster without a file goes on without silent members, unless keys move to them. They fetch
- * all keys again when they return, and until then requests through them may miss writes.
+ * declares it gone. Only a cluster without a file goes on without silent members, unless they are joining, or keys
+ * would have no live replica. They fetch all keys again when they return, and until then requests through them may miss
+ * writes.
  * @module
  */
 import { type Agreed, isWithout } from "../../config/agreed.ts";
@@ -103,11 +104,16 @@ export class Mover {
 
   /** The peers that the step waits for. */
   get #awaited(): ReplicaId[] {
-    const { config, peers } = this.#options.core;
+    const { selfId, config, peers } = this.#options.core;
     if (!config.isFromEnvironment) return peers.ids();
-    const gains = (id: ReplicaId): boolean =>
-      this.#moving.some((keyspace) => !keyspace.config.isHandedOver && keyspace.gainsKeys(id));
-    return peers.ids().filter((id) => peers.isAlive(id) || peers.isUntried(id) || gains(id));
+    const isLive = (id: ReplicaId): boolean => id === selfId || peers.isAlive(id);
+    const isNeeded = (id: ReplicaId): boolean =>
+      this.#moving.some((keyspace) =>
+        !keyspace.config.isHandedOver && keyspace.gainsKeys(id) &&
+        (isWithout({ content: this.#running.value.former! }, id) ||
+          keyspace.nextLists.some((list) => list.includes(id) && !list.some(isLive)))
+      );
+    return peers.ids().filter((id) => isLive(id) || peers.isUntried(id) || isNeeded(id));
   }
 
   get #moving(): Keyspace[] {
