@@ -99,7 +99,7 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
     [["info"], 'unknown verb "info"; did you mean status?'],
     [["TTL", "k"], 'unknown verb "TTL"; did you mean get?'],
     [["use", "main"], "use works only in the console and in scripts; run quartet client without a verb"],
-    [["wait", "sideways"], 'wait takes up or converged, but "sideways" was given'],
+    [["wait", "sideways"], 'wait takes up, converged or safe-to-stop ID, but "sideways" was given'],
     [["status", "r1"], 'status takes no arguments, but "r1" was given'],
     [["get", "7", "--config", "/nope.toml"], "/nope.toml: no such file"],
     [

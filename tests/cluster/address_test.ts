@@ -100,7 +100,7 @@ clusterTest(
 );
 
 clusterTest(
-  "Replicas with different definitions of a keyspace reject each other, and the log names the field",
+  "An edited keyspace takes effect when all replicas have the edit, and the log names the field",
   {
     inProcess: true,
     replicas: 2,
@@ -108,6 +108,35 @@ clusterTest(
   },
   async (cluster) => {
     await cluster.stop("r2");
+    await Deno.copyFile(
+      await editedConfig(cluster, { "replication = 2": "replication = 1" }),
+      cluster.config,
+    );
+    await cluster.start("r2");
+    const wish =
+      /the cluster file of r2 was edited \(keyspace\.main\.replication\), which takes effect when all/;
+    await expectLogged(cluster, "r2", wish);
+    await cluster.waitUp();
+    assertMatch((await cluster.client("status")).stdout, wish);
+    const put = async (key: string): Promise<string[]> =>
+      JSON.parse((await cluster.client("--json", "put", key, "value", "ALL")).stdout).acked;
+    assertEquals(await put("1"), ["r1", "r2"]);
+    await cluster.stop("r1");
+    await cluster.start("r1");
+    await eventually(async () => {
+      const { number, step } = JSON.parse((await cluster.client("--json", "config")).stdout);
+      return number > 0 && step === undefined && (await put("2")).length === 1;
+    }, { withinMs: 20_000, what: "the edit is in effect" });
+    assertEquals((await cluster.client("get", "1")).stdout, "value\n");
+  },
+);
+
+clusterTest(
+  "New replicas with different definitions of a keyspace reject each other, and the log names the field",
+  { inProcess: true, replicas: 2, settings: PATIENT },
+  async (cluster) => {
+    await cluster.stop("r2");
+    await Deno.remove(cluster.dataDirectory("r2"), { recursive: true });
     const own = await Deno.readTextFile(cluster.config);
     await Deno.copyFile(
       await editedConfig(cluster, { "replication = 2": "replication = 1" }),

@@ -45,6 +45,10 @@ clusterTest("setting: takes effect everywhere, and survives a restart", {
   const { replicas, content } = JSON.parse((await cluster.client("--json", "config")).stdout);
   assertEquals(content.settings.hints_per_second, 100);
   assertEquals(replicas, cluster.ids.map((replica) => ({ replica, number: 1 })));
+  assertStringIncludes(
+    (await cluster.client("status")).stdout,
+    "r1 r2 r3: the cluster file differs from the agreed configuration in: settings.hints_per_second;",
+  );
   const wrong = await cluster.client("setting", "hints_per_secnd", "100");
   assertEquals(wrong.code, 2);
   assertStringIncludes(wrong.stderr, "did you mean hints_per_second?");

@@ -23,6 +23,34 @@ clusterTest("wait and the verbs for leaders know keyspaces that were created or 
   await run("wait", "converged");
 });
 
+clusterTest("keyspace drop --purge deletes the data, and frees the name for any mode", {
+  replicas: 3,
+  keyspaces: { ...TEXT, ledger: { keys: "text", mode: "strong" } },
+  inProcess: true,
+}, async (cluster) => {
+  const run = async (line: string, expected = 0): Promise<string> => {
+    const { code, stdout, stderr } = await cluster.client("--timeout", "20s", ...line.split(" "));
+    assertEquals(code, expected, `${line}: ${stderr}`);
+    return stdout + stderr;
+  };
+  for (const name of ["main", "carts", "ledger"]) await run(`put --keyspace ${name} a 1`);
+  await run("keyspace drop carts --yes");
+  assertStringIncludes(await run("keyspace create carts --dry-run"), "its old data returns");
+  assertStringIncludes(await run("keyspace create carts mode=strong", 2), "keyspace drop carts --purge");
+  // Each name gets the other mode, and then its first mode, in which old data would show.
+  for (const modes of [{ carts: "strong", ledger: "eventual" }, { carts: "eventual", ledger: "strong" }]) {
+    for (const [name, mode] of Object.entries(modes)) {
+      await run(`keyspace drop ${name} --purge --yes`);
+      await run(`keyspace create ${name} mode=${mode}`);
+      await run(`get --keyspace ${name} a`, 4);
+      await run(`put --keyspace ${name} a 2`);
+    }
+  }
+  assertEquals((await cluster.client("get", "a")).stdout, "1\n");
+  await run("keyspace drop unknown --purge --yes", 2);
+  assertEquals(cluster.deaths, []);
+});
+
 clusterTest("A script applies the cluster file as it is now", {
   replicas: 3,
   keyspaces: TEXT,
@@ -76,7 +104,14 @@ clusterTest("A change does not wait for a replica that was down before, and that
   replicas: 3,
   keyspaces: TEXT,
 }, async (cluster) => {
+  assertEquals((await cluster.client("wait", "safe-to-stop", "r3")).code, 0);
   await cluster.stop("r3");
+  const unsafe = await cluster.answeredWait("safe-to-stop", "r2", "--timeout", "300ms");
+  assertEquals(unsafe.code, 6, unsafe.stderr);
+  assertStringIncludes(
+    unsafe.stderr,
+    "main needs a majority of r1 r2 r3 that reach each other; left would be r1",
+  );
   const changed = await cluster.client("--timeout", "20s", "setting", "hints_per_second", "100");
   assertEquals(changed.code, 0, changed.stderr);
   assertStringIncludes(changed.stderr, "r3 is down, and follows when it is back");

@@ -98,10 +98,15 @@ Deno.test("A member can be added while a client reads an event stream slowly", a
   }
   const stream = await fetch(`http://${first}/v1/keyspaces/kv/watch?after=0`);
   assertEquals((await send(first, "POST", "/peers", { peer_url: `http://${second}` })).status, 200);
-  assertMatch(
-    (await stream.text()).slice(-200),
-    /has stopped; connect again|is stopping or restarting; watch again/,
-  );
+  assertEquals((await send(first, "PUT", "/items/last", { value: 1 })).status, 200);
+  // The change does not end the stream. On a busy machine, the time without reading may.
+  const wanted = /"key":"last"|the client does not read its event stream/;
+  let text = "";
+  for await (const part of stream.body!.pipeThrough(new TextDecoderStream())) {
+    text = text.slice(-200) + part;
+    if (wanted.test(text)) break;
+  }
+  assertMatch(text, wanted);
   assertEquals((await ask(first, "GET", "/items/k7")).json.value, value);
 });
 

@@ -1,7 +1,8 @@
 /** Tests of configuration changes after replicas or their disks were lost, on real processes. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
+import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
+import { PATIENT_PEERS, removeReplicas } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, LocalCluster } from "../harness/processes.ts";
 
@@ -45,6 +46,23 @@ clusterTest("member: a lost replica is removed with --gone, and nothing waits fo
   const removed = await cluster.client("--timeout", "40s", "member", "remove", "r3", "--gone", "--yes");
   assertEquals(removed.code, 0, removed.stderr);
   for (const key of keys) assertEquals((await cluster.client("get", key, "ALL")).stdout, `v ${key}\n`);
+});
+
+clusterTest("apply: only --force removes a lost majority", {
+  replicas: 3,
+  keyspaces: { main: { keys: "text" } },
+}, async (cluster) => {
+  assertEquals((await cluster.client("put", "a", "1", "ALL")).code, 0);
+  await Promise.all([cluster.kill9("r2"), cluster.kill9("r3")]);
+  await removeReplicas(cluster.config, "r2", "r3");
+  const refused = await cluster.client("--timeout", "20s", "apply", "--yes");
+  assertEquals(refused.code, 5, refused.stderr);
+  const forced = await cluster.client("--timeout", "20s", "apply", "--force", "--yes");
+  assertEquals(forced.code, 0, forced.stderr);
+  assertStringIncludes(forced.stdout, "r2 is gone\nr3 is gone\n");
+  assertEquals((await cluster.client("get", "a", "ALL")).stdout, "1\n");
+  const changed = await cluster.client("--timeout", "20s", "setting", "hints_per_second", "100");
+  assertEquals(changed.code, 0, changed.stderr);
 });
 
 clusterTest("setting: changes at the same time either happen or report a conflict", {
@@ -121,21 +139,27 @@ clusterTest("setting: one replica can place its keys in another way", {
   assertEquals((await cluster.client("get", "7")).stdout, "seven\n");
 });
 
-clusterTest("setting: a replica that cannot store the configuration goes on, and follows later", {
-  replicas: 3,
-  keyspaces: RING,
-}, async (cluster) => {
-  await waitForVotes(cluster);
-  // The replica writes this file first, so a directory in its place is like a full disk.
-  const blocked = join(cluster.directory, "data", "r2", "configuration.json.new");
-  await Deno.mkdir(blocked);
-  const late = await cluster.client("--timeout", "2s", "setting", "hints_per_second", "100");
-  assertEquals(late.code, 6, late.stderr);
-  assert(cluster.isRunning("r2"));
-  await Deno.remove(blocked);
-  const made = await cluster.client("--timeout", "20s", "keyspace", "create", "carts", "replication=03");
-  assertEquals(made.code, 0, made.stderr);
-});
+clusterTest(
+  unless(WHY_NOT_LINUX, "setting: a replica that cannot store the configuration goes on, and follows later"),
+  {
+    replicas: 3,
+    keyspaces: RING,
+  },
+  async (cluster) => {
+    await waitForVotes(cluster);
+    // The replica writes this file first, and gets the error of a full disk.
+    const blocked = join(cluster.directory, "data", "r2", "configuration.json.tmp");
+    await Deno.symlink("/dev/full", blocked);
+    const late = await cluster.client("--timeout", "2s", "setting", "hints_per_second", "100");
+    assertEquals(late.code, 6, late.stderr);
+    assert(cluster.isRunning("r2"));
+    // A missing file would look like a lost directory.
+    await Deno.writeTextFile(join(cluster.directory, "empty"), "");
+    await Deno.rename(join(cluster.directory, "empty"), blocked);
+    const made = await cluster.client("--timeout", "20s", "keyspace", "create", "carts", "replication=03");
+    assertEquals(made.code, 0, made.stderr);
+  },
+);
 
 clusterTest("member: one replica with a strong keyspace becomes two, and the two can change again", {
   replicas: 2,
@@ -193,7 +217,7 @@ Deno.test("member: a replica that was never started can be removed from a new cl
   assertEquals(removed.code, 0, removed.stderr);
 });
 
-clusterTest("member: a new replica of a cluster of one that never starts can be removed", {
+clusterTest("member: a new replica of a cluster of one that never starts can be removed, or cancelled", {
   replicas: 1,
   keyspaces: { main: { keys: "text", mode: "strong" } },
 }, async (cluster) => {
@@ -207,4 +231,17 @@ clusterTest("member: a new replica of a cluster of one that never starts can be 
   assertStringIncludes(added.stderr, "waits for r2");
   const removed = await cluster.client("--timeout", "20s", "member", "remove", "r2", "--gone", "--yes");
   assertEquals(removed.code, 0, removed.stderr);
+  const adding = cluster.client("--timeout", "20s", "member", "add", "r2", address, "--yes");
+  await eventually(
+    async () => JSON.parse((await cluster.client("--json", "config")).stdout).step === "copy",
+    {
+      withinMs: 20_000,
+      what: "r2 is being added",
+    },
+  );
+  const cancelled = await cluster.client("--timeout", "20s", "apply", "--cancel", "--yes");
+  assertEquals(cancelled.code, 0, cancelled.stderr);
+  const { code, stderr } = await adding;
+  assertEquals(code, 3, stderr);
+  assertStringIncludes(stderr, "the change was cancelled or overtaken");
 });

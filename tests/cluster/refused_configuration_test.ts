@@ -68,6 +68,8 @@ clusterTest("setting: a segment_bytes that is too small for the stored values en
     withinMs: 30_000,
     what: "r1 has tried the change",
   });
+  // The replica is starting again with its former settings.
+  await cluster.waitUp();
   const reply = await client.expect("r1", { op: "get", key: "k" });
   assertEquals([reply.kind, cluster.deaths], ["value", []]);
 });

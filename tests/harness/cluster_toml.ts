@@ -72,6 +72,13 @@ export function writeClusterToml(
   return { configFile, places };
 }
 
+/** Takes replicas out of a file that `writeClusterToml` has written. */
+export async function removeReplicas(configFile: string, ...ids: string[]): Promise<void> {
+  const tables = (await Deno.readTextFile(configFile)).split("\n\n");
+  const kept = tables.filter((table) => !ids.some((id) => table.startsWith(`[[replica]]\nid = "${id}"`)));
+  await Deno.writeTextFile(configFile, kept.join("\n\n"));
+}
+
 /**
  * Picks loopback addresses that are probably free.
  *

@@ -270,11 +270,11 @@ export async function withLogs(
 
 /** Defines a test with a cluster; see `withLogs`. */
 export function clusterTest(
-  name: string,
+  name: string | { readonly name: string; readonly ignore: boolean },
   options: ClusterOptions,
   body: (cluster: LocalCluster) => Promise<void>,
 ): void {
-  Deno.test(name, async () => {
+  Deno.test(typeof name === "string" ? { name } : name, async () => {
     await using cluster = await LocalCluster.start(options);
     await withLogs(cluster, () => body(cluster));
   });
