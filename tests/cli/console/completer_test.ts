@@ -59,7 +59,7 @@ Deno.test("candidates follow from the operands of the verb", () => {
   assertEquals(texts("keys", "1"), ["12"]);
   assertEquals(texts("scan", "--level", "t"), ["two", "three"]);
   assertEquals(texts("keys", "--after", ""), ["7", "12"]);
-  assertEquals(texts("wait", ""), ["up", "converged"]);
+  assertEquals(texts("wait", ""), ["up", "converged", "safe-to-stop"]);
   assertEquals(texts("fault", "p"), ["partition", "pause"]);
   assertEquals(texts("fault", "one"), ["one-way"]);
   assertEquals(texts("fault", "partition", "r2", "r1"), ["r1", "r10"]);
