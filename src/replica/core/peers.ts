@@ -41,6 +41,8 @@ interface Peer {
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
   wasToldRecovering: boolean;
   wasAlive: boolean;
+  /** Whether any tick has found the member alive. It may be heard earlier, while its link is not up yet. */
+  wasEverAlive: boolean;
   /**
    * The time when `wasAlive` last changed, initially the time of the first tick; undefined before that tick.
    */
@@ -182,10 +184,10 @@ export class Peers {
     return this.#detector.isAlive(id, this.#queue.now.monotonicMs);
   }
 
-  /** Whether a peer has not been heard, but has not had the failure timeout to connect either. */
+  /** Whether a peer has not been alive yet, but has not had the failure timeout to connect either. */
   isUntried(id: ReplicaId): boolean {
-    const { changedMs = Infinity } = this.#peers.get(id)!;
-    return this.silentMs(id) === Infinity &&
+    const { wasEverAlive, changedMs = Infinity } = this.#peers.get(id)!;
+    return !wasEverAlive &&
       this.#queue.now.monotonicMs - changedMs < this.#config.settings.failureTimeoutMs;
   }
 
@@ -328,6 +330,7 @@ export class Peers {
       if (isAlive !== peer.wasAlive) (isAlive ? returned : died).push(id);
       if (isAlive !== peer.wasAlive || peer.changedMs === undefined) peer.changedMs = nowMs;
       peer.wasAlive = isAlive;
+      peer.wasEverAlive ||= isAlive;
     }
     this.#clockWatch.tick(nowMs, () => this.#liveOffsets());
     return { returned, died };
@@ -474,6 +477,7 @@ function newPeer(member: Member): Peer {
     isRecovering: false,
     wasToldRecovering: true,
     wasAlive: false,
+    wasEverAlive: false,
     changedMs: undefined,
   };
 }
