@@ -166,7 +166,7 @@ Deno.test("A wiped first replica with the file of its first days founds no secon
 
 Deno.test("A copy from the time when the first replica was alone joins the cluster again", async () => {
   const fault = [
-    { kind: "copy", replicas: ["r1"], at_ms: 1000 },
+    { kind: "copy", replicas: ["r1"], at_ms: 3900 },
     { kind: "move", change: 1, at_ms: 5000 },
     { kind: "restore", replicas: ["r1"], at_ms: 10_000, for_ms: 100 },
   ];
