@@ -23,25 +23,25 @@ const CONFIGURATION = "replica/configuration/configuration.ts";
 export const MOVE_BUGS = {
   /** A step of a move ends without a comparison of the old and the new replicas. */
   counted_at_once: {
-    seed: 0,
     changes: [{ file: MOVER, find: "if (other !== undefined) return", put: "if (other === null) return" }],
-    draw: MOVES,
+    test: "tests/replica/configuration/mover_test.ts",
+    testName: "have compared all copies",
   },
   /** During the joint step, requests need their level only among the former replicas. */
   joint_ignored: {
-    seed: 0,
     changes: [{
       file: "placement/keyspace.ts",
       find: "also !== undefined && config.isJoint ?",
       put: "false ?",
     }],
-    draw: MOVES,
+    test: "tests/placement/former_replicas_test.ts",
+    testName: "in the joint step",
   },
   /** A step of a move ends although a member is down, or still runs an earlier configuration. */
   absent_not_awaited: {
-    seed: 0,
     changes: [{ file: MOVER, find: "if (!config.isFromEnvironment) return peers.ids();", put: "" }],
-    draw: { ...MOVES, levels: [["ONE"], ["ONE"]] },
+    test: "tests/placement/moves_test.ts",
+    testName: "hands over writes that only it has",
   },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
@@ -140,13 +140,13 @@ export const MOVE_BUGS = {
   },
   /** A member that was declared permanently lost still takes part in a move. */
   gone_still_counts: {
-    seed: 0,
     changes: [{
       file: "placement/changes.ts",
       find: "...(gone.length > 0 && { gone }),",
       put: "",
     }],
-    draw: MOVES,
+    test: "tests/placement/changes_test.ts",
+    testName: "stays forgotten",
   },
   /** A wiped replica with the file of its first days founds a second Raft group at once. */
   second_cluster_founded: {
@@ -173,6 +173,16 @@ export const MOVE_BUGS = {
     }],
     test: "tests/sim/changes_test.ts",
     testName: "its proposer has died",
+  },
+  /** A replica sends its vote on a change before the vote is on disk. */
+  voted_before_disk: {
+    changes: [{
+      file: "replica/configuration/voter.ts",
+      find: "if (!this.#isChanged && !this.#isWriting) return",
+      put: "return",
+    }],
+    test: "tests/replica/configuration/votes_test.ts",
+    testName: "on disk before it is answered",
   },
   /** Replicas with different configurations accept each other. */
   any_configuration_accepted: {
