@@ -45,7 +45,7 @@ export const MOVE_BUGS = {
   },
   /** The former replicas of a key delete the key before the new replicas have received all writes to it. */
   deleted_at_once: {
-    seed: 0,
+    seed: 18,
     changes: [{
       file: "replica/repair/surplus.ts",
       find: "[...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));",
@@ -56,7 +56,7 @@ export const MOVE_BUGS = {
   },
   /** A replica that restarts with an old file, in which one value was changed, takes all of that file. */
   old_file_counts: {
-    seed: 0,
+    seed: 1,
     changes: [{
       file: STORED,
       find: "  if (chosen.value.identity !== undefined) return",
@@ -89,7 +89,7 @@ export const MOVE_BUGS = {
   },
   /** Without a file, a member that was removed while it was silent never hands over its writes. */
   absent_writes_vanish: {
-    seed: 0,
+    seed: 4,
     changes: [{ file: CONFIGURATION, find: "return Object.hasOwn(absent, id) &&", put: "return false &&" }],
     draw: { moves: true, withoutFile: true, hintedHandoff: false, faults: ["partition"] },
   },

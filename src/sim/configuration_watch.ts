@@ -40,7 +40,9 @@ export class ConfigurationWatch {
         `${id} has a vote on change ${chosen.number + 1}, as if it remembered its lost directory`,
       );
     }
-    if (!abstains && directory > 0 && !isForgotten) this.#voted.set(id, { directory, number: chosen.number });
+    if (!abstains && directory > 0 && chosen.number > 0 && !isForgotten) {
+      this.#voted.set(id, { directory, number: chosen.number });
+    }
     return this.#onChosen(id, chosen);
   }
 
