@@ -47,7 +47,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition"] },
   },
   count_hints: {
-    seed: 0,
+    seed: 3,
     changes: [
       { file: WRITES, find: "const live = this.#core.counted(counting);", put: "const live = counting;" },
       {
