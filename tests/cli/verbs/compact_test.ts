@@ -1,11 +1,9 @@
 /** Tests of `src/cli/verbs/compact.ts`. @module */
 import { assertEquals, assertMatch } from "@std/assert";
-import { PATIENT } from "../../harness/cluster_toml.ts";
 import { clusterTest } from "../../harness/processes.ts";
 
 clusterTest("compact prints the sizes of each replica, and names those that fail", {
   replicas: 2,
-  settings: PATIENT,
 }, async (cluster) => {
   await cluster.stop("r2");
   const all = await cluster.client("compact");
