@@ -51,10 +51,10 @@ Deno.test("A replica whose directory came back refuses requests, also after a ch
   await Deno.rename(`${data}.away`, data);
   // The command waits for r3, so the test does not wait for the command.
   const changed = cluster.client("setting", "value_bytes_max", "1048576", "--timeout", "5s");
-  await eventually(async () => (await cluster.log("r3")).includes("the configuration has changed"), {
+  await eventually(async () => (await cluster.log("r1")).includes("the configuration has changed"), {
     withinMs: WITHIN_MS,
-    what: "r3 learns the change",
+    what: "the others make the change",
   });
-  assertMatch(await answer(), /stopped serving/);
   await changed;
+  assertMatch(await answer(), /stopped serving/);
 });

@@ -117,8 +117,9 @@ export class KeptFloors {
   invariants(): void {
     assert(this.#keptLowest <= this.#lowest, "the lowest position has fallen");
     for (const [name, { floor, most, proven, own }] of this.#floors) {
-      assert(floor <= most && proven <= own, () => `the floors of ${name} are out of order`);
-      assert(own <= this.#lowest, () => `the floor of ${name} is above the lowest position`);
+      assert(floor <= most, () => `the floors of ${name} are out of order`);
+      // After damage, `own` begins again at 0, while `proven` stays.
+      assert(Math.max(own, proven) <= this.#lowest, () => `a floor of ${name} is above the lowest position`);
       assert(this.removableUntil(name) <= floor, () => `tombstones of ${name} are removed above the floor`);
     }
   }

@@ -79,7 +79,7 @@ export class Moves {
       const tables = [value.former ?? value.content, value.content].flatMap(memberTables);
       const replicas = [...new Map(tables.map((table) => [table.id, table])).values()];
       const file = parseClusterConfig({ ...value.content, replica: replicas } satisfies ClusterTable);
-      if (file.ok) replica.file = { ...file.value, isFromEnvironment: replica.file.isFromEnvironment };
+      if (file.ok) replica.onAdded(file.value);
       this.#start(replica.id);
     }
   }

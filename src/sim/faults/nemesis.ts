@@ -138,7 +138,7 @@ export class Nemesis {
     this.#startAfter(replica, REBUILD_MS);
   }
 
-  /** Rebuilds an old copy that has missed deletes, unless other directories are copies too. */
+  /** Rebuilds a replica that has missed deletes, unless other directories are copies too. */
   onLeftOut(replica: SimReplica): void {
     if (this.#operator === undefined) this.onCorrupt(replica);
   }

@@ -75,6 +75,9 @@ const STRONG_PER_MILLE = 400;
 /** Share of seeds in which members, keyspaces and replication factors change. */
 const MOVES_PER_MILLE = 300;
 
+/** Chance that directories are put back from copies, in a seed without moves. */
+const RESTORES_PER_MILLE = 430;
+
 /** Share of those seeds in which the cluster has no file. */
 const NO_FILE_PER_MILLE = 150;
 
@@ -176,7 +179,7 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     moveTimesMs: moves.faults.filter(({ kind }) => kind !== "edit").map(({ atMs }) => atMs),
   });
   const mayRestore = options.faults === undefined && !options.moves &&
-    Random.of(seed, "restores").chance(300);
+    Random.of(seed, "restores").chance(RESTORES_PER_MILLE);
   if (options.restores ?? mayRestore) {
     faults.push(...drawRestore(seed, { replicas: names, endMs: PHASES.faultsMs }));
   }

@@ -88,7 +88,7 @@ export interface SimReplicaOptions {
    * Called when the process correctly refuses to start because of a damaged file. An operator must intervene.
    */
   readonly onCorrupt: (replica: SimReplica) => void;
-  /** Called when an old copy reports that it has missed deletes, and waits for an operator. */
+  /** Called when an old copy or a former member reports that it has missed deletes, and waits for an operator. */
   readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
@@ -137,6 +137,8 @@ export class SimReplica implements SimEndpoint {
   #restoring: SimBackup | undefined;
   #flags: StartFlags = {};
   #isOldCopy = false;
+  /** Whether the directory is from before a removal of this replica. */
+  #wasOutside = false;
   /** The replicas that went back together with this one, and so cannot tell it. */
   #alsoOld: readonly ReplicaId[] = [];
   /** Whether an old copy has heard no peer that knows better. It then gets no requests, because nobody can know. */
@@ -235,6 +237,12 @@ export class SimReplica implements SimEndpoint {
     });
   }
 
+  /** Called when a change adds this replica to the cluster. */
+  onAdded(file: ClusterConfig): void {
+    this.file = { ...file, isFromEnvironment: this.file.isFromEnvironment };
+    this.#wasOutside = this.#disk.names().length > 0;
+  }
+
   /** Ends the process at once. */
   crash(death: Death): void {
     this.#world.trace(`${death} ${this.id}`);
@@ -301,7 +309,7 @@ export class SimReplica implements SimEndpoint {
     if (text.includes("is an older copy;") && !this.#isOldCopy) {
       this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
     }
-    if (!text.includes("has missed deletes") || !this.#isOldCopy) return;
+    if (!text.includes("has missed deletes") || !this.#isOldCopy && !this.#wasOutside) return;
     const { life } = this;
     this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));
   }
@@ -385,7 +393,7 @@ export class SimReplica implements SimEndpoint {
       this.#damage = new SimDamage();
       this.#shown = new Map();
       this.#backup = this.#restoring = undefined;
-      this.#isOldCopy = false;
+      this.#isOldCopy = this.#wasOutside = false;
     }
     this.#options.network.onDeath(this.id);
     // The kernel closes the connections of a dead process, but a machine without power closes none.
@@ -595,8 +603,11 @@ export class SimReplica implements SimEndpoint {
     asker?.onReply(result);
     if (!result.ok || result.value.kind !== "written") return;
     const { number } = this.config.agreement!;
-    if (number !== this.#usedNumber) this.#options.onUsed(this.config);
-    this.#usedNumber = number;
+    // A replica that is behind may forward writes; only the coordinator places them.
+    if (result.value.receipt.coordinator === this.id && number !== this.#usedNumber) {
+      this.#options.onUsed(this.config);
+      this.#usedNumber = number;
+    }
     this.#options.onAcknowledged(this);
   }
 
