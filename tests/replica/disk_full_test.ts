@@ -1,6 +1,8 @@
 /** Tests of a real `Replica` on a full disk. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { ReplicaStage } from "../harness/replica_stage.ts";
+import { CEILING_KEY, encodeStamp } from "../../src/placement/store_keys.ts";
+import { stampOf } from "../../src/versions/stamp.ts";
+import { ReplicaStage, STAGE_WALL_MS } from "../harness/replica_stage.ts";
 
 const BIG = "x".repeat(500);
 
@@ -99,4 +101,23 @@ Deno.test("Probes of a full disk are as large as the refused write, and do not g
   stage.disk.roomBytes = 1100;
   stage.tick(2000);
   assertEquals(stage.outcome(stage.put(8, "y")).slice(0, 7), "written");
+});
+
+Deno.test("Disk full: a start that is stored late is not taken for an old copy", () => {
+  const stage = ReplicaStage.whole();
+  stage.put(1, "before");
+  stage.disk.roomBytes = 0;
+  stage.restart();
+  stage.tick();
+  stage.meet("r2");
+  // When there is room again, the ceiling of the clock may be written before the record of the starts.
+  stage.disk.plant(CEILING_KEY, encodeStamp(stampOf(STAGE_WALL_MS + 60_000)));
+  stage.tick(1000);
+  const { start } = stage.takeSent("heartbeat").at(-1)!.message;
+  assertEquals(start?.number, 1);
+  const heartbeat = { epoch: "e2", known_epochs: [stage.epoch], wall_ms: 0, recovering: false };
+  stage.deliver("r2", { type: "heartbeat", ...heartbeat, known_start: start! });
+  stage.disk.roomBytes = Infinity;
+  stage.tick(1000);
+  assertEquals(stage.said.filter((line) => line.includes("older copy")), []);
 });

@@ -177,8 +177,11 @@ export class Lineage {
   reportFor(peer: ReplicaId): LineageFields {
     const checked = this.#unstored === undefined ? this.#checked.get(peer) : undefined;
     const { epoch } = this.#options.core;
+    // Until the present start is on disk, the one before is reported as it ended.
+    const present = this.#starts.at(-1)!;
+    const ceiling = present === this.#stored ? this.#ceiling : present.ceiling;
     return {
-      ...(this.#stored && { start: { ...this.#stored, epoch, ceiling: this.#ceiling } }),
+      ...(this.#stored && { start: { ...this.#stored, epoch, ceiling } }),
       ...(Object.hasOwn(this.#peers, peer) && { known_start: this.#peers[peer]! }),
       ...(checked !== undefined && checked !== this.#stored?.token && { checked }),
     };
