@@ -93,6 +93,22 @@ export const MOVE_BUGS = {
     changes: [{ file: CONFIGURATION, find: "return Object.hasOwn(absent, id) &&", put: "return false &&" }],
     draw: { moves: true, withoutFile: true, hintedHandoff: false, faults: ["partition"] },
   },
+  /** Without a file, the halves of a cluster give their changes the same numbers, and never join again. */
+  halves_stay_apart: {
+    seed: 2,
+    changes: [{
+      file: "placement/changes.ts",
+      find: "Math.max(after + 1, Math.floor(wallMs));",
+      put: "after + 1;",
+    }],
+    draw: { moves: true, withoutFile: true, faults: ["partition"] },
+  },
+  /** Without a file, a server that has data is taken for an empty one. */
+  data_taken_for_empty: {
+    changes: [{ file: "cli/replica/live_members.ts", find: " || held.value.entries.length > 0", put: "" }],
+    test: "tests/cluster/live_members_test.ts",
+    testName: "Only an empty server",
+  },
   /**
    * A new replica of a key rejects old versions of the key, although the replica does not have these versions
    * yet.
@@ -150,13 +166,13 @@ export const MOVE_BUGS = {
   },
   /** A wiped replica with the file of its first days founds a second Raft group at once. */
   second_cluster_founded: {
+    seed: 3,
     changes: [{
       file: "replica/repair/lineage.ts",
       find: "agreement === undefined || runMs >= 2 * settings.redialCapMs",
       put: "true",
     }],
-    test: "tests/sim/changes_test.ts",
-    testName: "founds no second cluster",
+    draw: { moves: true, founder: true },
   },
   /** A copy from the time when a replica was alone takes its cluster for another one. */
   old_copy_stays_alone: {

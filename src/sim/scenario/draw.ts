@@ -10,6 +10,7 @@ import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { withExpiry } from "./draw_expiry.ts";
+import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
 import {
   type ClockProfile,
@@ -41,6 +42,8 @@ export interface DrawOptions {
   readonly moves?: boolean;
   /** Whether the cluster has no file, and so changes its members even without a majority. Needs `moves`. */
   readonly withoutFile?: boolean;
+  /** Whether the cluster grows from one replica, which later loses its directory. Needs `moves`. */
+  readonly founder?: boolean;
   /** Whether a directory is put back from an older copy. */
   readonly restores?: boolean;
   /** Whether clients use sessions. */
@@ -80,6 +83,9 @@ const RESTORES_PER_MILLE = 430;
 
 /** Share of those seeds in which the cluster has no file. */
 const NO_FILE_PER_MILLE = 150;
+
+/** Share of the other seeds with moves in which the cluster begins with one replica. */
+const FOUNDER_PER_MILLE = 80;
 
 /** Such a cluster has no strong keyspaces, and its quorums need not overlap across a forced change. */
 const WITHOUT_FILE: DrawOptions = {
@@ -133,8 +139,11 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const isOpen = Object.keys(given).every((name) => name === "moves");
   const withoutFile = given.withoutFile ??
     (moves && isOpen && Random.of(seed, "no file").chance(NO_FILE_PER_MILLE));
-  const options = { ...withoutFile && WITHOUT_FILE, ...given, moves, withoutFile };
+  const hasFounder = given.founder ??
+    (moves && isOpen && !withoutFile && Random.of(seed, "has founder").chance(FOUNDER_PER_MILLE));
+  const options = { ...withoutFile && WITHOUT_FILE, ...hasFounder && FOUNDER, ...given, moves, withoutFile };
   const scenario = drawWithoutExpiry(seed, options);
+  if (hasFounder) return withFounder(scenario);
   const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
   return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
 }
