@@ -74,11 +74,10 @@ export async function openView(
   // A configuration that the earlier release has outlived, after a step back to it, is still number 0.
   const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
   const start = isViewNewer ? startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
-  const isRemoved = !start.ok && start.failure.startsWith(`${id} was removed`);
-  if (!start.ok && !isRemoved) return start;
+  if (!start.ok) return start;
   return ok({
     ...{ id, dataDirectory, afterLeaving },
-    start: start.ok ? start.value : await afterLeaving(),
+    start: start.value,
     view: new LiveMembers({ self, copies, secret, viewMs: view?.at_ms ?? 0 }),
   });
 }

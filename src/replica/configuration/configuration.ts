@@ -291,7 +291,7 @@ export class Configuration {
 
   /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
   #learn(from: ReplicaId, chosen: Known): boolean {
-    const { core: { selfId, epoch, peers, warnings }, standing, beginAgain } = this.#options;
+    const { core: { selfId, epoch, config, peers, warnings }, standing, beginAgain } = this.#options;
     const own = this.#voter.chosen;
     const isNamed = !isWithout(chosen.value, selfId);
     const isUnjoined = own.number === 0 && standing() === "undecided";
@@ -301,6 +301,9 @@ export class Configuration {
       ? isUnjoined || peers.has(from) || isNamed && firstEpoch === epoch
       : !this.#isForeign(chosen.value);
     if (isOwn) {
+      const isRemoval = !isNamed && !isUnjoined && chosen.number > own.number &&
+        !isWithout(own.value, selfId);
+      if (isRemoval && config.isFromEnvironment) this.#voter.change({ lastAsMember: own });
       // A new replica may have been started before it is added.
       if (isNamed || !isUnjoined) this.#voter.learn(chosen);
       return true;
@@ -428,7 +431,7 @@ export class Configuration {
     const isAble = (id: ReplicaId): boolean =>
       peers.isAlive(id) &&
       (!isWish || this.#reportOf(id)?.wish === this.#wish!.report.wish && !!this.#reportOf(id)?.edit);
-    return (votersOf(this.#running.value).find((id) => id === selfId || isAble(id)) ?? selfId) === selfId;
+    return votersOf(this.#running.value).find((id) => id === selfId || isAble(id)) === selfId;
   }
 
   #proposeNext(): void {

@@ -44,6 +44,11 @@ export interface StoredConfiguration {
   readonly mayFound?: true;
   /** The members that ran an earlier release when last heard. If absent, all members did. */
   readonly older?: readonly ReplicaId[];
+  /**
+   * Without a cluster file: the configuration before this replica was removed. A start goes back to it, because the
+   * replica may still have writes to hand over. The members then tell it again.
+   */
+  readonly lastAsMember?: Known;
 }
 
 /** What a replica starts with. */
@@ -90,7 +95,7 @@ export function startOf(
   const isUnjoined = stored === undefined || stored.mayFound && stored.vote.chosen.number === 0;
   const start = {
     file,
-    stored: !isUnjoined ? withFile(stored, content) : {
+    stored: !isUnjoined ? withFile(asMember(stored, id), content) : {
       vote: { chosen: joined ?? { number: 0, value: { content } }, abstains: true },
       file: content,
       ...((isNew || stored?.mayFound) && { mayFound: true, older: [] }),
@@ -113,6 +118,13 @@ export function startProblem(agreed: Agreed, id: ReplicaId): string | undefined 
   if (!isWithout(agreed, id)) return undefined;
   return `${id} was removed from the cluster, and its data directory is outdated; ` +
     "add it again with quartet client member add, and start it with --rebuild";
+}
+
+function asMember(stored: StoredConfiguration, id: ReplicaId): StoredConfiguration {
+  const { lastAsMember: chosen, vote } = stored;
+  return chosen && isWithout(vote.chosen.value, id)
+    ? { ...stored, vote: { chosen, abstains: true } }
+    : stored;
 }
 
 function withFile(stored: StoredConfiguration, content: ClusterTable): StoredConfiguration {

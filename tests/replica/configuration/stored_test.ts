@@ -79,3 +79,11 @@ Deno.test("A changed digit in the file is noticed, and the file of an earlier re
   assertEquals(decodeStored(encodeText(text.replace('"number":0', '"number":1'))), undefined);
   assertEquals(decodeStored(encodeText(JSON.stringify({ vote, file }))), { vote, file });
 });
+
+Deno.test("A removed replica that may still hand over writes starts as the member that it was", () => {
+  const { chosen } = after(FIRST, table(4)).vote;
+  const others = { ...table(4), replica: (table(4).replica as unknown[]).slice(1) };
+  const removed = after(FIRST, table(4), others);
+  assert(!startOf({ id: "r1", file: FIRST.file, stored: removed, isNew: false }).ok);
+  assertEquals(start({ ...removed, lastAsMember: chosen }, table(3)).stored.vote, { chosen, abstains: true });
+});
