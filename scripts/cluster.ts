@@ -1,6 +1,6 @@
 /** `deno task cluster`: starts the replicas of `cluster.toml` on this machine, and controls them. @module */
 import { dirname, join, resolve } from "@std/path";
-import { readConfigFile } from "../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../src/config/file/config_file.ts";
 import { CLUSTER_VERBS, clusterCommand } from "../src/cli/local/cluster_command.ts";
 import type { ClusterSetup } from "../src/cli/local/data_directory.ts";
 import { attempt } from "../src/cli/local/os_process.ts";

@@ -62,10 +62,17 @@ const IMPORTS: ImportTable = {
   transport: ["base", "versions", "protocol", "config", "membership", "replica/core", "replica/messages"],
   "transport/codec": ["consensus/messages.ts", "transport"],
   client: ["base", "protocol"],
-  "client/connection.ts": ["transport"],
+  "client/connection.ts": [
+    "transport/codec",
+    "transport/connection/line_channel.ts",
+    "transport/connection/obstruction.ts",
+    "transport/handshake.ts",
+    "transport/hello.ts",
+    "transport/secret_proof.ts",
+  ],
   "client/tcp_link.ts": ["config"],
   "client/library": ["client", "versions", "transport/codec"],
-  "client/library/connect.ts": ["cli/cluster/config_file.ts"],
+  "client/library/connect.ts": ["config/file"],
   // `sim` may import storage. Why: the simulator runs the real engine and reads its content.
   sim: [
     "base",
@@ -121,11 +128,13 @@ const EDGES = [
   "host",
   "http",
   "cli",
+  "config/file",
   "client/connection.ts",
   "client/tcp_link.ts",
   "client/caller.ts",
   "client/library",
   "transport/connection/dials.ts",
+  "transport/secret_proof.ts",
   "transport/tcp_transport.ts",
   "sim/world/settle.ts",
 ];

@@ -5,7 +5,7 @@
  */
 import { join } from "@std/path";
 import { Random } from "../../src/base/random.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
 import type { ClusterOptions } from "../../tests/harness/cluster_toml.ts";

@@ -7,7 +7,7 @@ import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { clientHello, peerHello, type Self } from "../../src/transport/handshake.ts";
 import { digestOf } from "../../src/config/digest.ts";
 import { encodeHello, type ServerHello } from "../../src/transport/hello.ts";
-import { drawNonce, hmacOf } from "../../src/transport/tcp_transport.ts";
+import { drawNonce, hmacOf } from "../../src/transport/secret_proof.ts";
 import { ABSENT_ID } from "./faults.ts";
 
 /** The input from which a hello is computed. */

@@ -9,7 +9,7 @@ import { manualPage, manualTopics } from "../manual/manual.ts";
 import { clientPage } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
-import { nearestOf } from "./text/arguments.ts";
+import { nearestOf } from "../base/nearest.ts";
 import { EXIT_MISUSE, EXIT_OUTPUT_LOST } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
 import { Output, OutputLostError, printable, writeAll, writeNote } from "./text/output.ts";

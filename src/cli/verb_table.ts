@@ -1,5 +1,6 @@
 /** The verbs of `quartet client` that send requests to a cluster, and their aliases. @module */
-import { type Arguments, type Flags, nearestOf, UsageError } from "./text/arguments.ts";
+import { type Arguments, type Flags, UsageError } from "./text/arguments.ts";
+import { nearestOf } from "../base/nearest.ts";
 import { cut } from "./text/table.ts";
 import type { CommandShape, Verb } from "./text/verb.ts";
 import { APPLY } from "./verbs/apply.ts";

@@ -20,7 +20,7 @@ import { LineChannel } from "../transport/connection/line_channel.ts";
 import type { Input } from "../transport/connection/obstruction.ts";
 import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/handshake.ts";
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
-import { drawNonce, hmacOf } from "../transport/tcp_transport.ts";
+import { drawNonce, hmacOf } from "../transport/secret_proof.ts";
 import { afterTurns } from "./turns.ts";
 
 /** The address of a replica, and the options of the connection. */

@@ -1,5 +1,5 @@
 /**
- * The configuration in `cluster.toml`: types, defaults and checks. `cli/cluster/config_file.ts` reads the
+ * The configuration in `cluster.toml`: types, defaults and checks. `config/file/config_file.ts` reads the
  * file.
  * @module
  */

@@ -1,10 +1,8 @@
 /**
  * The network over TCP: one listener for peers and clients, and usually one outgoing link to every other
- * member. In this folder, only this file and `connection/dials.ts` open sockets, set timers or draw random
- * numbers.
+ * member. In this folder, only this file and `connection/dials.ts` open sockets or set timers.
  * @module
  */
-import { createHmac, randomBytes } from "node:crypto";
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
@@ -26,8 +24,8 @@ import { ConnectionRoom } from "./connection/connection_room.ts";
 import { Dials } from "./connection/dials.ts";
 import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
 import { weightOf } from "./connection/request_queue.ts";
-import type { Hmac } from "./handshake.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";
+import { drawNonce, hmacOf } from "./secret_proof.ts";
 import type { TransportCounters, TransportOptions } from "./transport_options.ts";
 import { WarningLog } from "./warning_log.ts";
 
@@ -44,16 +42,6 @@ const SWEEP_INTERVAL_MS = 200;
 const HEARD_INTERVAL_MS = 20;
 /** Pause after a failed accept. The usual cause is a lack of file descriptors. */
 const ACCEPT_PAUSE_MS = 50;
-
-/** HMAC-SHA256 with this secret, in hex. */
-export function hmacOf(secret: string): Hmac {
-  return (text) => createHmac("sha256", secret).update(text).digest("hex");
-}
-
-/** Returns 32 random hex digits. */
-export function drawNonce(): string {
-  return randomBytes(16).toString("hex");
-}
 
 /** The TCP transport of one replica. */
 export class TcpTransport {

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { CONFIG } from "../../src/cli/verbs/config.ts";
 import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 

@@ -1,7 +1,7 @@
 /** Watches real replicas while clients write, and replicas are killed and cut off. @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { pause } from "../../src/cli/local/os_process.ts";
 import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";

@@ -10,7 +10,7 @@ import {
   type ReplicaState,
   StartError,
 } from "../../src/cli/local/replica_process.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { findStart } from "../../src/cli/replica/find_cluster.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";

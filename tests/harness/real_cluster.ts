@@ -18,7 +18,7 @@ import type { FinalState, History, Holders, Operation } from "../../src/checker/
 import { judgeHistory, type Model } from "../../src/checker/judge.ts";
 import { renderTimeline } from "../../src/checker/timeline/timeline.ts";
 import type { Verdict } from "../../src/checker/verdict.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { askHoldings } from "../../src/cli/view/cluster.ts";
 import { KeyHolders } from "../../src/cli/view/holders.ts";
 import { snapshotOf } from "../../src/cli/workload/ends.ts";

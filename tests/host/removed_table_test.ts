@@ -1,6 +1,6 @@
 /** Tests of a damaged table that was set aside, on a real disk. @module */
 import { pause } from "../../src/cli/local/os_process.ts";
-import { readConfigFile } from "../../src/cli/cluster/config_file.ts";
+import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";

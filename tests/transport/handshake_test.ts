@@ -26,7 +26,7 @@ import {
   type ProcessClaim,
   type ServerHello,
 } from "../../src/transport/hello.ts";
-import { hmacOf } from "../../src/transport/tcp_transport.ts";
+import { hmacOf } from "../../src/transport/secret_proof.ts";
 import { configOf } from "./fake_replica.ts";
 
 const DIGEST: Digest = { members: "r1,r2,r3", "keyspace.main": "keys=byte partitioner=all replication=3" };

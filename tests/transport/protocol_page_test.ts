@@ -12,7 +12,7 @@ import {
   parseWelcome,
   type PeerHello,
 } from "../../src/transport/hello.ts";
-import { hmacOf } from "../../src/transport/tcp_transport.ts";
+import { hmacOf } from "../../src/transport/secret_proof.ts";
 
 const page = await Deno.readTextFile(new URL("../../src/transport/PROTOCOL.md", import.meta.url));
 

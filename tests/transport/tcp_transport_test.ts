@@ -7,7 +7,7 @@ import {
 } from "../../src/protocol/limits.ts";
 import { clientHello } from "../../src/transport/handshake.ts";
 import { encodeHello, parseServerHello } from "../../src/transport/hello.ts";
-import { hmacOf } from "../../src/transport/tcp_transport.ts";
+import { hmacOf } from "../../src/transport/secret_proof.ts";
 import { eventually } from "../harness/eventually.ts";
 import {
   configOf,

@@ -4,11 +4,11 @@ import { type ReplicaAddress, TcpLink } from "../../client/tcp_link.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
 import { runningExecutable, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
-import { readConfigFile } from "./config_file.ts";
+import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts";
 import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
-import { findSecret } from "./secret.ts";
+import { findSecret } from "../../config/file/secret.ts";
 
 /**
  * How much longer than a replica's request timeout the client waits, if the addresses come from a cluster

@@ -3,7 +3,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterTable } from "../../config/agreed.ts";
 import { settingNames } from "../../config/cluster.ts";
-import { nearestOf } from "../text/arguments.ts";
+import { nearestOf } from "../../base/nearest.ts";
 
 /** A new member. */
 export interface NewMember {

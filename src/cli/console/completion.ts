@@ -1,7 +1,7 @@
 /** `completion`: prints a shell completion script, or the candidates that such a script requests. @module */
 import { manualTopics } from "../../manual/manual.ts";
 import { LEVELS } from "../../protocol/level.ts";
-import { readConfigFile } from "../cluster/config_file.ts";
+import { readConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
 import { INIT } from "../cluster/init.ts";
 import { CHECK } from "../judge/check.ts";

@@ -5,7 +5,8 @@ import { type LineProblem, parseHistory, PROBLEMS_MAX } from "../../checker/hist
 import { judgeHistory, type Model, MODELS, parseModel } from "../../checker/judge.ts";
 import { renderTimeline } from "../../checker/timeline/timeline.ts";
 import type { Verdict } from "../../checker/verdict.ts";
-import { type Arguments, nearestOf, UsageError } from "../text/arguments.ts";
+import { type Arguments, UsageError } from "../text/arguments.ts";
+import { nearestOf } from "../../base/nearest.ts";
 import { type Output, printable } from "../text/output.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { orUsageError, readText, writeTimeline } from "./named_file.ts";

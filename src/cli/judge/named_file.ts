@@ -2,7 +2,7 @@
  * Reads and writes files that are named on the command line, and reports I/O errors as usage errors.
  * @module
  */
-import { textOf } from "../cluster/text_file.ts";
+import { textOf } from "../../config/file/text_file.ts";
 import { UsageError } from "../text/arguments.ts";
 
 /**

@@ -2,8 +2,8 @@
 import { parseScenario } from "../../sim/scenario/document.ts";
 import { drawScenario } from "../../sim/scenario/draw.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
-import { readTextFile } from "../cluster/text_file.ts";
-import { parseToml } from "../cluster/toml_text.ts";
+import { readTextFile } from "../../config/file/text_file.ts";
+import { parseToml } from "../../config/file/toml_text.ts";
 import { UsageError } from "../text/arguments.ts";
 import { orUsageError } from "./named_file.ts";
 

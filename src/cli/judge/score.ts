@@ -6,7 +6,7 @@
 import { basename, dirname, join } from "@std/path";
 import { jsonProblemText, parseJsonInput } from "../../base/json_input.ts";
 import { scoreScenario } from "../../sim/scenario/score.ts";
-import { readTextFile } from "../cluster/text_file.ts";
+import { readTextFile } from "../../config/file/text_file.ts";
 import { type Arguments, type Flags, UsageError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import { orUsageError } from "./named_file.ts";

@@ -1,7 +1,8 @@
 /** Starts a cluster on this machine, and runs the verbs that control it. @module */
 import { join } from "@std/path";
 import { placeText } from "../../config/cluster.ts";
-import { nearestOf, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
+import { nearestOf } from "../../base/nearest.ts";
 import { writeAll, writeNote } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { askSupervisor } from "./control.ts";

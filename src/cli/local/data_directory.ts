@@ -6,7 +6,7 @@
 import { join } from "@std/path";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { makeDirectory } from "../../host/deno_disk.ts";
-import { openAddressProblem } from "../cluster/secret.ts";
+import { openAddressProblem } from "../../config/file/secret.ts";
 import { attempt, endProcess, ignoreMissing, isRunning, type OsProcess } from "./os_process.ts";
 import { whyTaken } from "./port_owner.ts";
 import { type Program, shortPath } from "./program.ts";

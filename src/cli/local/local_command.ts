@@ -6,7 +6,7 @@
 import { dirname, join, resolve } from "@std/path";
 import { counted } from "../../base/counted.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
-import { readConfigFile } from "../cluster/config_file.ts";
+import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";

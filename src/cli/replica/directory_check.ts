@@ -15,7 +15,7 @@ import { checkpointName, checkpointNumbers } from "../../storage/recovery/checkp
 import { CorruptionError } from "../../storage/corruption.ts";
 import { checkOwner, DirectoryError, IDENTITY_FILES, LOCK_FILE } from "../../storage/identity.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
-import { isOpenToOthers, modeText } from "../cluster/secret.ts";
+import { isOpenToOthers, modeText } from "../../config/file/secret.ts";
 import { bytesText } from "../view/machines.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, type Topic, warning } from "./finding.ts";
 

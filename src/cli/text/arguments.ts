@@ -4,6 +4,7 @@
  * @module
  */
 import { parseArgs } from "node:util";
+import { nearestOf } from "../../base/nearest.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import { plainWord, ungrouped } from "../../base/typed_text.ts";
 
@@ -141,34 +142,6 @@ function unknownFlag(rawName: string, known: readonly string[]): UsageError {
     ? `known: ${known.map((name) => `--${name}`).join(" ")}`
     : `did you mean --${nearest}?`;
   return new UsageError(`unknown flag ${rawName}; ${hint} (a value that starts with - goes after --)`);
-}
-
-/** The candidate most similar to `word`, for "did you mean"; undefined if no candidate is similar. */
-export function nearestOf(word: string, candidates: readonly string[]): string | undefined {
-  let nearest: string | undefined;
-  let nearestDistance = Math.max(2, Math.floor(word.length / 3)) + 1;
-  for (const candidate of candidates) {
-    const distance = candidate.startsWith(word) && word.length > 1 ? 1 : editDistance(word, candidate);
-    if (distance < nearestDistance && distance < candidate.length) {
-      nearest = candidate;
-      nearestDistance = distance;
-    }
-  }
-  return nearest;
-}
-
-/** Levenshtein distance. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = row[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, row[j]! + 1, next[j - 1]! + 1));
-    }
-    row = next;
-  }
-  return row[b.length]!;
 }
 
 const DURATION_MAX_MS = 86_400_000;

@@ -7,7 +7,7 @@
  * ```
  * @module
  */
-import { readConfigFile } from "../../cli/cluster/config_file.ts";
+import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
 import { Caller } from "../caller.ts";
 import { Calls } from "./calls.ts";

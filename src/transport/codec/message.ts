@@ -35,16 +35,12 @@ import {
 } from "./fields.ts";
 import { encodeForwarded, parseForward, parseForwarded } from "./forward.ts";
 import { parseGroupMessage } from "./group.ts";
-import { type Line, LineSplitter } from "./ndjson.ts";
+import { BYTES_PER_CHAR_MAX, joinMessages, type Line, LineSplitter } from "./ndjson.ts";
 import { parseScanMessage, parseScannedMessage } from "./page.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
 /** Maximum length of `known_epochs` in a heartbeat. */
 const EPOCH_COUNT_MAX = 1024;
-/** Target length of a line with several messages. Short lines let the receiver start parsing sooner. */
-const LINE_CHARS_AIM = 64 * 1024;
-/** The most UTF-8 bytes that one UTF-16 unit can take. */
-const BYTES_PER_CHAR_MAX = 3;
 
 /** The messages of one line, and the number of messages skipped because this version cannot parse them. */
 export interface ParsedMessages {
@@ -57,29 +53,6 @@ export function encodeMessage(message: Message): string {
   if (message.type === "write") return encodeWrite(message);
   if (message.type === "forwarded") return encodeForwarded(message);
   return JSON.stringify(message);
-}
-
-/**
- * Joins encoded messages into lines of at most `lineBytesMax` bytes, each followed by a newline. A longer
- * message gets a line of its own.
- */
-export function joinMessages(encoded: readonly string[], lineBytesMax: number): string {
-  const charsMax = Math.min(LINE_CHARS_AIM, Math.floor(lineBytesMax / BYTES_PER_CHAR_MAX));
-  let lines = "";
-  let begin = 0;
-  let chars = 2;
-  for (let i = 0; i < encoded.length; i++) {
-    const size = encoded[i]!.length + 1;
-    if (i > begin && chars + size > charsMax) {
-      lines += `[${encoded.slice(begin, i).join(",")}]\n`;
-      begin = i;
-      chars = 2;
-    }
-    chars += size;
-  }
-  // A single message is handled separately. Why: most lines carry one message, and `join` would copy it.
-  if (encoded.length === 1) return `[${encoded[0]}]\n`;
-  return begin < encoded.length ? `${lines}[${encoded.slice(begin).join(",")}]\n` : lines;
 }
 
 /** Whether a line with only this message is at most `lineBytesMax` bytes long. */

@@ -161,3 +161,31 @@ function decodeUtf8(bytes: Uint8Array): string | null {
     return null;
   }
 }
+
+/** Target length of a line with several messages. Short lines let the receiver start parsing sooner. */
+const LINE_CHARS_AIM = 64 * 1024;
+/** The most UTF-8 bytes that one UTF-16 unit can take. */
+export const BYTES_PER_CHAR_MAX = 3;
+
+/**
+ * Joins encoded messages into lines of at most `lineBytesMax` bytes, each followed by a newline. A longer
+ * message gets a line of its own.
+ */
+export function joinMessages(encoded: readonly string[], lineBytesMax: number): string {
+  const charsMax = Math.min(LINE_CHARS_AIM, Math.floor(lineBytesMax / BYTES_PER_CHAR_MAX));
+  let lines = "";
+  let begin = 0;
+  let chars = 2;
+  for (let i = 0; i < encoded.length; i++) {
+    const size = encoded[i]!.length + 1;
+    if (i > begin && chars + size > charsMax) {
+      lines += `[${encoded.slice(begin, i).join(",")}]\n`;
+      begin = i;
+      chars = 2;
+    }
+    chars += size;
+  }
+  // A single message is handled separately. Why: most lines carry one message, and `join` would copy it.
+  if (encoded.length === 1) return `[${encoded[0]}]\n`;
+  return begin < encoded.length ? `${lines}[${encoded.slice(begin).join(",")}]\n` : lines;
+}

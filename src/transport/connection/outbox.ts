@@ -3,7 +3,7 @@
  * @module
  */
 import { PEER_QUEUE_BYTES_MAX, PEER_QUEUE_BYTES_SMALL, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
-import { joinMessages } from "../codec/message.ts";
+import { joinMessages } from "../codec/ndjson.ts";
 
 /** Collects output between writes, so that many messages share one write. */
 export class Outbox {

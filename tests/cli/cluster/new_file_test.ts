@@ -1,6 +1,6 @@
 /** Tests of the file that `client init` and `replica --local` write, and the errors of `init`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { parseConfigText } from "../../../src/cli/cluster/config_file.ts";
+import { parseConfigText } from "../../../src/config/file/config_file.ts";
 import { newClusterFile } from "../../../src/cli/cluster/new_file.ts";
 import { remoteMember } from "../../../src/cli/cluster/running_cluster.ts";
 import { MEMBERS_MAX } from "../../../src/protocol/limits.ts";

@@ -1,12 +1,12 @@
 /** Tests of `src/cli/text/arguments.ts`. @module */
 import { assertEquals, assertThrows } from "@std/assert";
 import {
-  nearestOf,
   parseAddress,
   parseArguments,
   parseDurationMs,
   UsageError,
 } from "../../../src/cli/text/arguments.ts";
+import { nearestOf } from "../../../src/base/nearest.ts";
 
 const FLAGS = {
   timeout: { value: "TIME", help: "" },

@@ -13,11 +13,11 @@ import type { Message } from "../../../src/replica/core/envelope.ts";
 import type { ForwardedMessage } from "../../../src/replica/messages/copies.ts";
 import {
   encodeMessage,
-  joinMessages,
   parseMessage,
   parseMessageLine,
   roundTripMessages,
 } from "../../../src/transport/codec/message.ts";
+import { joinMessages } from "../../../src/transport/codec/ndjson.ts";
 import { STAMP_MAX } from "../../../src/versions/stamp.ts";
 
 const LINE_BYTES_MAX = lineBytesMin(1024 * 1024);

@@ -19,7 +19,7 @@ import {
 import type { Socket } from "../../../src/transport/connection/line_channel.ts";
 import { digestOf } from "../../../src/config/digest.ts";
 import { encodeHello } from "../../../src/transport/hello.ts";
-import { hmacOf } from "../../../src/transport/tcp_transport.ts";
+import { hmacOf } from "../../../src/transport/secret_proof.ts";
 import { configOf, valueReply } from "../fake_replica.ts";
 
 /** An in-memory socket that accepts at most `takes` bytes for each write. */

@@ -3,7 +3,7 @@ import type { OperationResult } from "../../../protocol/reply.ts";
 import type { TransactionRequest } from "../../../protocol/request.ts";
 import { type Fields, present, show } from "../../../transport/codec/fields.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { readTextFile } from "../../cluster/text_file.ts";
+import { readTextFile } from "../../../config/file/text_file.ts";
 import { orUsageError } from "../../judge/named_file.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EXIT_CONFLICT } from "../../text/exit_codes.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type ClusterConfig, parseClusterConfig, placeText, settingNames } from "../../config/cluster.ts";
-import type { ConfigProblem } from "../../config/table.ts";
-import { nearestOf } from "../text/arguments.ts";
+import { type ClusterConfig, parseClusterConfig, placeText, settingNames } from "../cluster.ts";
+import type { ConfigProblem } from "../table.ts";
+import { nearestOf } from "../../base/nearest.ts";
 import { findSecret } from "./secret.ts";
 import { textOf } from "./text_file.ts";
 import { parseToml, withPlainComments } from "./toml_text.ts";

@@ -5,7 +5,7 @@
 import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
-import { type ClusterConfig, isLoopback } from "../../config/cluster.ts";
+import { type ClusterConfig, isLoopback } from "../cluster.ts";
 import { parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
 
 /** Environment variables that hold the secret, or the path of its file. Both override the cluster file. */

@@ -1,10 +1,10 @@
 /**
- * Tests of `src/cli/cluster/config_file.ts`: valid cluster files, and the errors for invalid ones.
+ * Tests of `src/config/file/config_file.ts`: valid cluster files, and the errors for invalid ones.
  * @module
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { parseConfigText, readConfigFile } from "../../../src/cli/cluster/config_file.ts";
+import { parseConfigText, readConfigFile } from "../../../src/config/file/config_file.ts";
 
 const GOOD = await Deno.readTextFile(new URL("../../../cluster.toml", import.meta.url));
 

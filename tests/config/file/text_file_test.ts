@@ -2,8 +2,8 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { join } from "@std/path";
 import { encodeText } from "../../../src/base/bytes.ts";
-import { readConfigFile } from "../../../src/cli/cluster/config_file.ts";
-import { findSecret } from "../../../src/cli/cluster/secret.ts";
+import { readConfigFile } from "../../../src/config/file/config_file.ts";
+import { findSecret } from "../../../src/config/file/secret.ts";
 import { CHECK } from "../../../src/cli/judge/check.ts";
 import { scenarioOf } from "../../../src/cli/judge/scenario_file.ts";
 import { UsageError } from "../../../src/cli/text/arguments.ts";

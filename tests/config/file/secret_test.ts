@@ -1,10 +1,10 @@
 /**
- * Tests of `src/cli/cluster/secret.ts`: which addresses need a secret. `tests/cluster/secret_test.ts` tests
+ * Tests of `src/config/file/secret.ts`: which addresses need a secret. `tests/cluster/secret_test.ts` tests
  * where it is read from.
  * @module
  */
 import { assertEquals } from "@std/assert";
-import { secretProblem } from "../../../src/cli/cluster/secret.ts";
+import { secretProblem } from "../../../src/config/file/secret.ts";
 import { parseClusterConfig } from "../../../src/config/cluster.ts";
 
 function problemOf(replica: Record<string, string>, more: Record<string, unknown> = {}): string | undefined {

@@ -1,6 +1,6 @@
-/** Tests of `src/cli/cluster/toml_text.ts`: errors for typical typing and copying mistakes. @module */
+/** Tests of `src/config/file/toml_text.ts`: errors for typical typing and copying mistakes. @module */
 import { assertEquals } from "@std/assert";
-import { parseToml } from "../../../src/cli/cluster/toml_text.ts";
+import { parseToml } from "../../../src/config/file/toml_text.ts";
 
 function problems(text: string): readonly string[] {
   const parsed = parseToml(text);
