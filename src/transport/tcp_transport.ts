@@ -3,6 +3,7 @@
  * member. In this folder, only this file and `connection/dials.ts` open sockets or set timers.
  * @module
  */
+import { randomBytes } from "node:crypto";
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
