@@ -4,14 +4,13 @@
  * @module
  */
 import { Random } from "../../base/random.ts";
-import type { DrawOptions } from "./draw.ts";
 import { NO_FAULT, replicaName, type Scenario } from "./scenario.ts";
 
 /**
  * Only strong keyspaces wait for unknown peers, and only the peers can tell the founder that it has a cluster. So no
  * fault keeps them away.
  */
-export const FOUNDER: DrawOptions = { mode: "strong", faults: ["slow_disk", "short_writes"] };
+export const FOUNDER = { mode: "strong", faults: ["slow_disk", "short_writes"] } as const;
 
 const GROWTH_MS = 2500;
 
