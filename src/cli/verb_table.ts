@@ -15,6 +15,7 @@ import { FAULT } from "./verbs/fault.ts";
 import { INSPECT } from "./verbs/inspect.ts";
 import { INCREMENT } from "./verbs/data/increment.ts";
 import { DELETE, GET, PUT } from "./verbs/data/keys.ts";
+import { LOCK } from "./verbs/data/lock.ts";
 import { TRANSFER_LEADER, WATCH_LEADER } from "./verbs/leader.ts";
 import { LOCATE } from "./verbs/locate.ts";
 import { REPAIR } from "./verbs/repair.ts";
@@ -41,6 +42,7 @@ export const VERBS: readonly Verb[] = [
   KEYS,
   SCAN,
   WATCH,
+  LOCK,
   STATUS,
   TOP,
   INSPECT,

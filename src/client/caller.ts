@@ -1,16 +1,29 @@
-/** Runs the `Client` from `client.ts` over TCP, with the real clock. @module */
+/** Runs the `Client` from `client.ts` with a clock, and knows the addresses of the replicas. @module */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
+import type { Status } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
-import { Client, type Outcome } from "./client.ts";
-import type { ReplicaAddress, TcpLink } from "./tcp_link.ts";
+import { Client, type Link, type Outcome } from "./client.ts";
+import type { Clock } from "./clock.ts";
+import { REAL_CLOCK } from "./real_clock.ts";
+import type { ReplicaAddress } from "./tcp_link.ts";
 
 /** Interval between checks of the deadlines. */
 const TICK_MS = 20;
 
+/** The connections of a caller; see `TcpLink`. */
+export interface CallerLink extends Link {
+  onLost: (replica: string) => void;
+  learn(replicas: readonly ReplicaAddress[]): void;
+  another(): CallerLink;
+  close(): void;
+}
+
 /** Options of a caller. */
 export interface CallerOptions {
-  readonly link: TcpLink;
+  readonly link: CallerLink;
+  /** The real clock by default. */
+  readonly clock?: Clock;
   /** All members of the configuration, or the known addresses. */
   readonly replicas: readonly ReplicaAddress[];
   /** Whether `replicas` lists all members. If not, `members` asks a replica for the others. */
@@ -23,43 +36,62 @@ export interface CallerOptions {
 
 /** Checks the deadlines of clients that have pending requests. */
 class Deadlines {
+  readonly #clock: Clock;
   readonly #clients = new Set<Client>();
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #cancel: (() => void) | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   watch(client: Client): void {
     this.#clients.add(client);
-    this.#timer ??= setInterval(() => {
-      for (const each of this.#clients) {
-        each.onTick(performance.now());
-        if (each.isIdle) this.#clients.delete(each);
-      }
-      if (this.#clients.size === 0) this.stop();
-    }, TICK_MS);
+    this.#cancel ??= this.#clock.after(TICK_MS, () => this.#tick());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#cancel?.();
+    this.#cancel = undefined;
   }
+
+  #tick(): void {
+    this.#cancel = undefined;
+    for (const each of this.#clients) {
+      each.onTick(this.#clock.nowMs());
+      if (each.isIdle) this.#clients.delete(each);
+      else this.watch(each);
+    }
+  }
+}
+
+/** What callers with the same connections share. */
+interface Shared {
+  readonly deadlines: Deadlines;
+  /** For the id of each member, the id under which callers know it: with given addresses, that is the address. */
+  byMember: Map<string, string>;
+  /** The given replicas, and then the other members. */
+  ids: readonly string[];
 }
 
 /** Sends requests to the cluster. */
 export class Caller {
   readonly #client: Client;
-  readonly #link: TcpLink;
+  readonly #link: CallerLink;
   readonly #replicas: readonly ReplicaAddress[];
   readonly #timeoutMs: number;
-  readonly #deadlines: Deadlines;
+  readonly #shared: Shared;
+  readonly clock: Clock;
   #members: readonly ReplicaAddress[] | undefined;
   /** The number of the configuration from which `#members` is; 0 for a file. */
   #followed = 0;
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
-  /** A caller that shares another caller's connections also shares its `deadlines`. */
-  constructor(options: CallerOptions, deadlines: Deadlines = new Deadlines()) {
-    const { link, replicas, areAllMembers, coordinator, timeoutMs, wayOut } = options;
-    this.#deadlines = deadlines;
+  constructor(options: CallerOptions, shared?: Shared) {
+    const { link, clock = REAL_CLOCK, replicas, areAllMembers, coordinator, timeoutMs, wayOut } = options;
+    this.clock = clock;
+    this.#shared = shared ??
+      { deadlines: new Deadlines(clock), byMember: new Map(), ids: replicas.map(({ id }) => id) };
     this.wayOut = wayOut;
     this.#link = link;
     this.#replicas = replicas;
@@ -67,7 +99,7 @@ export class Caller {
     this.#members = areAllMembers ? replicas : undefined;
     link.learn(replicas);
     this.#client = new Client({
-      replicas: replicas.map(({ id }) => id),
+      replicas: this.#shared.ids,
       coordinator,
       timeoutMs,
       link,
@@ -95,14 +127,15 @@ export class Caller {
    * closes the connections of both.
    */
   beside(): Caller {
-    const caller = new Caller(this.#optionsFor(this.#link), this.#deadlines);
+    const caller = new Caller(this.#optionsFor(this.#link), this.#shared);
     caller.turnTo(this.coordinator, { stays: false });
     return caller;
   }
 
-  #optionsFor(link: TcpLink): CallerOptions {
+  #optionsFor(link: CallerLink): CallerOptions {
     return {
       link,
+      clock: this.clock,
       replicas: this.#members ?? this.#replicas,
       areAllMembers: this.#members !== undefined,
       timeoutMs: this.#timeoutMs,
@@ -133,15 +166,16 @@ export class Caller {
 
   /** Sends a request like `request`, and calls `done` once, possibly before returning. */
   send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void): void {
-    this.#client.request(performance.now(), request, done, timeoutMs);
-    this.#deadlines.watch(this.#client);
+    this.#client.setReplicas(this.#shared.ids);
+    this.#client.request(this.clock.nowMs(), request, done, timeoutMs);
+    this.#shared.deadlines.watch(this.#client);
   }
 
   /** Sends a request to this replica only. */
   ask(replica: string, request: Request, timeoutMs?: number): Promise<Outcome> {
     return new Promise((resolve) => {
-      this.#client.ask(performance.now(), replica, request, resolve, timeoutMs);
-      this.#deadlines.watch(this.#client);
+      this.#client.ask(this.clock.nowMs(), replica, request, resolve, timeoutMs);
+      this.#shared.deadlines.watch(this.#client);
     });
   }
 
@@ -170,7 +204,33 @@ export class Caller {
     this.#link.learn(replicas);
   }
 
-  /** Whether `request` may try this replica. */
+  /**
+   * Lets `request` try the peers of a replica after the given replicas. They replace those of an earlier call. `asked`
+   * is the id under which this caller knows that replica.
+   */
+  tryPeersOf({ id, cluster, peers }: Status, asked: string): void {
+    const shared = this.#shared;
+    shared.byMember = new Map([[id, asked]]);
+    for (const peer of peers) {
+      const place = addressOf(peer.address);
+      const given = this.#replicas.find(({ host, port }) => host === place.host && port === place.port);
+      // A given id may have got another address.
+      const name = given?.id ?? (this.isGiven(peer.id) ? peer.address : peer.id);
+      if (given === undefined) this.#link.learn([{ id: name, ...place, expected: { cluster, id: peer.id } }]);
+      shared.byMember.set(peer.id, name);
+    }
+    shared.ids = [
+      ...new Set([...this.#replicas.map(({ id }) => id), ...[...shared.byMember.values()].sort()]),
+    ];
+  }
+
+  /** Sends later requests first to the replica that has this id in the cluster, if `tryPeersOf` has named it. */
+  turnToMember(id: string): void {
+    const name = this.#shared.byMember.get(id);
+    if (name !== undefined) this.turnTo(name, { stays: false });
+  }
+
+  /** Whether this replica was given in the options. */
   isGiven(replica: string): boolean {
     return this.#replicas.some(({ id }) => id === replica);
   }
@@ -191,7 +251,7 @@ export class Caller {
 
   close(): void {
     this.#link.onLost = () => {};
-    this.#deadlines.stop();
+    this.#shared.deadlines.stop();
     this.#link.close();
   }
 }

@@ -82,7 +82,7 @@ interface Pending {
 
 /** Sends the requests of one caller to a cluster. */
 export class Client {
-  readonly #replicas: readonly string[];
+  #replicas: readonly string[];
   readonly #link: Link;
   readonly #timeoutMs: number;
   readonly #wayOut: string;
@@ -127,6 +127,14 @@ export class Client {
     if (this.#isPinned || replica !== this.#coordinator) return;
     const next = this.#replicas[(this.#replicas.indexOf(replica) + 1) % this.#replicas.length]!;
     this.turnTo(next, { stays: false });
+  }
+
+  /** Replaces the replicas that may be asked. Requires: at least one id. */
+  setReplicas(replicas: readonly string[]): void {
+    if (replicas === this.#replicas) return;
+    this.#replicas = replicas;
+    const stays = this.#isPinned;
+    this.turnTo(stays || replicas.includes(this.#coordinator) ? this.#coordinator : replicas[0]!, { stays });
   }
 
   /** Whether all requests have ended. */

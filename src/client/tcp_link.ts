@@ -15,6 +15,8 @@ export interface ReplicaAddress {
   readonly id: string;
   readonly host: string;
   readonly port: number;
+  /** For an address that another replica has reported. Seen from the client, it may lead to another cluster. */
+  readonly expected?: { readonly cluster: string; readonly id: string };
 }
 
 /** Options of a TCP link. */
@@ -161,7 +163,7 @@ export class TcpLink implements Link {
       timeoutMs: Math.max(1, Math.round(timeoutMs)),
       secret,
     });
-    const connection = await (cluster === undefined ? unlessHttp(opening, place, attempt) : opening);
+    const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, attempt));
     this.#all.add(connection);
     connection.closed.then(() => {
       this.#all.delete(connection);
@@ -178,6 +180,13 @@ export class TcpLink implements Link {
     const { cluster } = this.#options;
     const address = this.#addresses.get(replica)!;
     const at = placeText(address);
+    const { expected } = address;
+    if (expected !== undefined) {
+      if (hello.cluster === expected.cluster && hello.id === expected.id) return undefined;
+      const message =
+        `${at} is ${hello.id} of cluster "${hello.cluster}", not ${expected.id} of "${expected.cluster}"`;
+      return { code: "unavailable", message, elsewhere: true };
+    }
     if (cluster !== undefined && hello.cluster !== cluster) {
       return {
         code: "wrong_cluster",

@@ -21,7 +21,7 @@ import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Change, Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
-import { unlessAborted } from "./unless_aborted.ts";
+import { unlessAborted } from "./abort.ts";
 
 /** The keys to watch, and the cursor to begin with. */
 export interface WatchOptions {

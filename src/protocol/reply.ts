@@ -87,6 +87,8 @@ export interface Change {
   readonly value?: string;
   /** All concurrent versions, greatest first, if there are several. */
   readonly siblings?: readonly Sibling[];
+  /** Why there is no value. Absent if the replica no longer knows, or runs version 0.1.0. */
+  readonly removed?: "deleted" | "expired";
   /** The new version; absent if the replica has already removed the tombstone. */
   readonly version?: VersionName;
 }

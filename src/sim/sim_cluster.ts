@@ -24,6 +24,9 @@ import type { Level } from "../protocol/level.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
 import { type WatchBatch, watchKeys, type WatchOptions } from "../client/watch.ts";
+import type { KvClient } from "../client/library/kv_client.ts";
+import type { ClientDefaults } from "../client/library/open_client.ts";
+import { Application } from "./clients/application.ts";
 import type { KeyRequest } from "./clients/record.ts";
 import { ActiveFaults } from "./faults/active_faults.ts";
 import { holdersIn } from "./holders.ts";
@@ -110,6 +113,8 @@ export class SimCluster implements AsyncDisposable {
   readonly #activeFaults: ActiveFaults;
   /** Calls that wait for a condition or a time. Invariant: while a call waits, exactly one `#pump` runs. */
   readonly #waiters = new Set<Waiter>();
+  readonly #applications = new Map<KvClient, Application>();
+  #hasApplications = false;
   #isPumping = false;
   #clientCount = 0;
 
@@ -149,6 +154,40 @@ export class SimCluster implements AsyncDisposable {
   /** Virtual time since the start, in milliseconds. */
   get nowMs(): number {
     return this.#run.world.queue.nowMs;
+  }
+
+  /** The replica that leads the first strong keyspace; undefined if there is none. */
+  get leader(): string | undefined {
+    return this.#run.leader?.id;
+  }
+
+  /**
+   * Connects the client library, as `connect` does for a real cluster. Virtual time passes while the client has work
+   * to do. To wait in virtual time, an application uses `advance`. Its calls are not recorded in the history.
+   */
+  async connect(options: ClientDefaults = {}): Promise<KvClient> {
+    requireFields("connect", options, { keyspace: "string", level: "string", timeout_ms: "number" });
+    const { world, workload, config } = this.#run;
+    this.#hasApplications = true;
+    const name = `application${++this.#clientCount}`;
+    const application: Application = new Application(world, {
+      name,
+      link: workload.newLink(world.draw(`link of ${name}`)),
+      // If the simulation breaks down, the calls of the test and `stop` report that.
+      onBusy: () => void this.#until(() => !application.isBusy, Infinity).catch(() => {}),
+    });
+    const client = await application.connect(config.members, options);
+    this.#applications.set(client, application);
+    return client;
+  }
+
+  /** Pauses a client that `connect` has returned: for this time it gets no answers, and renews no locks. */
+  pauseClient(client: KvClient, ms: number): void {
+    const application = this.#applications.get(client);
+    if (application === undefined) {
+      throw new TypeError("pauseClient needs a client that connect has returned");
+    }
+    application.pause(ms);
   }
 
   /** Writes a value. Throws `RequestFailedError` unless the request succeeds. */
@@ -347,8 +386,16 @@ export class SimCluster implements AsyncDisposable {
     return renderTimeline(this.history(keyspace), this.verdict(model, keyspace));
   }
 
-  /** Throws if the simulator found a violation, such as a replica that lost the latest version of a key. */
   [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /**
+   * Closes the clients. Throws if the simulator found a violation, such as a replica that lost the latest version of a
+   * key.
+   */
+  stop(): Promise<void> {
+    for (const client of this.#applications.keys()) client.close();
     const [first] = this.#run.world.complaints;
     return first === undefined ? Promise.resolve() : Promise.reject(new Error(first.sentence));
   }
@@ -386,6 +433,8 @@ export class SimCluster implements AsyncDisposable {
   async #pump(): Promise<void> {
     this.#isPumping = true;
     try {
+      // The caller may go on to make further calls at the same virtual time.
+      if (this.#hasApplications) await settle();
       while (this.#waiters.size > 0) {
         const over = [...this.#waiters].filter(({ isOver, endMs }) => this.nowMs >= endMs || isOver());
         for (const waiter of over) {

@@ -14,6 +14,12 @@ export const EXIT_OUTPUT_LOST = 74;
 /** Exit code of `get --require-fresh` if the answer may lack writes that the session has seen. */
 export const EXIT_STALE = 7;
 
+/** Exit code of `lock` if the lock was lost while the command ran. */
+export const EXIT_LOCK_LOST = 75;
+
+/** Exit code of `lock` if the command cannot be started. Shells use the same code. */
+export const EXIT_NO_COMMAND = 127;
+
 /** Exit code if the condition of a write does not hold. */
 export const EXIT_CONFLICT = ERRORS.conflict.exit;
 
@@ -76,10 +82,12 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     meaning:
       "the answer could not be written to stdout (disk full?); for workload also: its history could not be written",
   },
+  { exit: EXIT_LOCK_LOST, codes: [], meaning: "lock only: the lock was lost while the command ran" },
+  { exit: EXIT_NO_COMMAND, codes: [], meaning: "lock only: the command could not be started" },
   {
     exit: EXIT_STOPPED,
     codes: [],
-    meaning: "keys or scan was stopped by Ctrl-C, or workload by a second Ctrl-C",
+    meaning: "keys, scan or the wait for a lock was stopped by Ctrl-C, or workload by a second Ctrl-C",
   },
 ];
 

@@ -12,8 +12,10 @@ import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
+import { onAbort } from "../abort.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
+import type { Clock } from "../clock.ts";
 
 /** Limits of one call. */
 export interface CallOptions {
@@ -71,7 +73,8 @@ const PAUSES_MS = [5, 20, 50, 100, 250];
 /** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
 const TIMEOUT_MS_MAX = 1_201_000;
 
-const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
+/** The failure of calls after `close`. */
+export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
 
 /** The time limits and the abort signal of a call in progress. */
 export interface Limits {
@@ -84,11 +87,6 @@ export interface Limits {
    * because each call may succeed on its own, for example during an upgrade.
    */
   readonly isJoined?: true;
-}
-
-/** The limits for another request of the same call: `timeoutMs` is the time that is left, at least 1 ms. */
-export function remainingOf(limits: Limits): Limits {
-  return { ...limits, timeoutMs: Math.max(1, Math.round(limits.endMs - performance.now())) };
 }
 
 /** A call whose outcome is not known yet. */
@@ -108,30 +106,56 @@ interface Call {
 export class Calls {
   readonly #caller: Caller;
   readonly #limits: CallLimits;
-  readonly #parent: Calls | undefined;
-  #isClosed = false;
+  readonly #closing: AbortController;
+  readonly clock: Clock;
 
-  constructor(caller: Caller, limits: CallLimits, parent?: Calls) {
+  constructor(caller: Caller, limits: CallLimits, closing: AbortController = new AbortController()) {
     this.#caller = caller;
     this.#limits = limits;
-    this.#parent = parent;
+    this.#closing = closing;
+    this.clock = caller.clock;
+  }
+
+  /** See `CallLimits`. */
+  get attemptMs(): number {
+    return this.#limits.attemptMs;
   }
 
   /**
    * Returns a new `Calls` that keeps its own coordinator as long as that coordinator answers. A failover in
-   * the original `Calls` does not affect the new one.
+   * the original `Calls` does not affect the new one. It begins with the member `first`, if that is known.
    */
-  apart(): Calls {
-    return new Calls(this.#caller.beside(), this.#limits, this);
+  apart(first?: string): Calls {
+    const caller = this.#caller.beside();
+    if (first !== undefined) caller.turnToMember(first);
+    return new Calls(caller, this.#limits, this.#closing);
+  }
+
+  /** Sends later requests to another replica. */
+  turnAway(): void {
+    this.#caller.turnAway();
+  }
+
+  /** The time limit of a call. Throws `TypeError` if `timeout_ms` is invalid. */
+  timeoutOf({ timeout_ms = this.#limits.timeoutMs }: CallOptions): number {
+    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) return timeout_ms;
+    throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${TIMEOUT_MS_MAX}`);
   }
 
   /** Begins a call, which may send several requests. Throws `TypeError` if `timeout_ms` is invalid. */
-  begin({ timeout_ms = this.#limits.timeoutMs, signal }: CallOptions): Limits {
-    if (!(timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX)) {
-      throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${TIMEOUT_MS_MAX}`);
-    }
-    const { attemptMs } = this.#limits;
-    return { timeoutMs: timeout_ms, attemptMs, endMs: performance.now() + timeout_ms, signal };
+  begin(options: CallOptions): Limits {
+    const timeoutMs = this.timeoutOf(options);
+    return {
+      timeoutMs,
+      attemptMs: this.attemptMs,
+      endMs: this.clock.nowMs() + timeoutMs,
+      signal: options.signal,
+    };
+  }
+
+  /** The limits for another request of the same call: `timeoutMs` is the time that is left, at least 1 ms. */
+  remainingOf(limits: Limits): Limits {
+    return { ...limits, timeoutMs: Math.max(1, Math.round(limits.endMs - this.clock.nowMs())) };
   }
 
   /** Sends a request, and retries after temporary failures if a retry is safe and there is time. */
@@ -153,19 +177,16 @@ export class Calls {
   #attempt(call: Call): void {
     const { request, limits: { attemptMs, signal }, leftMs, unknown } = call;
     if (this.isClosed) return call.resolve(fail(unknown ?? CLOSED));
-    if (signal?.aborted) {
-      return call.resolve(fail(unknown ?? aborted(request, signal, { wasSent: false })));
-    }
+    if (signal?.aborted) return call.resolve(fail(unknown ?? aborted(signal)));
     // If there is no time for two attempts, one attempt gets all the remaining time. Why: a longer attempt is
     // more likely to succeed.
     const limitMs = call.isRepeatable && leftMs >= 2 * attemptMs ? attemptMs : leftMs;
     if (signal === undefined) {
       return this.#caller.send(request, limitMs, (outcome) => this.#onOutcome(call, outcome));
     }
-    const onAbort = (): void => call.resolve(fail(aborted(request, signal, { wasSent: true })));
-    signal.addEventListener("abort", onAbort, { once: true });
+    const stopListening = onAbort(signal, () => call.resolve(fail(aborted(signal, request))));
     this.#caller.send(request, limitMs, (outcome) => {
-      signal.removeEventListener("abort", onAbort);
+      stopListening();
       if (!signal.aborted) this.#onOutcome(call, outcome);
     });
   }
@@ -177,7 +198,7 @@ export class Calls {
     if (!isDefinite(failure)) call.unknown ??= failure;
     if (call.unknown === undefined && this.#limits.isRefusalFinal) return call.resolve(result);
     const pauseMs = PAUSES_MS[Math.min(call.attempts++, PAUSES_MS.length - 1)]!;
-    call.leftMs = Math.round(call.limits.endMs - performance.now() - pauseMs);
+    call.leftMs = Math.round(call.limits.endMs - this.clock.nowMs() - pauseMs);
     const isOver = !isTemporary(failure) || call.leftMs <= 0 ||
       call.unknown !== undefined && !call.isRepeatable ||
       call.limits.isJoined === true && call.unknown === undefined && failure.code === "unavailable";
@@ -185,31 +206,33 @@ export class Calls {
     // same replica again.
     if (isTemporary(failure)) this.#caller.turnAway(replica);
     if (isOver) return call.resolve(fail(call.unknown ?? failure));
-    setTimeout(() => this.#attempt(call), pauseMs);
+    this.clock.after(pauseMs, () => this.#attempt(call));
   }
 
   /** Whether all calls fail, because `close` was called. */
   get isClosed(): boolean {
-    return this.#isClosed || this.#parent?.isClosed === true;
+    return this.closed.aborted;
+  }
+
+  /** Aborted by `close`. */
+  get closed(): AbortSignal {
+    return this.#closing.signal;
   }
 
   /** Ends all calls and closes all connections. */
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#caller.close();
   }
 }
 
-function aborted(
-  request: Request,
-  signal: AbortSignal,
-  { wasSent }: { readonly wasSent: boolean },
-): Failure {
-  const isUnknown = wasSent && isWrite(request);
+/** The failure of a call that was aborted. `sent` is its request, if that is in flight. */
+export function aborted(signal: AbortSignal, sent?: Request): Failure {
+  const isUnknown = sent !== undefined && isWrite(sent);
   return {
     code: "timeout",
     message: `the call was aborted (${signal.reason})` +
-      (isUnknown ? `; the ${request.op} may have happened, or may still happen` : ""),
+      (isUnknown ? `; the ${sent.op} may have happened, or may still happen` : ""),
     definite: !isUnknown,
   };
 }

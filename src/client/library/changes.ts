@@ -1,7 +1,8 @@
 /** Watches keys for applications, and yields the changes from `client/watch.ts` one at a time. @module */
 import type { Change } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
-import { watchKeys } from "../watch.ts";
+import { onAbort } from "../abort.ts";
+import { watchKeys, type WatchPorts } from "../watch.ts";
 import type { Calls } from "./calls.ts";
 import { QuartetError } from "./quartet_error.ts";
 
@@ -44,25 +45,31 @@ export interface WatchProgress {
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
-  { onReset, onProgress, onFailure, signal, ...options }: WatchOptions,
+  { onReset, onProgress, onFailure, signal, key, prefix, after }: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
   const end = new AbortController();
-  if (signal?.aborted) end.abort();
-  // Avoids `AbortSignal.any`. Why: Node 20.0 does not have it.
-  signal?.addEventListener("abort", () => end.abort(), { signal: end.signal });
-  // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
-  // coordinator changes.
-  const own = calls.apart();
+  const stops = [signal, calls.closed].map((each) => onAbort(each, () => end.abort()));
+  onAbort(end.signal, () => stops.forEach((stop) => stop()));
   const batches = watchKeys({
-    ask: async (request) => {
-      const result = await own.send(request, own.begin({}));
-      if (calls.isClosed) end.abort();
-      return result;
-    },
-    pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
+    // coordinator changes.
+    ...watchPorts(calls.apart()),
     onFailure: (failure) => onFailure?.(new QuartetError(failure)),
-  }, { keyspace, ...options, signal: end.signal });
-  return changesOf(batches, batches.next(), { onReset, onProgress, onEnd: () => end.abort() });
+  }, { keyspace, key, prefix, after, signal: end.signal });
+  const changes = changesOf(batches, batches.next(), { onReset, onProgress, onEnd: () => end.abort() });
+  // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
+  const { return: finish, throw: interrupt } = changes;
+  changes.return = (value) => (end.abort(), finish.call(changes, value));
+  changes.throw = (error) => (end.abort(), interrupt.call(changes, error));
+  return changes;
+}
+
+/** Lets a watch send its requests through `calls`. */
+export function watchPorts(calls: Calls): WatchPorts {
+  return {
+    ask: (request) => calls.send(request, calls.begin({})),
+    pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
+  };
 }
 
 async function* changesOf(

@@ -10,19 +10,16 @@
 import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
 import { Caller } from "../caller.ts";
-import { Calls } from "./calls.ts";
-import { JoinedCalls } from "./joined_calls.ts";
-import { KvClient } from "./kv_client.ts";
-import { OnceWrites } from "./once_writes.ts";
-import { QuartetError } from "./quartet_error.ts";
+import type { KvClient } from "./kv_client.ts";
+import { ATTEMPT_MS, openClient } from "./open_client.ts";
+import { optionsProblem } from "./options.ts";
 import { type ReplicaAddress, TcpLink } from "../tcp_link.ts";
 
 /** The cluster to connect to, and the defaults for all calls. */
 export interface ConnectOptions {
   /**
-   * Addresses of replicas, such as `127.0.0.1:7411`. Given one address, the client connects to that replica
-   * and discovers the other replicas from it. Given several, the client uses only those addresses, and starts
-   * with a random one.
+   * Addresses of replicas, such as `127.0.0.1:7411`. The client starts with a random one. It learns the other
+   * members from the cluster, also those that join later, and tries them when these addresses fail.
    */
   readonly addresses?: string | readonly string[];
   /**
@@ -45,9 +42,6 @@ export interface ConnectOptions {
   readonly timeout_ms?: number;
 }
 
-/** A healthy replica answers a request within this time, unless its `request_timeout_ms` was raised. */
-const ATTEMPT_MS = 2500;
-
 /** A healthy replica answers at most this much later than `request_timeout_ms`. */
 const GRACE_MS = 500;
 
@@ -62,30 +56,15 @@ interface Cluster {
 
 /** Connects to a cluster. Throws `QuartetError` if connecting fails, and `TypeError` for invalid options. */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
-  const { keyspace, level, config } = options;
+  const problem = optionsProblem(options);
+  if (problem !== undefined) throw new TypeError(`connect: ${problem}`);
+  const { config } = options;
   const { link, replicas, attemptMs } = config === undefined
     ? clusterAt(options)
     : await clusterIn(config, options);
-  const limits = { attemptMs, timeoutMs: options.timeout_ms ?? 2 * attemptMs };
-  const areAllMembers = config !== undefined || replicas.length > 1;
-  let caller = new Caller({ link, replicas, areAllMembers, timeoutMs: attemptMs });
-  const coordinator = replicas[Math.floor(Math.random() * replicas.length)]!.id;
-  caller.turnTo(coordinator, { stays: false });
-  let calls = new Calls(caller, limits);
-  const answer = await calls.send({ op: "status" }, calls.begin({}));
-  const members = answer.ok ? await caller.members() : answer;
-  if (!members.ok) {
-    calls.close();
-    throw new QuartetError(members.failure);
-  }
-  if (!areAllMembers && answer.ok && answer.value.kind === "status") {
-    calls.close();
-    caller = caller.another();
-    caller.turnTo(answer.value.status.id, { stays: false });
-    calls = new Calls(caller, limits);
-  }
-  const joined = new JoinedCalls(calls, new OnceWrites(calls));
-  return new KvClient({ calls, joined }, { keyspace, level });
+  const caller = new Caller({ link, replicas, areAllMembers: false, timeoutMs: attemptMs });
+  caller.turnTo(replicas[Math.floor(Math.random() * replicas.length)]!.id, { stays: false });
+  return await openClient(caller, options);
 }
 
 function clusterAt({ addresses = [], secret }: ConnectOptions): Cluster {

@@ -3,6 +3,7 @@ export { connect, type ConnectOptions } from "./connect.ts";
 export {
   type BatchResult,
   type Entry,
+  type IncrementOptions,
   type KvClient,
   type Operation,
   type PutOptions,
@@ -15,6 +16,8 @@ export {
 } from "./kv_client.ts";
 export type { CallOptions } from "./calls.ts";
 export type { WatchOptions, WatchProgress } from "./changes.ts";
+export type { Lease } from "./lease.ts";
+export type { Lock, LockOptions } from "./lock.ts";
 export { QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";

@@ -16,7 +16,7 @@ import type { OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Operation, TransactionRequest } from "../../protocol/request.ts";
 import { isTtl } from "../../transport/codec/ttl.ts";
 import { afterTurns } from "../turns.ts";
-import { type Calls, isTemporary, type Limits, remainingOf } from "./calls.ts";
+import { type Calls, isTemporary, type Limits } from "./calls.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
 
 /**
@@ -156,8 +156,9 @@ export class JoinedCalls {
       // `Calls` has already retried the whole request after temporary failures, but not the individual puts.
       const mayRepeat = !answer.ok && isDefinite(answer.failure) &&
         (result.ok ? isTemporary(answer.failure) : !isTemporary(answer.failure));
-      if (mayRepeat && performance.now() < call.limits.endMs) this.#sendAlone(call, remainingOf(call.limits));
-      else call.resolve(answer);
+      if (mayRepeat && this.#calls.clock.nowMs() < call.limits.endMs) {
+        this.#sendAlone(call, this.#calls.remainingOf(call.limits));
+      } else call.resolve(answer);
     }
   }
 
@@ -178,14 +179,14 @@ export class JoinedCalls {
       return;
     }
     const isFinal = !result.ok && (!isDefinite(result.failure) || isTemporary(result.failure)) &&
-      (op === "put" && result.failure.code !== "unavailable" || performance.now() >= limits.endMs);
+      (op === "put" && result.failure.code !== "unavailable" || this.#calls.clock.nowMs() >= limits.endMs);
     if (isFinal) {
       for (const call of calls) call.resolve(result);
       return;
     }
     // No data was written. The cause may be a single call, or the total size.
     if (!result.ok && result.failure.code === "too_large") lane.countMax = calls.length / 2;
-    for (const call of calls) this.#sendAlone(call, remainingOf(call.limits));
+    for (const call of calls) this.#sendAlone(call, this.#calls.remainingOf(call.limits));
   }
 
   #sendAlone({ request, level, resolve }: Call, limits: Limits): void {

@@ -7,7 +7,7 @@ import { base64Of, bytesOfBase64 } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
-import { TTL_MS_MAX } from "../../protocol/limits.ts";
+import { PAGE_COUNT_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Change, OperationResult, PageEntry, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
 import type {
   Condition,
@@ -17,12 +17,16 @@ import type {
   WireKey,
 } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { unknownField, wrongField } from "../../transport/codec/fields.ts";
+import { show, unknownField, wrongField } from "../../transport/codec/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { changeExpiry } from "../expire.ts";
-import { type CallOptions, type Calls, remainingOf } from "./calls.ts";
+import { CallQueue } from "./call_queue.ts";
+import { type CallOptions, type Calls, isTemporary, type Limits } from "./calls.ts";
 import type { JoinedCalls } from "./joined_calls.ts";
-import type { WriteRequest } from "./once_writes.ts";
+import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
+import { acquire, type Lock, type LockOptions } from "./lock.ts";
+import type { OnceWrites, WriteRequest } from "./once_writes.ts";
+import { optionsProblem } from "./options.ts";
 import { QuartetError } from "./quartet_error.ts";
 import { SessionToken } from "./session_token.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
@@ -48,6 +52,9 @@ export interface PutOptions extends WriteOptions {
   readonly ttl?: string;
 }
 
+/** Options of an increment. The time to live is that of a new counter; an existing one keeps its own. */
+export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
+
 /** An operation of a transaction or a batch. */
 export type Operation = WireOperation | Extract<WireOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
 
@@ -57,6 +64,8 @@ export interface ScanOptions extends ReadOptions {
   readonly prefix?: string;
   /** Only keys after this one. */
   readonly after?: WireKey;
+  /** At most this many keys. */
+  readonly limit?: number;
 }
 
 /** The answer to a read of one key. */
@@ -110,8 +119,21 @@ export interface Defaults {
 /** The objects that a client shares with all clients that are derived from it. */
 interface Parts {
   readonly calls: Calls;
+  readonly writes: OnceWrites;
   readonly joined: JoinedCalls;
+  /** Each keyspace has its own queue, so that one without a leader delays no other. */
+  readonly queues: Map<string | undefined, CallQueue>;
 }
+
+const NO_OPTIONS = {};
+
+/** The fields that the operations of a batch may have. */
+const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  get: ["op", "key"],
+  delete: ["op", "key"],
+  put: ["op", "key", "value", "ttl", "ttl_ms"],
+  increment: ["op", "key", "by"],
+};
 
 /**
  * A client for one keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch`
@@ -121,6 +143,7 @@ export class KvClient implements AsyncDisposable {
   readonly #parts: Parts;
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
+  readonly #queue: CallQueue;
 
   /** Applications call `connect` instead of this constructor. */
   constructor(
@@ -131,16 +154,18 @@ export class KvClient implements AsyncDisposable {
     this.#parts = parts;
     this.#defaults = defaults;
     this.#session = session;
+    this.#queue = parts.queues.get(defaults.keyspace) ?? new CallQueue(parts.calls);
+    parts.queues.set(defaults.keyspace, this.#queue);
   }
 
   /** Reads a value; undefined if the key does not exist. */
-  async get(key: WireKey, options: ReadOptions = {}): Promise<string | undefined> {
+  async get(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
     const result = await this.#read(key, options);
     return isMissing(result) ? undefined : expected("value", valueOf(result)).value;
   }
 
   /** Reads a value and its version; undefined if the key does not exist. */
-  async entry(key: WireKey, options: ReadOptions = {}): Promise<Entry | undefined> {
+  async entry(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Entry | undefined> {
     const reading = await this.read(key, options);
     return reading.value === undefined ? undefined : reading as Entry;
   }
@@ -150,7 +175,7 @@ export class KvClient implements AsyncDisposable {
    * whether the data may be stale. In keyspaces with siblings, the result also contains the context for the
    * next write.
    */
-  async read(key: WireKey, options: ReadOptions = {}): Promise<Reading> {
+  async read(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Reading> {
     const result = await this.#read(key, options);
     if (isMissing(result)) return readingOf(key, result.failure);
     const { value, siblings, receipt } = expected("value", valueOf(result));
@@ -158,8 +183,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Writes a value. */
-  async put(key: WireKey, value: string, options: PutOptions = {}): Promise<Receipt> {
-    const { context, level } = options;
+  async put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
+    const { context, level } = this.#checked(options);
     const ttl_ms = ttlMsOf(options);
     const { keyspace } = this.#defaults;
     const session = this.#session?.token;
@@ -169,8 +194,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Deletes a key. The key does not have to exist. */
-  async delete(key: WireKey, options: WriteOptions = {}): Promise<Receipt> {
-    const { context } = options;
+  async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
+    const { context } = this.#checked(options);
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
     return receiptOf(valueOf(await this.#write(request, options)));
   }
@@ -183,39 +208,41 @@ export class KvClient implements AsyncDisposable {
   async expire(
     key: WireKey,
     ttl: number | string | null,
-    options: ReadOptions = {},
+    options: ReadOptions = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
     const { calls, joined } = this.#parts;
     const { keyspace, level } = this.#defaults;
+    this.#checked(options);
     const ttl_ms = typeof ttl === "string" ? ttlMsOf({ ttl }) : ttl;
     if (ttl_ms !== null && !isTtl(ttl_ms)) {
       throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
     }
-    const limits = calls.begin(options);
-    const ask = (request: KeyRequest): Promise<Result<Reply, Failure>> =>
-      this.#heard(
-        request.op === "get"
-          ? calls.send({ ...request, level: request.level ?? level }, remainingOf(limits))
-          : joined.write(request, remainingOf(limits), level),
-      );
     const change = { keyspace, mode: undefined, key, ttlMs: ttl_ms ?? undefined, level: options.level };
-    const result = await changeExpiry(ask, { ...change, session: this.#session?.token });
+    const result = await this.#queue.run(options, 0, (limits) => {
+      const ask = (request: KeyRequest): Promise<Result<Reply, Failure>> =>
+        this.#heard(
+          request.op === "get"
+            ? calls.send({ ...request, level: request.level ?? level }, calls.remainingOf(limits))
+            : joined.write(request, calls.remainingOf(limits), level),
+        );
+      return changeExpiry(ask, { ...change, session: this.#session?.token });
+    });
     return isMissing(result) ? undefined : receiptOf(valueOf(result));
   }
 
   /**
    * Compare-and-set: writes `value`, or deletes the key if `value` is null, but only if the key has the value
-   * `expected`, or meets the condition `expected`. If `expected` is undefined, the key must not exist.
+   * `expected`, or meets the condition `expected`. If `expected` is undefined, the key must not exist. If it is what
+   * `entry` or `read` has returned, the key must not have changed since.
    * Resolves to undefined if the key does not meet the condition. Needs a strong keyspace.
    */
   async cas(
     key: WireKey,
-    expected: string | undefined | Expectation,
+    expected: string | undefined | Expectation | Reading,
     value: string | null,
-    options: Omit<PutOptions, "context"> = {},
+    options: Omit<PutOptions, "context"> = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
-    const expect = typeof expected === "string" ? { value: expected } : expected ?? { absent: true };
-    const common = { key, expect, ...this.#where(options) };
+    const common = { key, expect: expectationOf(expected), ...this.#where(this.#checked(options)) };
     const request: WriteRequest = value === null
       ? { op: "delete", ...common }
       : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
@@ -226,62 +253,79 @@ export class KvClient implements AsyncDisposable {
 
   /**
    * Adds `by` to the integer stored at a key, and resolves to the sum. The increment is applied at most once,
-   * even if the client retries. Needs a strong keyspace. A sum that is not a safe integer may be rounded;
-   * `batch` and `transaction` return the exact sum as text.
+   * even if the client retries. Needs a strong keyspace. Throws `RangeError` if the increment was applied, but
+   * its sum is not a safe integer; `batch` and `transaction` return any sum, as text.
    */
-  async increment(key: WireKey, by = 1, options: CallOptions = {}): Promise<number> {
-    return Number(await this.#increment(key, by, options));
+  async increment(key: WireKey, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
+    const sum = await this.#increment(key, by, this.#checked(options));
+    if (Number.isSafeInteger(Number(sum))) return Number(sum);
+    throw new RangeError(
+      `the increment was applied, but a number cannot hold its sum ${sum} exactly; ` +
+        "use batch or transaction, which return sums as text",
+    );
   }
 
   /**
    * Checks the conditions of `if`, and then carries out all operations of `then`, or else those of `else`, in
    * one atomic step. Needs a strong keyspace.
    */
-  async transaction(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
+  async transaction(
+    transaction: TransactionInput,
+    options: CallOptions = NO_OPTIONS,
+  ): Promise<TransactionResult> {
     // In a program without type checks, a misspelt `if` would make the writes unconditional.
     const unknown = unknownField(transaction, ["if", "then", "else"], "the transaction");
     if (unknown !== undefined) throw new QuartetError(unknown);
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
     const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
-    const request = { op: "txn", ...lists, ...this.#where(options) } as const;
+    const request = { op: "txn", ...lists, ...this.#where(this.#checked(options)) } as const;
     const { succeeded, results } = expected("transacted", valueOf(await this.#write(request, options)));
     return { succeeded, results };
   }
 
   /**
-   * Sends several operations together, to be carried out in any order. The results are in the order of the
-   * operations. Each operation succeeds or fails on its own.
+   * Carries out any number of operations. Those on one key happen in their order, and the others in any order. The
+   * results are in the order of the operations. Each operation succeeds or fails on its own, except that after a
+   * failure of the cluster the later operations on the same key are not sent.
    */
-  batch(operations: readonly Operation[], options: WriteOptions = {}): Promise<BatchResult[]> {
-    return Promise.all(operations.map(async (operation): Promise<BatchResult> => {
+  async batch(operations: readonly Operation[], options: PutOptions = NO_OPTIONS): Promise<BatchResult[]> {
+    this.#checked(options);
+    const latest = new Map<string, Promise<BatchResult>>();
+    return await Promise.all(operations.map((operation) => {
       const { key } = operation;
-      try {
-        switch (operation.op) {
-          case "get": {
-            const entry = await this.entry(key, options);
-            return entry === undefined ? { key } : { key, value: entry.value, version: entry.version };
-          }
-          case "put": {
-            const ttl_ms = ttlMsOf(operation);
-            const { version, created } = await this.put(key, operation.value, { ttl_ms, ...options });
-            return { key, version, ...(created && { created }) };
-          }
-          case "delete":
-            await this.delete(key, options);
-            return { key };
-          case "increment":
-            return { key, value: await this.#increment(key, operation.by, options) };
-          default: {
-            // Reached only from programs without type checks.
-            const { op } = operation as { readonly op?: unknown };
-            throw new QuartetError(wrongField("op", op, "get, put, delete, increment"));
-          }
-        }
-      } catch (error) {
-        if (error instanceof QuartetError) return { key, error };
-        throw error;
-      }
+      const result = latest.get(String(key))?.then(({ error }) =>
+        error !== undefined && isTemporary(error.failure)
+          ? { key, error: error.failure.message.startsWith(NOT_SENT) ? error : notSentAfter(error) }
+          : this.#carryOut(operation, options)
+      ) ?? this.#carryOut(operation, options);
+      latest.set(String(key), result);
+      return result;
     }));
+  }
+
+  /**
+   * Waits for a lock, and keeps it until `release`, or until it is lost; see `Lock`. Contenders get the lock in the
+   * order of their calls. Needs a strong keyspace with text keys, in which it uses keys that start with `lock/`.
+   */
+  async lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    const { timeout_ms, signal } = this.#checked(options);
+    if (typeof name !== "string" || name === "") throw new QuartetError(wrongField("name", name, "text"));
+    if (timeout_ms !== undefined && !(timeout_ms > 0 && timeout_ms <= DAY_MS)) {
+      throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${DAY_MS}`);
+    }
+    return await acquire(this.#leasePlace, name, { ttlMs: leaseTtlMs(ttlMsOf(options)), timeout_ms, signal });
+  }
+
+  /**
+   * Writes a key that expires, and renews it until `release`, as a service does that registers itself. The lease is
+   * lost if another program changes the value. Needs a strong keyspace. The time to live is 10 s by default.
+   */
+  async keepAlive(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Lease> {
+    const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(options)));
+    const lease = new RenewedKey(this.#leasePlace, { condition: { key, value }, ttlMs });
+    lease.value = value;
+    await lease.begin(this.#parts.calls.timeoutOf(options), options.signal);
+    return lease;
   }
 
   /** Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. */
@@ -300,12 +344,12 @@ export class KvClient implements AsyncDisposable {
    * its signal is aborted or the client is closed.
    */
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
-    const watched = typeof options === "string" ? { prefix: options } : options;
+    const watched = typeof options === "string" ? { prefix: options } : this.#checked(options);
     return watchChanges(this.#parts.calls, this.#defaults.keyspace, watched);
   }
 
   /** Reads a value that `putJson` has written; undefined if the key does not exist. */
-  async getJson<T = unknown>(key: WireKey, options: ReadOptions = {}): Promise<T | undefined> {
+  async getJson<T = unknown>(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<T | undefined> {
     const value = await this.get(key, options);
     if (value === undefined) return undefined;
     try {
@@ -315,15 +359,15 @@ export class KvClient implements AsyncDisposable {
     }
   }
 
-  /** Writes a value as JSON. */
-  async putJson(key: WireKey, value: unknown, options: PutOptions = {}): Promise<Receipt> {
-    const text = JSON.stringify(value);
+  /** Writes a value as JSON. Throws `TypeError` if it has a `Map`, a `Set` or binary data, which JSON would lose. */
+  async putJson(key: WireKey, value: unknown, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
+    const text = JSON.stringify(value, refuseLossy);
     if (text === undefined) throw new TypeError(`a value of type ${typeof value} cannot be written as JSON`);
     return await this.put(key, text, options);
   }
 
   /** Reads bytes that `putBytes` has written; undefined if the key does not exist. */
-  async getBytes(key: WireKey, options: ReadOptions = {}): Promise<Uint8Array | undefined> {
+  async getBytes(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Uint8Array | undefined> {
     const value = await this.get(key, options);
     const bytes = value === undefined ? undefined : bytesOfBase64(value);
     // Returns a copy. Why: small buffers share their memory.
@@ -332,17 +376,22 @@ export class KvClient implements AsyncDisposable {
     throw new TypeError(`the value of key ${JSON.stringify(key)} is not base64; read it with get`);
   }
 
-  /** Writes bytes as base64, which takes about a third more space. */
-  async putBytes(key: WireKey, value: Uint8Array, options: PutOptions = {}): Promise<Receipt> {
-    return await this.put(key, base64Of(value), options);
+  /** Writes all bytes of a typed array or a buffer as base64, which takes about a third more space. */
+  async putBytes(
+    key: WireKey,
+    value: ArrayBufferView | ArrayBuffer,
+    options: PutOptions = NO_OPTIONS,
+  ): Promise<Receipt> {
+    return await this.put(key, base64Of(bytesOf(value)), options);
   }
 
   /**
    * Returns a client for another keyspace of the same cluster. Without `level`, the default level of that
    * keyspace applies.
    */
-  keyspace(name: string, { level }: { readonly level?: Level } = {}): KvClient {
-    return new KvClient(this.#parts, { keyspace: name, level }, this.#session);
+  keyspace(name: string, options: { readonly level?: Level } = {}): KvClient {
+    refuse(optionsProblem(options));
+    return new KvClient(this.#parts, { keyspace: name, level: options.level }, this.#session);
   }
 
   /**
@@ -362,7 +411,8 @@ export class KvClient implements AsyncDisposable {
     return this.#session?.token;
   }
 
-  /** Closes the connections, also for all clients that share them. A write in flight may still happen. */
+  /** Closes the connections, also for all clients that share them. A write in flight may still happen, and
+   * locks that are held are left to expire. */
   close(): void {
     this.#parts.calls.close();
   }
@@ -372,23 +422,79 @@ export class KvClient implements AsyncDisposable {
     return Promise.resolve();
   }
 
+  /** Returns the options. Throws `QuartetError` if they would be ignored. */
+  #checked<Options extends object>(options: Options): Options {
+    if (options === NO_OPTIONS) return options;
+    refuse(optionsProblem(options));
+    const { keyspace = this.#defaults.keyspace } = options as Partial<Defaults>;
+    if (keyspace === this.#defaults.keyspace) return options;
+    return refuse(`a call cannot choose its keyspace; use kv.keyspace(${show(keyspace)})`)!;
+  }
+
+  get #leasePlace(): LeasePlace {
+    const { calls, writes } = this.#parts;
+    return { calls, writes, keyspace: this.#defaults.keyspace };
+  }
+
+  /** One operation of a batch. */
+  async #carryOut(operation: Operation, options: PutOptions): Promise<BatchResult> {
+    const { op, key } = operation;
+    try {
+      const problem = Object.hasOwn(OPERATION_FIELDS, op)
+        ? unknownField(operation, OPERATION_FIELDS[op]!, `the ${op}`)
+        : wrongField("op", op, "get, put, delete, increment");
+      if (problem !== undefined) throw new QuartetError(problem);
+      switch (op) {
+        case "get": {
+          const entry = await this.entry(key, options);
+          return entry === undefined ? { key } : { key, value: entry.value, version: entry.version };
+        }
+        case "put": {
+          const ttl_ms = ttlMsOf(operation);
+          const own = ttl_ms === undefined ? options : { ...options, ttl: undefined, ttl_ms };
+          const { version, created } = await this.put(key, operation.value, own);
+          return { key, version, ...(created && { created }) };
+        }
+        case "delete":
+          await this.delete(key, options);
+          return { key };
+        case "increment":
+          return { key, value: await this.#increment(key, operation.by, options) };
+      }
+    } catch (error) {
+      if (error instanceof QuartetError) return { key, error };
+      throw error;
+    }
+  }
+
   /** Resolves to the sum as text, because a number could be rounded. */
-  async #increment(key: WireKey, by: number, options: CallOptions): Promise<string> {
-    const request = { op: "increment", key, by, ...this.#where(options) } as const;
-    return expected("value", valueOf(await this.#write(request, options))).value;
+  async #increment(key: WireKey, by = 1, options: IncrementOptions): Promise<string> {
+    const ttl_ms = ttlMsOf(options);
+    const increment = { op: "increment", key, by } as const;
+    if (ttl_ms === undefined) {
+      return expected("value", valueOf(await this.#write({ ...increment, ...this.#where(options) }, options)))
+        .value;
+    }
+    // A transaction, because older replicas would ignore a new field of an increment.
+    const create = { op: "put", key, value: String(by), ttl_ms } as const;
+    const { results } = await this.transaction({
+      if: [{ key, absent: true }],
+      then: [create],
+      else: [increment],
+    }, options);
+    return results[0]!.value ?? create.value;
   }
 
   #read(key: WireKey, options: ReadOptions): Promise<Result<Reply, Failure>> {
-    const { keyspace, level } = this.#defaults;
-    const session = this.#session?.token;
-    const request = { op: "get", keyspace, key, level: options.level ?? level, session } as const;
-    return this.#heard(this.#parts.joined.get(request, this.#parts.calls.begin(options)));
+    const { keyspace } = this.#defaults;
+    const { level = this.#defaults.level } = this.#checked(options);
+    const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
+    return this.#heard(this.#queue.run(options, 0, (limits) => this.#parts.joined.get(request, limits)));
   }
 
   #write(request: WriteRequest, options: WriteOptions): Promise<Result<Reply, Failure>> {
-    return this.#heard(
-      this.#parts.joined.write(request, this.#parts.calls.begin(options), this.#defaults.level),
-    );
+    const send = (limits: Limits) => this.#parts.joined.write(request, limits, this.#defaults.level);
+    return this.#heard(this.#queue.run(options, charsOf(request), send));
   }
 
   /** The fields that every write has. */
@@ -411,21 +517,73 @@ export class KvClient implements AsyncDisposable {
     options: string | ScanOptions,
     { keys_only }: { readonly keys_only?: true },
   ): AsyncGenerator<PageEntry, void, void> {
-    const { prefix, after, ...others } = typeof options === "string" ? { prefix: options } : options;
+    const given = typeof options === "string" ? { prefix: options } : this.#checked(options);
+    const { prefix, level = this.#defaults.level } = given;
     const { keyspace } = this.#defaults;
-    const { level = this.#defaults.level } = others as ReadOptions;
     const request = { op: "scan", keyspace, prefix: prefix || undefined, level, keys_only } as const;
-    for (let last = after;;) {
-      const result = await this.#parts.calls.send(
-        { ...request, after: last },
-        this.#parts.calls.begin(others),
-      );
+    let { after, limit: left = Infinity } = given;
+    if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
+      throw new QuartetError(wrongField("limit", left, "a number of keys"));
+    }
+    while (left > 0) {
+      const next = { ...request, after, limit: left < PAGE_COUNT_MAX ? left : undefined };
+      const result = await this.#queue.run(given, 0, (limits) => this.#parts.calls.send(next, limits));
       const { page } = expected("page", valueOf(result));
-      yield* page.entries;
+      yield* page.entries.slice(0, left);
       if (!page.more) return;
-      last = page.last;
+      left -= page.entries.length;
+      after = page.last;
     }
   }
+}
+
+const NOT_SENT = "not sent, because an earlier operation on this key has failed";
+
+function notSentAfter({ code, message }: QuartetError): QuartetError {
+  return new QuartetError({ code, message: `${NOT_SENT}: ${message}`, definite: true });
+}
+
+/** Throws `QuartetError` if there is a problem. */
+function refuse(problem: string | undefined): undefined {
+  if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
+}
+
+function expectationOf(expected: string | undefined | Expectation | Reading): Expectation {
+  if (typeof expected === "string") return { value: expected };
+  const { key, value, version } = (expected ?? {}) as Partial<Reading>;
+  // A missing key may have the version of its tombstone.
+  if (expected == null || key !== undefined && value === undefined && typeof version !== "number") {
+    return { absent: true };
+  }
+  return typeof version === "object" ? { version: version.stamp } : expected as Expectation;
+}
+
+/** The length of the values in a write, which may come from a program without type checks. */
+function charsOf(request: WriteRequest | WireOperation): number {
+  if (request?.op === "put") return typeof request.value === "string" ? request.value.length : 0;
+  if (request?.op !== "txn") return 0;
+  return [request.then, request.else].flat().reduce((sum, operation) => sum + charsOf(operation), 0);
+}
+
+function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  if (typeNameOf(value).endsWith("ArrayBuffer")) return new Uint8Array(value);
+  throw new TypeError(
+    `putBytes takes a typed array or an ArrayBuffer, not a value of type ${typeNameOf(value)}`,
+  );
+}
+
+/** A replacer for `JSON.stringify`. */
+function refuseLossy(_name: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  const type = typeNameOf(value);
+  if (!ArrayBuffer.isView(value) && !/^(Map|Set|ArrayBuffer|SharedArrayBuffer)$/.test(type)) return value;
+  throw new TypeError(`JSON cannot hold a ${type}; convert it to an array first, or use putBytes`);
+}
+
+/** Unlike `instanceof`, this also works for values from another realm, as under jest. */
+function typeNameOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 /** The time to live in milliseconds. `ttl` is converted here, because older replicas would ignore it. */

@@ -11,7 +11,7 @@ import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { IncrementRequest, KeyRequest, TransactionRequest } from "../../protocol/request.ts";
-import { type Calls, type Limits, remainingOf } from "./calls.ts";
+import type { Calls, Limits } from "./calls.ts";
 
 /**
  * A keyspace remembers a limited number of clients. A client that has not written for this time may have been
@@ -81,7 +81,7 @@ export class OnceWrites {
         return result;
       }
       registration.isStrong = result.ok;
-      limits = remainingOf(limits);
+      limits = this.#calls.remainingOf(limits);
     }
     if (!registration.isStrong) return await this.#sendEventual(request, limits, level);
     const result = await this.#calls.send({ ...request, once: window.once(sequence) }, limits);
@@ -97,7 +97,7 @@ export class OnceWrites {
   }
 
   #registrationIn(keyspace: string): Registration {
-    const nowMs = performance.now();
+    const nowMs = this.#calls.clock.nowMs();
     const known = this.#registrations.get(keyspace);
     const isUsable = known !== undefined &&
       (known.isStrong === false || nowMs - known.usedMs < IDLE_MS_MAX && !known.window.isFull);
@@ -105,7 +105,7 @@ export class OnceWrites {
       known.usedMs = nowMs;
       return known;
     }
-    const window = new OnceWindow(`client/${crypto.randomUUID()}`, ONCE_OUTCOMES_MAX / 2);
+    const window = new OnceWindow(`client/${this.#calls.clock.uniqueName()}`, ONCE_OUTCOMES_MAX / 2);
     const registration = { window, isStrong: undefined, usedMs: nowMs };
     this.#registrations.set(keyspace, registration);
     return registration;

@@ -361,7 +361,7 @@ export class Watches {
       // The store has only the latest state, which is reported once.
       if (kept.state === undefined && latest.has(kept.storeKey)) continue;
       const key = keyspace.wireKey(keyOfDataKey(kept.storeKey));
-      const change = { key, ...source.stateOf(kept) };
+      const change = withCause({ key, ...source.stateOf(kept) });
       const size = sizeOf(change);
       const isFull = changes.length >= bounds.countMax || bytes + size > bounds.bytesMax;
       // Changes that happened together are reported together.
@@ -449,4 +449,10 @@ function parseWanted(keyspace: Keyspace, { key, prefix }: WatchRequest): Result<
 function sizeOf({ key, value, siblings = [] }: Change): number {
   const values = siblings.reduce((sum, sibling) => sum + (sibling.value?.length ?? 0), value?.length ?? 0);
   return String(key).length + values;
+}
+
+/** Says why a key has no value. Only the version of an expired value has an expiry time. */
+function withCause(change: Change): Change {
+  if (change.value !== undefined || change.version === undefined) return change;
+  return { ...change, removed: change.version.expires_ms === undefined ? "deleted" : "expired" };
 }

@@ -1,5 +1,6 @@
 /** The clients of a simulated run. The clients use the real client code, and record the answers. @module */
 import type { Result } from "../../base/failure.ts";
+import type { Random } from "../../base/random.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { hasLost } from "../../checker/register/register.ts";
 import { Client } from "../../client/client.ts";
@@ -143,6 +144,12 @@ export class Workload {
     this.#clientOf(number).client.turnTo(replica, { stays });
   }
 
+  /** The connections for another client. */
+  newLink(random: Random): SimLink {
+    const { world, replicas } = this.#options;
+    return new SimLink({ world, random, replicas, numbers: this.#numbers });
+  }
+
   /** Starts the next step that is due. */
   #startNext(client: SimClient): void {
     if (client.isBusy || this.#isOver) return;
@@ -168,7 +175,7 @@ export class Workload {
     if (known !== undefined) return known;
     const { world, replicas, profile } = this.#options;
     const random = world.draw(`client ${number}`);
-    const link = new SimLink({ world, random, replicas, numbers: this.#numbers });
+    const link = this.newLink(random);
     const ids = replicas.map(({ id }) => id);
     const client = new Client({ replicas: ids, timeoutMs: profile.timeoutMs, link });
     client.turnTo(random.pick(ids), { stays: false });

@@ -18,7 +18,7 @@ export const WATCH: Verb = {
   words: "[PREFIX]",
   summary: "prints each change of the keys that start with PREFIX",
   details:
-    `Prints a line for each change from now on: time, put or delete, key, value. Without PREFIX it watches all keys.
+    `Prints a line for each change from now on: time, put or delete, key, and the value or "(expired)". Without PREFIX it watches all keys.
 Stops at Ctrl-C, or after the time given with --for, and prints the cursor from which --after continues. When a replica
 fails, the watch continues on another one.
 
@@ -136,12 +136,12 @@ export function watchObjects({ changes, next, isReset, isStale }: WatchBatch): R
   return [...reset, ...objects];
 }
 
-function lineOf({ key, value, version }: Change, output: Output): string {
+function lineOf({ key, value, version, removed }: Change, output: Output): string {
   const { paintOut: paint } = output;
   const time = version === undefined ? "" : momentText(version.wall_ms, Date.now());
   const name = output.inLine(String(key));
   const parts = value === undefined
-    ? [time, paint.red("delete"), name]
+    ? [time, paint.red("delete"), name, ...removed === "expired" ? ["(expired)"] : []]
     : [time, paint.green("put"), name, output.inLine(value)];
   return parts.join(output.widthOut === undefined ? "\t" : "  ");
 }

@@ -1,0 +1,39 @@
+/** Puts a client for applications together, for a real or a simulated cluster. @module */
+import type { Level } from "../../protocol/level.ts";
+import type { Caller } from "../caller.ts";
+import { Calls } from "./calls.ts";
+import { JoinedCalls } from "./joined_calls.ts";
+import { KvClient } from "./kv_client.ts";
+import { followMembers } from "./members.ts";
+import { OnceWrites } from "./once_writes.ts";
+import { QuartetError } from "./quartet_error.ts";
+
+/** A healthy replica answers a request within this time, unless its `request_timeout_ms` was raised. */
+export const ATTEMPT_MS = 2500;
+
+/** The defaults of a client's calls; see `ConnectOptions`. */
+export interface ClientDefaults {
+  readonly keyspace?: string;
+  readonly level?: Level;
+  readonly timeout_ms?: number;
+}
+
+/** Waits until a replica answers. The time limit of `caller` is that of one attempt. Throws `QuartetError`. */
+export async function openClient(
+  caller: Caller,
+  { keyspace, level, timeout_ms = 2 * caller.timeoutMs }: ClientDefaults,
+): Promise<KvClient> {
+  const calls = new Calls(caller, { attemptMs: caller.timeoutMs, timeoutMs: timeout_ms });
+  const answer = await calls.send({ op: "status" }, calls.begin({}));
+  if (!answer.ok) {
+    calls.close();
+    throw new QuartetError(answer.failure);
+  }
+  if (answer.value.kind === "status") {
+    caller.tryPeersOf(answer.value.status, caller.coordinator);
+    followMembers(caller, calls, answer.value.status.cluster);
+  }
+  const writes = new OnceWrites(calls);
+  const parts = { calls, writes, joined: new JoinedCalls(calls, writes), queues: new Map() };
+  return new KvClient(parts, { keyspace, level });
+}

@@ -1,0 +1,13 @@
+/** The `Clock` of a client on a real machine. @module */
+import { clearTimeout, setTimeout } from "node:timers";
+import type { Clock } from "./clock.ts";
+
+export const REAL_CLOCK: Clock = {
+  nowMs: () => performance.now(),
+  after(ms, run, options) {
+    const timer = setTimeout(run, ms);
+    if (options?.isIdle) timer.unref();
+    return () => clearTimeout(timer);
+  },
+  uniqueName: () => crypto.randomUUID(),
+};
