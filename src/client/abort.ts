@@ -1,25 +1,29 @@
 /** Listens to abort signals. @module */
 
-/** All calls with one signal share a listener. Why: Node warns of more than ten. */
-const LISTENERS = new WeakMap<AbortSignal, Set<() => void>>();
+/** The listener that all calls with one signal share. Why: Node warns of more than ten. */
+class Listener {
+  readonly runs = new Set<() => void>();
+
+  handleEvent(): void {
+    for (const run of this.runs) run();
+  }
+}
+
+const LISTENERS = new WeakMap<AbortSignal, Listener>();
 
 /** Calls `run` when the signal is aborted, or at once if it is. Returns a function that cancels this. */
 export function onAbort(signal: AbortSignal | undefined, run: () => void): () => void {
   if (signal?.aborted) run();
   if (signal === undefined || signal.aborted) return () => {};
-  const listeners = LISTENERS.get(signal) ?? listenTo(signal);
-  listeners.add(run);
-  return () => void listeners.delete(run);
-}
-
-function listenTo(signal: AbortSignal): Set<() => void> {
-  const listeners = new Set<() => void>();
-  LISTENERS.set(signal, listeners);
-  signal.addEventListener("abort", () => {
-    for (const run of listeners) run();
-    listeners.clear();
-  }, { once: true });
-  return listeners;
+  const listener = LISTENERS.get(signal) ?? new Listener();
+  if (listener.runs.size === 0) {
+    LISTENERS.set(signal, listener);
+    signal.addEventListener("abort", listener, { once: true });
+  }
+  listener.runs.add(run);
+  return () => {
+    if (listener.runs.delete(run) && listener.runs.size === 0) signal.removeEventListener("abort", listener);
+  };
 }
 
 /**

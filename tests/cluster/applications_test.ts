@@ -2,10 +2,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
+import { connect } from "../../src/client/library/connect.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { RealCluster } from "../harness/real_cluster.ts";
 
-const LINES_MAX = 60;
+const LINES_MAX = 64;
 
 const PAGE = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
 
@@ -66,9 +68,26 @@ Deno.test(
     );
     assertEquals(answers.filter((answer) => answer.includes("12A is taken")).length, 2, answers.join());
     const [, winner] = /for (\w+)/.exec(answers.join())!;
-    assertEquals(await seats("list"), `12A ${winner}\n`);
+    await using kv = await connect({ addresses: cluster.addresses });
+    await Promise.all(Array.from({ length: 1000 }, (_, at) => kv.put(`seat/B${at}`, "Dan")));
+    const listed = (await seats("list")).trim().split("\n");
+    assertEquals([listed[0], listed.length], [`12A ${winner}`, 1001]);
   },
 );
+
+Deno.test("manual: the short examples print what their comments say", async () => {
+  for (const text of ["kv.transaction({\n", "kv.watch(", "kv.lock("]) {
+    await using cluster = await SimCluster.start({ replicas: 3, keyspace: LEDGER });
+    const program = programWith(text);
+    const printed: string[] = [];
+    const console = { log: (...values: unknown[]) => printed.push(values.map(String).join(" ")) };
+    await new Function("kv", "console", `return (async () => {${program}})()`)(
+      await cluster.connect(),
+      console,
+    );
+    assertEquals(printed, [...program.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, comment]) => comment));
+  }
+});
 
 Deno.test("manual: the test of an application runs", async () => {
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });

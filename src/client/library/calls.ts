@@ -199,6 +199,7 @@ export class Calls {
     if (call.unknown === undefined && this.#limits.isRefusalFinal) return call.resolve(result);
     const pauseMs = PAUSES_MS[Math.min(call.attempts++, PAUSES_MS.length - 1)]!;
     call.leftMs = Math.round(call.limits.endMs - this.clock.nowMs() - pauseMs);
+    if (this.isClosed) return call.resolve(fail(call.unknown ?? CLOSED));
     const isOver = !isTemporary(failure) || call.leftMs <= 0 ||
       call.unknown !== undefined && !call.isRepeatable ||
       call.limits.isJoined === true && call.unknown === undefined && failure.code === "unavailable";

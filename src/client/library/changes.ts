@@ -48,12 +48,13 @@ export function watchChanges(
   { onReset, onProgress, onFailure, signal, key, prefix, after }: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
   const end = new AbortController();
-  const stops = [signal, calls.closed].map((each) => onAbort(each, () => end.abort()));
-  onAbort(end.signal, () => stops.forEach((stop) => stop()));
+  onAbort(end.signal, onAbort(signal, () => end.abort()));
+  // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
+  // coordinator changes.
+  const { ask, pause } = watchPorts(calls.apart());
   const batches = watchKeys({
-    // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
-    // coordinator changes.
-    ...watchPorts(calls.apart()),
+    ask: (request) => ask(request).finally(() => calls.isClosed && end.abort()),
+    pause,
     onFailure: (failure) => onFailure?.(new QuartetError(failure)),
   }, { keyspace, key, prefix, after, signal: end.signal });
   const changes = changesOf(batches, batches.next(), { onReset, onProgress, onEnd: () => end.abort() });

@@ -1,5 +1,6 @@
 /** Tests of the client library, `src/client/library`, with replicas whose answers a test chooses. @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { getEventListeners } from "node:events";
 import { ok } from "../../../src/base/failure.ts";
 import { Caller } from "../../../src/client/caller.ts";
 import type { Outcome } from "../../../src/client/client.ts";
@@ -8,6 +9,7 @@ import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { OnceWrites } from "../../../src/client/library/once_writes.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { REAL_CLOCK } from "../../../src/client/real_clock.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
 import type { Operation, Request } from "../../../src/protocol/request.ts";
 import { encodeSession, parseSession } from "../../../src/protocol/tokens.ts";
@@ -345,12 +347,11 @@ Deno.test("a closed client refuses calls, and the process can end", () =>
 Deno.test("a watch that has ended leaves no listener on its signal", () =>
   withReplica([{ ...REPORT, changes: [{ key: "a", version: VERSION }], next: CURSOR }], {}, async (kv) => {
     const { signal } = new AbortController();
-    let options: unknown;
-    signal.addEventListener = (...[, , given]: Parameters<AbortSignal["addEventListener"]>): void => {
-      options = given;
-    };
-    for await (const _ of kv.watch({ signal })) break;
-    assert((options as { readonly signal: AbortSignal }).signal.aborted);
+    for await (const _ of kv.watch({ signal })) {
+      assertEquals(getEventListeners(signal, "abort").length, 1);
+      break;
+    }
+    assertEquals(getEventListeners(signal, "abort"), []);
   }));
 
 Deno.test("a request that finds its replica down after the client was closed is not sent to another", async () => {
@@ -372,6 +373,7 @@ Deno.test("a request that finds its replica down after the client was closed is 
 Deno.test("the registration before a first write takes its time from that write", async () => {
   const times: number[] = [];
   const caller = {
+    clock: REAL_CLOCK,
     send: ({ op }: Request, timeoutMs: number, done: (outcome: Outcome) => void): void => {
       times.push(timeoutMs);
       const answer = (): void => done({ result: ok({ kind: "registered", client: "a" }), replica: "r1" });

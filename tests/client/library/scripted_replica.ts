@@ -26,14 +26,15 @@ export function errorOf(error: ErrorCode): Answer {
   return { ok: false, error, message: `${error} of the test`, definite: ERRORS[error].definite };
 }
 
-/** An answer to `status` that names no other replicas. */
 const STATUS = {
-  ok: true,
-  status: {
-    ...{ id: "r1", cluster: "lab", epoch: "ab", version: "0.1.0", ready: true, recovering: false },
-    ...{ disk_full: false, uptime_ms: 1, peers: [], counters: {} },
-  },
+  epoch: "ab",
+  version: "0.1.0",
+  ready: true,
+  recovering: false,
+  disk_full: false,
+  uptime_ms: 1,
 };
+const PEER = { alive: true, recovering: false, hints: 0, hint_bytes: 0 };
 
 /** Listens on a loopback port. `status` and `register` have their own answers. */
 export class ScriptedReplica implements AsyncDisposable {
@@ -43,6 +44,10 @@ export class ScriptedReplica implements AsyncDisposable {
   readonly registered: unknown[] = [];
   /** The limit that new connections are told. */
   lineBytesMax = 70_000;
+  /** The addresses that `status` reports, by id. */
+  peers: Readonly<Record<string, string>> = {};
+  statusCount = 0;
+  readonly #name: { readonly id: string; readonly cluster: string };
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #answer: (request: Received) => Answer;
   readonly #isStrong: boolean;
@@ -51,8 +56,9 @@ export class ScriptedReplica implements AsyncDisposable {
 
   constructor(
     answer: (request: Received) => Answer,
-    { isStrong = false }: { readonly isStrong?: boolean } = {},
+    { isStrong = false, id = "r1", cluster = "lab" } = {},
   ) {
+    this.#name = { id, cluster };
     this.#answer = answer;
     this.#isStrong = isStrong;
     this.#serving = this.#accept();
@@ -83,7 +89,7 @@ export class ScriptedReplica implements AsyncDisposable {
     try {
       await send({
         hello: {
-          ...{ protocol: 1, cluster: "lab", id: "r1", epoch: "ab", nonce: "0".repeat(32), auth: false },
+          ...{ protocol: 1, ...this.#name, epoch: "ab", nonce: "0".repeat(32), auth: false },
           line_bytes_max: this.lineBytesMax,
         },
       });
@@ -111,7 +117,11 @@ export class ScriptedReplica implements AsyncDisposable {
   }
 
   #answerTo(request: Received): Answer {
-    if (request.op === "status") return STATUS;
+    if (request.op === "status") {
+      this.statusCount++;
+      const peers = Object.entries(this.peers).map(([id, address]) => ({ ...PEER, id, address }));
+      return { ok: true, status: { ...STATUS, ...this.#name, peers, counters: {} } };
+    }
     if (request.op === "register") {
       this.registered.push(request.client);
       return this.#isStrong ? { ok: true, registered: request.client } : errorOf("malformed_request");

@@ -1,0 +1,29 @@
+/** Tests of `src/client/library/members.ts`. @module */
+import { assertEquals } from "@std/assert";
+import { connect } from "../../../src/client/library/connect.ts";
+import { eventually } from "../../harness/eventually.ts";
+import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
+
+function replica(id: string, cluster = "lab"): ScriptedReplica {
+  const changes = { ok: true, replica: id, keyspace: "items", changes: [{ key: id }], next: "1.a" };
+  return new ScriptedReplica(({ op }) => op === "watch" ? changes : { ...RECEIPT, value: id }, {
+    id,
+    cluster,
+  });
+}
+
+Deno.test("An idle client and its watch follow to a member that has joined later, but not to another cluster", async () => {
+  const first = replica("r1");
+  await using stranger = replica("r2", "other");
+  await using joined = replica("r3");
+  await using kv = await connect({ addresses: first.address });
+  const watch = kv.watch();
+  first.peers = { r2: stranger.address, r3: joined.address };
+  const count = first.statusCount;
+  await eventually(() => first.statusCount > count, { withinMs: 20_000, what: "the client asks again" });
+  assertEquals(await kv.get("k"), "r1");
+  await first[Symbol.asyncDispose]();
+  assertEquals(await kv.get("k"), "r3");
+  for await (const { key } of watch) if (key === "r3") break;
+  assertEquals(stranger.received, []);
+});

@@ -1,0 +1,48 @@
+/** `quartet client lock` on real processes. @module */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { join } from "@std/path";
+import { findProcess } from "../../src/cli/local/os_process.ts";
+import { connect } from "../../src/client/library/connect.ts";
+import { eventually } from "../harness/eventually.ts";
+import { clusterTest, runQuartetProcess } from "../harness/processes.ts";
+
+const LEDGER = { replicas: 1, inProcess: true, keyspaces: { ledger: { keys: "text", mode: "strong" } } };
+
+clusterTest(
+  "lock: commands run one after the other, and pass on their exit codes",
+  LEDGER,
+  async (cluster) => {
+    const log = join(cluster.directory, "turns");
+    const script = `echo $QUARTET_FENCING >>${log}; sleep 0.2; echo $QUARTET_FENCING >>${log}; exit $0`;
+    const run = (...words: string[]) =>
+      runQuartetProcess(["client", "--config", cluster.config, "lock", ...words]);
+    const results = await Promise.all(["0", "9"].map((code) => run("a", "--", "sh", "-c", script, code)));
+    assertEquals(results.map(({ code }) => code), [0, 9]);
+    const [a, b, c, d] = (await Deno.readTextFile(log)).trim().split("\n").map(Number);
+    assert(a === b && b! < c! && c === d, [a, b, c, d].join());
+    assertEquals((await cluster.client("lock", "a", "--", "./no such command")).code, 127);
+    await using kv = await connect({ config: cluster.config });
+    await using _held = await kv.lock("a", { timeout_ms: 5000 });
+    const late = await cluster.client("lock", "a", "--wait", "300ms", "--", "true");
+    assertEquals(late.code, 5);
+    assertMatch(late.stderr, /not acquired within 300 ms/);
+  },
+);
+
+clusterTest("lock: a command and its children end when the lock is lost", LEDGER, async (cluster) => {
+  const script = `sleep 600 & echo $QUARTET_LOCK_KEY $! >${cluster.directory}/held; wait`;
+  const words = ["lock", "a", "--ttl", "3s", "--", "sh", "-c", script];
+  const running = runQuartetProcess(["client", "--config", cluster.config, ...words]);
+  const held = await eventually(
+    () => Deno.readTextFile(join(cluster.directory, "held")).then((text) => text.endsWith("\n") && text),
+    {
+      withinMs: 30_000,
+      what: "the command runs",
+    },
+  );
+  const [key, pid] = held.trim().split(" ");
+  assertEquals((await cluster.client("delete", key!)).code, 0);
+  const { code, stderr } = await running;
+  assertEquals([code, findProcess(Number(pid))], [75, undefined]);
+  assertMatch(stderr, /the lock is lost/);
+});
