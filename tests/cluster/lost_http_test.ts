@@ -49,12 +49,7 @@ Deno.test("A replica whose directory came back refuses requests, also after a ch
     what: "r3 notices the loss",
   });
   await Deno.rename(`${data}.away`, data);
-  // The command waits for r3, so the test does not wait for the command.
-  const changed = cluster.client("setting", "value_bytes_max", "1048576", "--timeout", "5s");
-  await eventually(async () => (await cluster.log("r1")).includes("the configuration has changed"), {
-    withinMs: WITHIN_MS,
-    what: "the others make the change",
-  });
-  await changed;
+  const changed = await cluster.client("setting", "value_bytes_max", "1048576");
+  assertMatch(changed.stderr, /configuration 1 is in effect .*; r3 is down/);
   assertMatch(await answer(), /stopped serving/);
 });
