@@ -3,6 +3,7 @@
  * once, so that nothing but expiry can have removed the value.
  * @module
  */
+import { groupBy } from "../base/group_by.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import { isLostWithDisks } from "./kept_writes.ts";
@@ -19,7 +20,7 @@ export interface Lifetimes {
 /** Reports, for each key, a get that found the value gone too early. */
 export function judgeExpiry(history: History, { ttls, earlyMsMax }: Lifetimes): Violation[] {
   const violations: Violation[] = [];
-  for (const [key, operations] of Map.groupBy(history.operations, ({ key }) => key)) {
+  for (const [key, operations] of groupBy(history.operations, ({ key }) => key)) {
     const ttlMs = ttls.get(key);
     const [put, ...others] = operations.filter(({ op, outcome }) => op !== "get" && outcome !== "fail");
     if (ttlMs === undefined || put?.value === undefined || others.length > 0) continue;

@@ -8,6 +8,7 @@
  * order. A write with a causal context replaces only versions that its client has seen.
  * @module
  */
+import { groupBy } from "../base/group_by.ts";
 import { counted } from "../base/counted.ts";
 import { type Descent, leastOf } from "./causal/descent.ts";
 import { Touches } from "./causal/touches.ts";
@@ -38,11 +39,11 @@ export function judgeKeptWrites(
   const violations: Violation[] = [];
   const touches = new Touches(history.operations);
   const collects = history.collectsTombstones === true;
-  const allByKey = Map.groupBy(collects ? history.operations : [], ({ key }) => key);
+  const allByKey = groupBy(collects ? history.operations : [], ({ key }) => key);
   const successful = history.operations.filter(({ op, outcome, version }) =>
     outcome === "ok" && (version || op === "get")
   );
-  for (const [key, operations] of Map.groupBy(successful, (operation) => operation.key)) {
+  for (const [key, operations] of groupBy(successful, (operation) => operation.key)) {
     const writes = operations.filter(({ op }) => op !== "get");
     const reads = operations.filter(({ op }) => op === "get");
     const descent = touches.descentOf(key);

@@ -597,8 +597,8 @@ export class Maintenance {
   /** Changes the manifest, one change at a time. Calls `then` as soon as the change is durable. */
   async #switch(change: (held: Manifest) => Manifest, then?: () => void): Promise<void> {
     const before = this.#switching;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#switching = promise;
+    let resolve = (): void => {};
+    this.#switching = new Promise((done) => resolve = done);
     await before;
     try {
       const manifest = change(this.#manifest);

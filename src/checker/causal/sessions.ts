@@ -6,6 +6,7 @@
  * older version than earlier operations did. Concurrent operations are not compared.
  * @module
  */
+import { groupBy } from "../../base/group_by.ts";
 import { counted } from "../../base/counted.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong } from "../history/minimal.ts";
@@ -85,7 +86,7 @@ export function writeOrders(
   operations: readonly Operation[],
   touches: Touches,
 ): ReadonlyMap<string, WriteOrder> {
-  const demands = Map.groupBy(sessionDemands(operations, touches), ({ later }) => later.operation.key);
+  const demands = groupBy(sessionDemands(operations, touches), ({ later }) => later.operation.key);
   return new Map([...demands].map(([key, list]) => [key, new WriteOrder(list)]));
 }
 

@@ -52,6 +52,7 @@
  * and Kingsbury's Knossos.
  * @module
  */
+import { groupBy } from "../../base/group_by.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong, withWriters } from "../history/minimal.ts";
 import { describeOperation, describeOperations, showValue } from "../history/operation_text.ts";
@@ -74,7 +75,7 @@ export function judgeLinearizability(
   stepsMax: number = STEPS_MAX,
 ): Judgement {
   const budget = { steps: stepsMax };
-  const keys = Map.groupBy(operations, ({ key }) => key);
+  const keys = groupBy(operations, ({ key }) => key);
   const wrong: { readonly atMs: number; readonly operations: readonly Operation[] }[] = [];
   let unknownCount = 0;
   let firstUnknown = "";

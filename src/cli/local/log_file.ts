@@ -1,4 +1,5 @@
 /** Reads the replicas' log files: merges their last lines, and follows newly written lines. @module */
+import { closeSync, openSync, readSync } from "node:fs";
 import { attempt } from "./os_process.ts";
 
 /** To find the last lines of a file, at most this many bytes are read from its end. */
@@ -66,9 +67,13 @@ export function sizeOf(path: string): number {
 function readLines(path: string, begin: number): { text: string; end: number } {
   const size = sizeOf(path);
   if (size <= begin) return { text: "", end: begin };
-  using file = Deno.openSync(path);
-  file.seekSync(begin, Deno.SeekMode.Start);
   const bytes = new Uint8Array(size - begin);
-  const length = bytes.subarray(0, file.readSync(bytes) ?? 0).lastIndexOf("\n".charCodeAt(0)) + 1;
-  return { text: new TextDecoder().decode(bytes.subarray(0, length)), end: begin + length };
+  const file = openSync(path, "r");
+  try {
+    const count = readSync(file, bytes, 0, bytes.length, begin);
+    const length = bytes.subarray(0, count).lastIndexOf("\n".charCodeAt(0)) + 1;
+    return { text: new TextDecoder().decode(bytes.subarray(0, length)), end: begin + length };
+  } finally {
+    closeSync(file);
+  }
 }

@@ -83,17 +83,17 @@ export class ReplicaProcess {
     const args = [...first, ...words, ...files, ...flags];
     // The child is detached. Why: Ctrl-C must reach only the supervisor, which then stops each replica once.
     const options = { args, stdin: "null", stdout: "piped", stderr: "piped", detached: true } as const;
-    this.#child = new Deno.Command(command, options).spawn();
-    this.process = identify(this.#child.pid);
+    const child = new Deno.Command(command, options).spawn();
+    this.#child = child;
+    this.process = identify(child.pid);
     this.state = "starting";
-    const ready = Promise.withResolvers<"ready">();
-    this.ended = this.#watch(this.#child, () => ready.resolve("ready"));
+    const ready = new Promise<"ready">((resolve) => this.ended = this.#watch(child, () => resolve("ready")));
     let problem = "";
     const timer = setTimeout(() => {
       problem = `was not ready within ${READY_WITHIN_MS / 1000} s and was killed`;
       this.#signal("SIGKILL");
     }, READY_WITHIN_MS);
-    const outcome = await Promise.race([ready.promise, this.ended]);
+    const outcome = await Promise.race([ready, this.ended]);
     clearTimeout(timer);
     if (outcome === "ready") return;
     problem ||= `${this.ending} before it was ready`;

@@ -487,7 +487,7 @@ export class Leaves implements Derivation {
     }
     const isRead = (key: ByteString): boolean =>
       key[0] !== "i" || !this.of(key.slice(1, key.indexOf("\0"))).space.hasByteKeys;
-    const wrong = [...held.symmetricDifference(isIndexed)].find(isRead);
+    const wrong = [...held, ...isIndexed].find((key) => held.has(key) !== isIndexed.has(key) && isRead(key));
     return wrong === undefined ? undefined : `the index is wrong at ${JSON.stringify(wrong)}`;
   }
 

@@ -92,7 +92,9 @@ export class FrozenValues {
 
   /** Takes the next batch of entries that were only in memory. */
   #others(): Entry[] {
-    return [...this.#unstored.keys().take(STORE_PAGE.countMax)].map((key) => this.#take(key));
+    const keys = [];
+    for (const key of this.#unstored.keys()) if (keys.push(key) === STORE_PAGE.countMax) break;
+    return keys.map((key) => this.#take(key));
   }
 
   #take(storeKey: ByteString): Entry {

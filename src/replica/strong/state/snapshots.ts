@@ -68,7 +68,7 @@ export class SnapshotSender {
   /** Whether a member is receiving a snapshot, or may be catching up after one. */
   isCatchingUp(nowMs: number): boolean {
     return nowMs - this.#endedMs < CATCH_UP_MS ||
-      this.#outgoing.values().some(({ tryCount }) => tryCount < 3);
+      [...this.#outgoing.values()].some(({ tryCount }) => tryCount < 3);
   }
 
   /** Starts sending the current state to a member. */
