@@ -4,31 +4,15 @@
  * program only for the replicas that are processes anyway.
  * @module
  */
-import { join, resolve } from "@std/path";
-import { quartetCommand, quartetProgram } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../scripts/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { lastLines } from "../../src/cli/local/log_file.ts";
-import { type Launch, ReplicaProcess } from "../../src/cli/local/replica_process.ts";
-import { type ClusterOptions, type Place, writeClusterToml } from "./cluster_toml.ts";
+import type { ClusterOptions } from "./cluster_toml.ts";
 import { runInProcess } from "./command_line.ts";
 import { eventually } from "./eventually.ts";
-import { HostedReplica, type TestReplica } from "./hosted_replica.ts";
+import { HostedReplica } from "./hosted_replica.ts";
+import { binaryUnderTest, type CommandResult, type MakeReplica, ReplicaSet } from "./replica_set.ts";
 
-const UP_WITHIN = "20s";
-const EXCERPT_LINES = 30;
-
-/** The exit code and the output of a command. */
-export interface CommandResult {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-/** The path of the binary to test; undefined for the sources. */
-export function binaryUnderTest(): string | undefined {
-  const path = Deno.env.get("QUARTET_BINARY");
-  return path === undefined || path === "" ? undefined : resolve(ROOT, path);
-}
+export { binaryUnderTest, type CommandResult };
 
 /**
  * Runs `quartet` with these arguments until it ends. `input` goes to stdin, and `env` adds environment
@@ -81,42 +65,14 @@ export async function runCommand(
   return { code, stdout: decoder.decode(stdout), stderr: decoder.decode(stderr) };
 }
 
-/** A running cluster with its own directory. Disposing stops the replicas and removes the directory. */
-export class LocalCluster implements AsyncDisposable {
-  readonly directory: string;
-  /** The path of `cluster.toml`. */
-  readonly config: string;
-  /** The address of each replica, in the order of the ids. */
-  readonly places: readonly Place[];
-  /** One message for each replica that ended without a request. */
-  readonly deaths: string[] = [];
-  readonly #replicas: ReadonlyMap<string, TestReplica>;
-  #keepsDirectory = false;
+const makeHosted: MakeReplica = (id, launch, onDeath) => new HostedReplica(id, launch, onDeath);
 
-  private constructor(directory: string, options: ClusterOptions) {
-    const { configFile, places } = writeClusterToml(directory, options);
-    const binary = options.launcher ?? binaryUnderTest();
-    const launch: Launch = {
-      configFile,
-      dataDirectory: join(directory, "data"),
-      program: quartetProgram(binary ?? (Deno.env.get("QUARTET_REPLICA") || undefined)),
-    };
-    this.directory = directory;
-    this.config = configFile;
-    this.places = places;
-    const onDeath = ({ id, ending }: TestReplica): void => void this.deaths.push(`${id} ${ending}`);
-    const isHosted = options.inProcess === true && binary === undefined;
-    const replicas = places.map(({ id }) =>
-      isHosted
-        ? new HostedReplica(id, launch, onDeath)
-        : new ReplicaProcess(id, launch, (replica, wasExpected) => wasExpected || onDeath(replica))
-    );
-    this.#replicas = new Map(replicas.map((replica) => [replica.id, replica]));
-  }
-
+/** A `ReplicaSet` whose commands, and with `inProcess` also its replicas, run in the process of the test. */
+export class LocalCluster extends ReplicaSet {
   /** Creates a cluster with its configuration file, but starts no replica. */
-  static async create(options: ClusterOptions = {}): Promise<LocalCluster> {
-    return new LocalCluster(await Deno.makeTempDir({ prefix: "quartet-test-" }), options);
+  static create(options: ClusterOptions = {}): Promise<LocalCluster> {
+    const isHosted = options.inProcess === true && (options.launcher ?? binaryUnderTest()) === undefined;
+    return Promise.resolve(new LocalCluster(options, isHosted ? makeHosted : undefined));
   }
 
   /** Starts all replicas and waits until each sees all others alive. */
@@ -126,81 +82,8 @@ export class LocalCluster implements AsyncDisposable {
     return cluster;
   }
 
-  /**
-   * Starts all replicas of a new cluster. If a replica does not start, removes the cluster and throws an
-   * error with the logs.
-   */
-  async begin(): Promise<void> {
-    try {
-      await this.startAll();
-    } catch (error) {
-      const logs = this.logs();
-      await this[Symbol.asyncDispose]();
-      throw new Error(`the test's cluster did not start\n${logs}`, { cause: error });
-    }
-  }
-
-  get ids(): string[] {
-    return this.places.map(({ id }) => id);
-  }
-
-  /** Whether the process of the replica is running. */
-  isRunning(id: string): boolean {
-    return !["idle", "ended"].includes(this.#replica(id).state);
-  }
-
-  dataDirectory(id: string): string {
-    return this.#replica(id).dataDirectory;
-  }
-
-  /** The process id of a replica. Requires: the replica is running. */
-  pid(id: string): number {
-    const process = this.#replica(id).process;
-    if (!process) throw new Error(`${id} has no process`);
-    return process.pid;
-  }
-
-  /** Starts a stopped replica with additional flags. Resolves when the replica is ready. */
-  async start(id: string, ...flags: string[]): Promise<void> {
-    await this.#replica(id).start(flags);
-  }
-
-  /** Starts all stopped replicas, and waits until each replica sees all others alive. */
-  async startAll(): Promise<void> {
-    const down = [...this.#replicas.values()].filter(({ id }) => !this.isRunning(id));
-    await Promise.all(down.map((replica) => replica.start()));
-    await this.waitUp();
-  }
-
-  /** Stops a replica with SIGTERM. Resolves to a text such as `ended with exit code 0`. */
-  async stop(id: string): Promise<string> {
-    await this.#replica(id).stop();
-    return this.#replica(id).ending;
-  }
-
-  /** Kills a replica with SIGKILL. Resolves when the process has ended. */
-  async kill9(id: string): Promise<void> {
-    await this.#replica(id).kill();
-  }
-
-  /** Pauses a replica with SIGSTOP. Resolves when the process has stopped. */
-  async pause(id: string): Promise<void> {
-    await this.#replica(id).pause();
-  }
-
-  /** Continues a paused replica with SIGCONT. */
-  resume(id: string): void {
-    this.#replica(id).resume();
-  }
-
-  /** Waits until a replica ends by itself. Resolves to a text such as `ended with exit code 9`. */
-  async ended(id: string): Promise<string> {
-    await this.#replica(id).ended;
-    return this.#replica(id).ending;
-  }
-
   /** Runs `quartet client --config … ARGS`. */
-  async client(...args: string[]): Promise<CommandResult> {
+  override async client(...args: string[]): Promise<CommandResult> {
     return await this.clientWithInput("", ...args);
   }
 
@@ -209,48 +92,12 @@ export class LocalCluster implements AsyncDisposable {
     return await runQuartet(["client", "--config", this.config, ...args], input);
   }
 
-  /** Waits until these replicas see each other alive; without ids, all replicas. */
-  async waitUp(...ids: string[]): Promise<void> {
-    const named = ids.length === 0 ? [] : ["--replica", ids.join(",")];
-    const { code, stderr } = await this.client("wait", "up", "--timeout", UP_WITHIN, ...named);
-    if (code !== 0) throw new Error(`the replicas are not up within ${UP_WITHIN}: ${stderr.trim()}`);
-  }
-
   /** Runs `wait` until the replicas answer before its timeout. Why: without answers it cannot give a reason. */
   answeredWait(...args: string[]): Promise<CommandResult> {
     return eventually(async () => {
       const result = await this.client("wait", ...args);
       return !result.stderr.includes("no answer yet") && result;
     }, { withinMs: 20_000, what: "wait gets an answer" });
-  }
-
-  /** The log of a replica. */
-  async log(id: string): Promise<string> {
-    return await Deno.readTextFile(this.#replica(id).logFile);
-  }
-
-  /** The last lines of all logs, as text for the developer. */
-  logs(): string {
-    return [...this.#replicas.values()].flatMap(({ id, logFile, state }) => [
-      `${id} is ${state}; the end of ${logFile}:`,
-      ...lastLines(logFile, EXCERPT_LINES).map((line) => `  ${id} | ${line}`),
-    ]).join("\n");
-  }
-
-  /** Keeps the directory after the test, to find out why the test failed. */
-  keepDirectory(): void {
-    this.#keepsDirectory = true;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#replicas.values()].map((replica) => replica.stop()));
-    if (!this.#keepsDirectory) await Deno.remove(this.directory, { recursive: true });
-  }
-
-  #replica(id: string): TestReplica {
-    const replica = this.#replicas.get(id);
-    if (!replica) throw new Error(`no replica ${id}; there are ${this.ids.join(", ")}`);
-    return replica;
   }
 }
 

@@ -12,7 +12,7 @@
  * ```
  * @module
  */
-import { print } from "../../scripts/print.ts";
+import process from "node:process";
 import { judgeConvergence } from "../../src/checker/convergence.ts";
 import type { FinalState, History, Holders, Operation } from "../../src/checker/history/history.ts";
 import { judgeHistory, type Model } from "../../src/checker/judge.ts";
@@ -22,8 +22,6 @@ import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { askHoldings } from "../../src/cli/view/cluster.ts";
 import { KeyHolders } from "../../src/cli/view/holders.ts";
 import { snapshotOf } from "../../src/cli/workload/ends.ts";
-import { Caller } from "../../src/client/caller.ts";
-import { TcpLink } from "../../src/client/tcp_link.ts";
 import type { ClusterConfig, Member } from "../../src/config/cluster.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../../src/config/keyspace.ts";
 import { FAULT_MS_MAX } from "../../src/protocol/limits.ts";
@@ -40,18 +38,17 @@ import {
 import { type AskOptions, type EndedRequest, succeeded } from "../../src/sim/sim_cluster.ts";
 import type { ClusterOptions } from "./cluster_toml.ts";
 import { eventually } from "./eventually.ts";
-import { LocalCluster } from "./processes.ts";
+import { LazyCaller } from "./lazy_caller.ts";
 import { planFault, type RealFault } from "./real_fault.ts";
 import { RealRecord } from "./real_record.ts";
+import { ReplicaSet } from "./replica_set.ts";
+import { Watchdog } from "./watchdog.ts";
 
 /** The configuration of the cluster. Tables are as in `cluster.toml`. */
 export interface RealClusterOptions extends Pick<ClusterOptions, "replicas" | "settings"> {
   /** The keyspaces by name. The first one is the default. */
   readonly keyspace?: Required<ClusterOptions>["keyspaces"];
 }
-
-/** Longer than a replica with default settings takes to answer a request. */
-const CLIENT_TIMEOUT_MS = 4000;
 
 /** Long enough for a busy machine. */
 const WITHIN_MS = 30_000;
@@ -61,23 +58,24 @@ const KEEPS_ALWAYS = (Deno.env.get("QUARTET_KEEP") ?? "") !== "";
 
 /** A cluster under test, with its own ports and directory. It has four replicas by default. */
 export class RealCluster implements AsyncDisposable {
-  readonly #processes: LocalCluster;
+  readonly #processes: ReplicaSet;
+  readonly #watchdog: Watchdog;
   readonly #config: ClusterConfig;
-  readonly #caller: Caller;
+  readonly #caller: LazyCaller;
   readonly #record = new RealRecord();
   readonly #activeFaults: ActiveFaults;
   /** The killed replicas that are not ready again. */
   readonly #away = new Set<string>();
   #clientCount = 0;
-  #hasFailed = false;
+  #keepsDirectory = false;
+  #stopped: Promise<void> | undefined;
 
-  private constructor(processes: LocalCluster, config: ClusterConfig) {
+  private constructor(processes: ReplicaSet, watchdog: Watchdog, config: ClusterConfig) {
+    this.#watchdog = watchdog;
     this.#processes = processes;
     this.#config = config;
     this.#activeFaults = new ActiveFaults(processes.ids);
-    const link = new TcpLink({ cluster: config.cluster });
-    const replicas = config.members;
-    this.#caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: CLIENT_TIMEOUT_MS });
+    this.#caller = new LazyCaller(config);
   }
 
   /**
@@ -91,14 +89,22 @@ export class RealCluster implements AsyncDisposable {
       settings: "object",
     });
     const { keyspace: keyspaces = { main: {} }, ...others } = options;
-    const processes = await LocalCluster.create({ ...others, keyspaces, top: { faults: true }, http: true });
+    const processes = new ReplicaSet({ ...others, keyspaces, top: { faults: true }, http: true });
     const config = await readConfigFile(processes.config);
     if (!config.ok) {
       await processes[Symbol.asyncDispose]();
       throw new TypeError(config.failure.join("; "));
     }
-    await processes.begin();
-    return new RealCluster(processes, config.value);
+    const watchdog = new Watchdog(processes.directory);
+    try {
+      await processes.begin();
+    } catch (error) {
+      await watchdog.stop();
+      throw error;
+    }
+    const cluster = new RealCluster(processes, watchdog, config.value);
+    if (KEEPS_ALWAYS) cluster.keepDirectory();
+    return cluster;
   }
 
   /** Milliseconds since the cluster started. */
@@ -134,7 +140,8 @@ export class RealCluster implements AsyncDisposable {
 
   /** Keeps the directory after the test. A test calls this method when it has failed. */
   keepDirectory(): void {
-    this.#hasFailed = true;
+    this.#keepsDirectory = true;
+    this.#watchdog.keepDirectory();
   }
 
   /** The last lines of all logs, as text for the developer. */
@@ -181,9 +188,9 @@ export class RealCluster implements AsyncDisposable {
     if (through !== undefined) this.#requireKnown(through);
     const client = ++this.#clientCount;
     const invokedMs = this.nowMs;
-    const { result, replica } = through === undefined
-      ? await this.#caller.request(request)
-      : await this.#caller.ask(through, request);
+    const { result, replica } = await this.#caller.use((caller) =>
+      through === undefined ? caller.request(request) : caller.ask(through, request)
+    );
     const copies = this.#keyspace(request.keyspace).replication;
     const asked = { client, coordinator: replica, request, invokedMs, endedMs: this.nowMs, copies };
     const operation = recordOperation(asked, result);
@@ -201,7 +208,7 @@ export class RealCluster implements AsyncDisposable {
     try {
       await eventually(condition, { withinMs, what });
     } catch (error) {
-      this.#hasFailed = true;
+      this.keepDirectory();
       throw error;
     }
   }
@@ -265,7 +272,8 @@ export class RealCluster implements AsyncDisposable {
 
   /** The status that a replica reports; undefined if the replica does not answer. */
   async status(id: string): Promise<Status | undefined> {
-    const { result } = await this.#caller.ask(this.#requireKnown(id).id, { op: "status" });
+    this.#requireKnown(id);
+    const { result } = await this.#caller.use((caller) => caller.ask(id, { op: "status" }));
     return result.ok && result.value.kind === "status" ? result.value.status : undefined;
   }
 
@@ -275,7 +283,7 @@ export class RealCluster implements AsyncDisposable {
    */
   async held(replica: string, keyspace: string = this.#config.defaultKeyspace): Promise<FinalState> {
     const member = this.#requireKnown(replica);
-    const view = await askHoldings(this.#caller, [member], keyspace, []);
+    const view = await this.#caller.use((caller) => askHoldings(caller, [member], keyspace, []));
     const failure = view.failures.get(replica);
     // Throws if a running replica does not answer. Why: that replica would look empty, and if no replica
     // answered, all copies would look equal.
@@ -317,7 +325,7 @@ export class RealCluster implements AsyncDisposable {
     return judgeHistory(await this.history(keyspace), model);
   }
 
-  /** The history and the verdict as an HTML page, for `Deno.writeTextFile("run.html", …)`. */
+  /** The history and the verdict as an HTML page, to be saved in a file. */
   async timeline(model: Model, keyspace?: string): Promise<string> {
     const history = await this.history(keyspace);
     return renderTimeline(history, judgeHistory(history, model));
@@ -326,16 +334,26 @@ export class RealCluster implements AsyncDisposable {
   /**
    * Stops the replicas and removes their directory. After a failure, or with `QUARTET_KEEP=1`, keeps the
    * directory and prints its path. Throws an error with the logs if a replica ended by itself.
+   * Further calls have the same result.
    */
-  async [Symbol.asyncDispose](): Promise<void> {
+  stop(): Promise<void> {
+    return this.#stopped ??= this.#stop();
+  }
+
+  /** Calls `stop`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  async #stop(): Promise<void> {
     const { deaths } = this.#processes;
     this.#caller.close();
     const logs = deaths.length > 0 ? this.logs() : "";
-    if (this.#hasFailed || deaths.length > 0 || KEEPS_ALWAYS) {
+    if (this.#keepsDirectory || deaths.length > 0) {
       this.#processes.keepDirectory();
-      print(`kept: ${this.directory}`);
+      process.stdout.write(`kept: ${this.directory}\n`);
     }
-    await this.#processes[Symbol.asyncDispose]();
+    await this.#processes[Symbol.asyncDispose]().finally(() => this.#watchdog.stop());
     if (deaths.length > 0) throw new Error(`a replica ended unexpectedly: ${deaths.join("; ")}\n${logs}`);
   }
 
@@ -354,7 +372,7 @@ export class RealCluster implements AsyncDisposable {
 
   async #disturb(id: string, request: FaultRequest): Promise<void> {
     if (!this.#isServing(id)) return;
-    const { result } = await this.#caller.ask(id, request);
+    const { result } = await this.#caller.use((caller) => caller.ask(id, request));
     // A replica that was killed in the meantime has no faults.
     if (result.ok || !this.#isServing(id)) return;
     throw new Error(`${id} did not start or end a fault: ${result.failure.message}`);
