@@ -4,24 +4,13 @@
  * @module
  */
 import { spawn } from "node:child_process";
-import { createRequire } from "node:module";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { runArguments } from "../../src/cli/local/program.ts";
+import { findDeno, missingDeno } from "./find_deno.ts";
 
 /** The exit code if the program cannot be started, as in shells. */
 const EXIT_MISSING = 127;
-
-/** Returns the path of the Deno executable, or `deno` to have the executable looked up in PATH. */
-function findDeno(): string {
-  // Set if the command itself runs on Deno, for example after `deno install -g npm:quartet-kv`.
-  if (process.versions.deno !== undefined) return process.execPath;
-  try {
-    return createRequire(import.meta.url)("deno/install_api.cjs").runInstall();
-  } catch {
-    return "deno";
-  }
-}
 
 const main = fileURLToPath(new URL("../main.js", import.meta.url));
 const args = [...runArguments(main), ...process.argv.slice(2)];
@@ -32,9 +21,7 @@ const env = {
 };
 const child = spawn(findDeno(), args, { stdio: "inherit", env });
 child.on("error", (error) => {
-  process.stderr.write(
-    `quartet needs Deno, which could not be started (${error.message}); run npm install deno@2.8.3\n`,
-  );
+  process.stderr.write(`${missingDeno(error)}\n`);
   process.exit(EXIT_MISSING);
 });
 // Ctrl-C also reaches the child, which decides when to end.

@@ -37,11 +37,6 @@ export async function writeDeclarations(directory: string): Promise<string | und
   }
 }
 
-/** The path of the declaration file for an entry point such as `./src/entry.ts`. */
-export function declarationOf(entry: string): string {
-  return entry.replace(/^\.\//, "").replace(/\.ts$/, ".d.ts");
-}
-
 async function copyDeclarations(source: string, target: string): Promise<void> {
   for await (const { name, isDirectory } of Deno.readDir(source)) {
     if (isDirectory) await copyDeclarations(join(source, name), join(target, name));

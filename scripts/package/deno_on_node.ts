@@ -1,12 +1,16 @@
 /**
- * On Node, provides the part of the `Deno` namespace that the client library uses; on Deno, exports the real
+ * On Node, provides the part of the `Deno` namespace that the npm package uses; on Deno, exports the real
  * namespace. The npm bundle imports `Deno` from this file, so that the sources need no separate network and
  * file code for Node.
  * @module
  */
-import { readFile, stat } from "node:fs/promises";
-import { connect as dial, type Socket } from "node:net";
+import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFile, rm, stat } from "node:fs/promises";
+import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import process from "node:process";
+import { Command, execPath } from "./processes_on_node.ts";
 
 class NotFound extends Error {
   override readonly name: string = "NotFound";
@@ -128,7 +132,31 @@ function connect(
   });
 }
 
+/** Reserves a free port until `close`. Takes no host, because Node would then choose the port only later. */
+function listen(): { addr: AddressInfo; close(): void } {
+  const server = createServer().listen({ port: 0, exclusive: true });
+  return { addr: server.address() as AddressInfo, close: () => void server.close() };
+}
+
+/** What `RealCluster` needs in addition to the client library. */
+const forClusters = {
+  Command,
+  execPath,
+  listen,
+  makeTempDirSync: ({ prefix }: { prefix: string }): string => mkdtempSync(join(tmpdir(), prefix)),
+  mkdirSync,
+  readTextFileSync: (path: string): string => readFileSync(path, "utf8"),
+  remove: rm,
+  statSync,
+  writeTextFileSync(path: string, text: string, { append, create, mode }: Deno.WriteFileOptions = {}): void {
+    // Throws if the file is missing.
+    if (create === false) statSync(path);
+    writeFileSync(path, text, { flag: append ? "a" : "w", mode });
+  },
+};
+
 const onNode = {
+  ...forClusters,
   connect,
   readFile: (path: string): Promise<Uint8Array> => translating(readFile(path)),
   stat: async (path: string): Promise<{ isFile: boolean; size: number; mode: number }> => {
@@ -140,6 +168,6 @@ const onNode = {
   build: { os: process.platform === "win32" ? "windows" : process.platform },
 };
 
-/** `Deno`, or the part of it that the client library uses. */
+/** `Deno`, or the part of it that the package uses. */
 const { Deno = onNode } = globalThis as { Deno?: unknown };
 export { Deno };

@@ -1,12 +1,15 @@
 /** Makes the npm package, installs it in an empty folder, and uses it on Node and on Deno. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
 import { makePackage } from "../../scripts/package.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { buildText } from "../../src/base/quartet_version.ts";
+import { findProcess } from "../../src/cli/local/os_process.ts";
 import { commitOf } from "../../src/host/commit.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
+import { eventually } from "../harness/eventually.ts";
 import { RealCluster } from "../harness/real_cluster.ts";
 
 const APPLICATION = `
@@ -33,6 +36,72 @@ await kv.put(7, "real");
 const entry: Entry | undefined = await kv.entry(7);
 console.log(await simulated.get(7), entry?.value);
 `;
+
+/** Tests for `node --test`. The worker is that of the queue in `src/manual/applications.md`. */
+const NODE_TESTS = `
+import assert from "node:assert/strict";
+import { createRequire } from "node:module";
+import test from "node:test";
+const globals = () => [globalThis, Map, Promise, Array, Symbol, Set.prototype].map(Object.getOwnPropertyNames);
+const before = globals();
+const { connect, QuartetError } = await import("quartet-kv");
+const { RealCluster, SimCluster } = await import("quartet-kv/testing");
+
+test("require and import give the same classes, and change no globals", () => {
+  const require = createRequire(import.meta.url);
+  assert.equal(require("quartet-kv").QuartetError, QuartetError);
+  assert.equal(require("quartet-kv/testing").SimCluster, SimCluster);
+  assert.deepEqual(globals(), before);
+});
+
+test("each job runs once although a replica is killed", async (t) => {
+  const cluster = await RealCluster.start({ replicas: 3, keyspace: { ledger: { mode: "strong", keys: "text" } } });
+  t.after(() => cluster.stop());
+  const kv = await connect({ addresses: cluster.addresses, timeout_ms: 30_000 });
+  t.after(() => kv.close());
+  const commands = ["a", "b", "c", "d", "e", "f"];
+  for (const command of commands) await kv.putJson("job/" + command, { command, state: "waiting" });
+  const ran = [];
+  async function work() {
+    for await (const { key, value } of kv.scan("job/")) {
+      const job = JSON.parse(value);
+      if (job.state !== "waiting") continue;
+      const running = JSON.stringify({ ...job, state: "running" });
+      if (!await kv.cas(key, value, running)) continue;
+      if (ran.push(job.command) === 2) await cluster.kill("r1");
+      assert(await kv.cas(key, running, JSON.stringify({ ...job, state: "done" })));
+    }
+  }
+  await Promise.all([work(), work()]);
+  assert.deepEqual(ran.sort(), commands);
+  assert.equal(cluster.isRunning("r1"), false);
+  await cluster.heal();
+  await cluster.assertConverged();
+});
+
+test("a simulated cluster stores a value, and is judged", async () => {
+  const cluster = await SimCluster.start({ seed: 1 });
+  await cluster.put(7, "simulated");
+  assert.equal(await cluster.get(7), "simulated");
+  await cluster.assertConverged();
+  assert.match(cluster.timeline("quorum"), /simulated/);
+});
+`;
+
+/** A CommonJS program that does not stop its cluster. */
+const FORGETFUL = `
+require("quartet-kv/testing").RealCluster.start({ replicas: 1 }).then(async (cluster) => {
+  await cluster.put(7, "hello");
+  console.log(cluster.pid("r1"), cluster.directory);
+});
+`;
+
+/** What Node 20 lacks, as far as the text of a bundle shows it. */
+const TOO_NEW = [
+  /\b(Map\.groupBy|Object\.groupBy|Promise\.withResolvers|Array\.fromAsync|Iterator\.from)\(/,
+  /\.(union|intersection|difference|symmetricDifference|isSubsetOf|isSupersetOf|isDisjointFrom)\(/,
+  /\.(keys|values|entries)\(\)\.(?!next\b)\w+\(/,
+];
 
 /** Runs a command, and returns its output. Throws if it fails. */
 async function run(cwd: string, command: string, ...args: readonly string[]): Promise<string> {
@@ -64,7 +133,7 @@ Deno.test(
     await whyNoProgram("node", "npm", "tar"),
     "the npm package works in an empty folder, on Node and on Deno",
   ),
-  async () => {
+  async (t) => {
     const folder = await makeFolder();
     await makePackage(join(folder, "made"));
     // Omits the optional package. Why: that package is Deno itself, which takes 100 MB.
@@ -81,6 +150,30 @@ Deno.test(
     assertEquals(await run(folder, "node", "application.mjs", cluster.config), expected);
     assertEquals(await run(folder, "deno", "run", "-A", "application.mjs", cluster.config), expected);
     assertEquals(await run(folder, "deno", "run", "-A", "--check", "tests.ts"), "simulated real\n");
+
+    await t.step("node --test runs real and simulated clusters", async () => {
+      await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);
+      assertMatch(
+        await run(folder, "node", "--test", "--test-reporter=tap", "queue.test.mjs"),
+        /^# pass 3$/m,
+      );
+    });
+    await t.step("a program that does not stop its cluster exits, and leaves nothing", async () => {
+      const output = await run(folder, "node", "--eval", FORGETFUL);
+      const [, pid, directory] = /^(\d+) (.+)\n$/.exec(output)!;
+      await eventually(() => findProcess(Number(pid)) === undefined && !existsSync(directory!), {
+        withinMs: 20_000,
+        what: "the replica and its directory are gone",
+      });
+    });
+    await t.step("the modules have one QuartetError, and use nothing that Node 20 lacks", () => {
+      const esm = join(folder, "made", "esm");
+      const lines = [...Deno.readDirSync(esm)].flatMap(({ name }) =>
+        Deno.readTextFileSync(join(esm, name)).split("\n")
+      );
+      assertEquals(lines.filter((line) => /^var QuartetError\d* = class/.test(line)).length, 1);
+      assertEquals(lines.filter((line) => TOO_NEW.some((pattern) => pattern.test(line))), []);
+    });
     await Deno.remove(folder, { recursive: true });
   },
 );

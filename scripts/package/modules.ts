@@ -1,0 +1,99 @@
+/**
+ * Builds the modules that applications import. A process must load the library only once, or `instanceof
+ * QuartetError` would fail. Both entries therefore share a chunk, and `import` and `require` get the same
+ * format:
+ *
+ * - `lib/` is CommonJS, for Node and Deno. `import` gets a wrapper around it. The types are here too.
+ * - `esm/` has ES modules, for bundlers, which cannot put `require("node:net")` into an ES module.
+ * @module
+ */
+import { dirname, join } from "@std/path";
+import deno from "../../deno.json" with { type: "json" };
+import { CompileError, runDeno } from "../compile/binary.ts";
+import { ROOT } from "../repository.ts";
+
+const ENTRIES = { client: deno.exports["."], testing: deno.exports["./testing"] };
+type Entry = keyof typeof ENTRIES;
+
+/** Makes the code use the imported `Deno` instead of the global one, which Node does not have. */
+const IMPORT_DENO = 'import { Deno } from "./deno_on_node.js";\n';
+
+/** In CommonJS, the bundler replaces `import.meta` with an empty object. */
+const EMPTY_META = /\bimport_meta = \{\}/;
+/** A getter, so that the client still loads if it is bundled into an ES module, which has no `__filename`. */
+const META = 'import_meta = { get url() { return require("node:url").pathToFileURL(__filename).href; } }';
+
+/** The conditions of an entry in `exports` of `package.json`. */
+export function conditionsOf(entry: Entry): Record<string, unknown> {
+  return {
+    types: { import: `./lib/${entry}.d.mts`, require: `./lib/${entry}.d.ts` },
+    module: `./esm/${entry}.js`,
+    import: `./lib/${entry}.mjs`,
+    require: `./lib/${entry}.js`,
+  };
+}
+
+/** The fields of `package.json` for tools that do not know `exports`. `top` is the path to the package. */
+export function legacyFields(entry: Entry, top: string): { main: string; types: string } {
+  return { main: `${top}/lib/${entry}.js`, types: `${top}/lib/${entry}.d.ts` };
+}
+
+/** Writes `esm/` and `lib/` into the package, except for `lib/types/`. Throws `CompileError`. */
+export async function writeModules(directory: string): Promise<void> {
+  const [esm, lib] = [join(directory, "esm"), join(directory, "lib")];
+  await bundle("--output", join(esm, "deno_on_node.js"), "scripts/package/deno_on_node.ts");
+  await writeEntries(esm);
+  const names = [...Deno.readDirSync(esm)].map(({ name }) => name);
+  const sources = names.map((name) => join(esm, name));
+  await bundle("--format", "cjs", "--inline-imports=false", "--outdir", lib, ...sources);
+  for (const path of names.map((name) => join(lib, name))) {
+    await Deno.writeTextFile(path, (await Deno.readTextFile(path)).replace(EMPTY_META, META));
+  }
+  await writeJson(join(lib, "package.json"), { type: "commonjs" });
+  for (const [entry, source] of Object.entries(ENTRIES)) {
+    const [, list] = /^export \{([^}]*)\};$/m.exec(await Deno.readTextFile(join(esm, `${entry}.js`)))!;
+    const exported = list!.match(/\w+(?=,|\s*$)/g)!.join(", ");
+    const wrapper = `import all from "./${entry}.js";\nexport const { ${exported} } = all;\n`;
+    await Deno.writeTextFile(join(lib, `${entry}.mjs`), wrapper);
+    const types = '/// <reference lib="es2022" />\n/// <reference lib="esnext.disposable" />\n' +
+      `export * from "./${join("types", source).replace(/\.ts$/, ".js")}";\n`;
+    for (const ending of ["d.ts", "d.mts"]) await Deno.writeTextFile(join(lib, `${entry}.${ending}`), types);
+  }
+}
+
+/** Writes an ES module for each entry, and one with the code that they share. */
+async function writeEntries(esm: string): Promise<void> {
+  const split = await Deno.makeTempDir({ prefix: "quartet-modules-" });
+  try {
+    await bundle("--code-splitting", "--outdir", split, ...Object.values(ENTRIES));
+    const chunks = [...Deno.readDirSync(split)].filter(({ isFile }) => isFile).map(({ name }) => name);
+    const files = [
+      ...Object.entries(ENTRIES),
+      ...chunks.map((name) => [name.replace(/\.js$/, ""), name] as const),
+    ];
+    for (const [name, source] of files) {
+      const code = await Deno.readTextFile(join(split, source.replace(/\.ts$/, ".js")));
+      // The entries move out of the folders of their sources.
+      const moved = code.replaceAll(/"(\.\.\/)+(?=chunk-)/g, '"./');
+      await Deno.writeTextFile(join(esm, `${name}.js`), IMPORT_DENO + moved);
+    }
+  } finally {
+    await Deno.remove(split, { recursive: true });
+  }
+}
+
+/** Runs `deno bundle` in the repository. Throws `CompileError`. */
+export async function bundle(...args: readonly string[]): Promise<void> {
+  const problem = await runDeno(
+    ["bundle", "--quiet", "--platform", "deno", ...args],
+    ROOT,
+    Deno.env.toObject(),
+  );
+  if (problem !== undefined) throw new CompileError(`deno bundle ${args.at(-1)} failed:\n${problem}`);
+}
+
+/** Writes a JSON file, and creates its folder if necessary. */
+export async function writeJson(path: string, content: unknown): Promise<void> {
+  await Deno.mkdir(dirname(path), { recursive: true });
+  await Deno.writeTextFile(path, `${JSON.stringify(content, null, 2)}\n`);
+}
