@@ -15,7 +15,7 @@ function open(port: number, options: { secret?: string; timeoutMs?: number } = {
 }
 
 /** A server that sends `greeting` to each connection, and `last` after the first bytes it gets, if given. */
-function scripted(greeting: string, last?: string): { readonly port: number } & Disposable {
+function scripted(greeting: string, last?: string): { readonly port: number } & AsyncDisposable {
   const listener = Deno.listen({ hostname: HOST, port: 0 });
   const conns: Deno.Conn[] = [];
   const serve = async (): Promise<void> => {
@@ -31,10 +31,15 @@ function scripted(greeting: string, last?: string): { readonly port: number } & 
   const serving = serve();
   return {
     port: listener.addr.port,
-    [Symbol.dispose]: () => {
+    [Symbol.asyncDispose]: async () => {
       listener.close();
-      for (const conn of conns) conn.close();
-      void serving;
+      await serving;
+      // In Deno 2.8 the read of a closed client ends only when this side has ended. Then its socket closes.
+      for (const conn of conns) {
+        await conn.closeWrite().catch(() => {});
+        while (await conn.read(new Uint8Array(1024)).catch(() => null) !== null);
+        conn.close();
+      }
     },
   };
 }
@@ -90,7 +95,7 @@ Deno.test("Short reads and writes that are sent together share lines, in the ord
 Deno.test("Callers can send their next requests before all answers of one read are handled", async () => {
   const failure = '"ok":false,"error":"not_found","message":"","definite":true';
   const answers = Array.from({ length: 300 }, (_, index) => `{"id":${index + 1},${failure}}\n`);
-  using server = scripted(HELLO, answers.join(""));
+  await using server = scripted(HELLO, answers.join(""));
   const connection = await open(server.port);
   const all = Promise.withResolvers<void>();
   let [count, inTurn, most] = [0, 0, 0];
@@ -132,7 +137,7 @@ Deno.test("A connection to a closed port is refused", async () => {
 });
 
 Deno.test("An attempt to connect to a silent server ends at its deadline or when cancelled", async () => {
-  using silent = scripted("");
+  await using silent = scripted("");
   const error = await assertRejects(() => open(silent.port, { timeoutMs: 30 }), ConnectError);
   assertEquals(error.kind, "timeout");
   assertStringIncludes(error.message, "within 30 ms");
@@ -148,17 +153,17 @@ Deno.test("An attempt to connect to a silent server ends at its deadline or when
 });
 
 Deno.test("A server with another protocol or version is rejected", async () => {
-  using http = scripted("HTTP/1.1 400 Bad Request\r\n\r\n");
+  await using http = scripted("HTTP/1.1 400 Bad Request\r\n\r\n");
   const other = await assertRejects(() => open(http.port), ConnectError);
   assertStringIncludes(other.message, "is not a quartet replica");
-  using later = scripted('{"hello":{"protocol":7}}\n');
+  await using later = scripted('{"hello":{"protocol":7}}\n');
   const error = await assertRejects(() => open(later.port), ConnectError);
   assertEquals(error.failure?.code, "unsupported_version");
   assertStringIncludes(error.message, "the hello has protocol 7, expected 1");
 });
 
 Deno.test("A request without an answer ends at its deadline, a write unknown and a read definite", async () => {
-  using silent = scripted(HELLO);
+  await using silent = scripted(HELLO);
   const connection = await open(silent.port);
   const put = await connection.request({ op: "put", key: 1, value: "x" }, { timeoutMs: 20 });
   assert(!put.ok && put.failure.code === "timeout" && !isDefinite(put.failure));
@@ -186,7 +191,7 @@ Deno.test("A lost connection ends everything in flight, writes unknown and reads
 
 Deno.test("Requests on a connection that the replica refused are definite failures", async () => {
   const words = '{"id":null,"ok":false,"error":"overloaded","message":"full up","definite":true}\n';
-  using full = scripted(HELLO, words);
+  await using full = scripted(HELLO, words);
   const connection = await open(full.port);
   for (let attempt = 0; attempt < 2; attempt++) {
     const result = await connection.request({ op: "put", key: 1, value: "x" }, ONE_MINUTE);
@@ -239,7 +244,7 @@ Deno.test("A write that reaches a replica while it stops goes to another one", a
 
 Deno.test("When the replica cuts a connection with requests in flight, writes are unknown, whatever its last message", async () => {
   const words = '{"id":null,"ok":false,"error":"overloaded","message":"too much kept","definite":false}\n';
-  using cutting = scripted(HELLO, words);
+  await using cutting = scripted(HELLO, words);
   const connection = await open(cutting.port);
   const put = connection.request({ op: "put", key: 1, value: "x" }, ONE_MINUTE);
   const get = connection.request({ op: "get", key: 1 }, ONE_MINUTE);
@@ -254,7 +259,7 @@ Deno.test("When the replica cuts a connection with requests in flight, writes ar
 
 Deno.test("Junk from a server ends the connection and names the junk", async () => {
   for (const junk of ['{"what":1}', "[]", "no JSON", '{"id":[],"ok":true}']) {
-    using strange = scripted(HELLO, `${junk}\n`);
+    await using strange = scripted(HELLO, `${junk}\n`);
     const connection = await open(strange.port);
     const result = await connection.request({ op: "put", key: 1, value: "x" }, ONE_MINUTE);
     assert(!result.ok && result.failure.code === "connection_lost" && !isDefinite(result.failure));

@@ -88,13 +88,3 @@ Deno.test("manual: the short examples print what their comments say", async () =
     assertEquals(printed, [...program.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, comment]) => comment));
   }
 });
-
-Deno.test("manual: the test of an application runs", async () => {
-  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
-  const file = join(directory, "outlives_test.ts");
-  await Deno.writeTextFile(file, programWith("quartet-kv/testing"));
-  const args = ["test", "-A", "--no-check", "--config", join(ROOT, "deno.json"), file];
-  const { success, stdout } = await new Deno.Command(Deno.execPath(), { args, cwd: directory }).output();
-  assert(success, new TextDecoder().decode(stdout));
-  await Deno.remove(directory, { recursive: true });
-});

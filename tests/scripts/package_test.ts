@@ -86,6 +86,15 @@ test("a simulated cluster stores a value, and is judged", async () => {
   await cluster.assertConverged();
   assert.match(cluster.timeline("quorum"), /simulated/);
 });
+
+test("the library runs in a simulated cluster", async (t) => {
+  const cluster = await SimCluster.start({ keyspace: { ledger: { mode: "strong", keys: "text" } } });
+  t.after(() => cluster.stop());
+  const kv = await cluster.connect();
+  const lock = await kv.lock("a");
+  await assert.rejects(kv.lock("a", { timeout_ms: 20_000 }), QuartetError);
+  assert(await lock.release());
+});
 `;
 
 /** A CommonJS program that does not stop its cluster. */
@@ -153,10 +162,13 @@ Deno.test(
 
     await t.step("node --test runs real and simulated clusters", async () => {
       await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);
-      assertMatch(
-        await run(folder, "node", "--test", "--test-reporter=tap", "queue.test.mjs"),
-        /^# pass 3$/m,
+      const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
+      await Deno.writeTextFile(
+        join(folder, "jobs.test.mjs"),
+        /^\/\/ jobs\.test\.mjs[^]*?(?=^```$)/m.exec(page)![0],
       );
+      const files = ["queue.test.mjs", "jobs.test.mjs"];
+      assertMatch(await run(folder, "node", "--test", "--test-reporter=tap", ...files), /^# pass 6$/m);
     });
     await t.step("a program that does not stop its cluster exits, and leaves nothing", async () => {
       const output = await run(folder, "node", "--eval", FORGETFUL);
