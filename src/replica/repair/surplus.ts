@@ -19,6 +19,14 @@ import { deletedLogWrite } from "../strong/state/deleted_log.ts";
 /** A batch ends after this many keys, but never within a cell. */
 const BATCH_COUNT = 256;
 
+/**
+ * Keys of eventual keyspaces are scattered, so that each costs a read. They are deleted in smaller batches, and each
+ * batch is followed by a rest that is several times as long as it took, so that clients hardly notice.
+ */
+const KEYS_COUNT = 64;
+const REST_FACTOR = 4;
+const REST_MS_MAX = 250;
+
 /** The limits of a batch of entries. */
 const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
 
@@ -70,6 +78,7 @@ export class Surplus {
   #isDeleting = false;
   /** The earliest time for a search for keys. */
   #searchMs = -Infinity;
+  #restUntilMs = -Infinity;
 
   constructor({ queue, store, leaves, config, selfId }: {
     readonly queue: EffectQueue;
@@ -120,13 +129,19 @@ export class Surplus {
   /** Deletes a batch of entries. */
   tick(): void {
     if (this.#isDeleting || this.#queue.isDiskFull || this.#queue.isOverloaded) return;
+    if (this.#queue.now.monotonicMs < this.#restUntilMs) return;
     const keys = this.#foreignKeys();
     const writes = keys.length > 0 ? keys : this.#entries();
     if (writes.length === 0) return;
     mark("surplus: keys of other replicas deleted");
     this.#isDeleting = true;
+    const beginMs = this.#queue.now.monotonicMs;
     this.#queue.apply(writes, (result) => {
       this.#isDeleting = false;
+      const { monotonicMs } = this.#queue.now;
+      if (keys.length > 0) {
+        this.#restUntilMs = monotonicMs + Math.min(REST_MS_MAX, REST_FACTOR * (monotonicMs - beginMs));
+      }
       if (result.kind === "applied") return;
       // The search restarts from the beginning. Why: some entries before `next` could not be deleted.
       for (const stretch of this.#stretches) stretch.next = stretch.begin;
@@ -143,7 +158,7 @@ export class Surplus {
       const leaves = this.#leaves.of(keyspace.name);
       if (leaves.isBlank) continue;
       for (; place.next < cells.length; place.next++) {
-        if (writes.length >= BATCH_COUNT) return writes;
+        if (writes.length >= KEYS_COUNT) return writes;
         for (const key of leaves.keysOf(cells[place.next]!)) {
           writes.push({ key: keyspace.storeKey(key), value: DROP });
         }
