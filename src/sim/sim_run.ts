@@ -5,6 +5,7 @@
  */
 import { countMarks, type MarkCounts } from "../base/mark.ts";
 import type { History, Operation, Snapshot } from "../checker/history/history.ts";
+import { hasLost } from "../checker/register/register.ts";
 import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { collectsTombstones } from "../config/keyspace.ts";
@@ -242,7 +243,7 @@ export class SimRun {
 
   /**
    * If most replicas of a strong keyspace went back together, the writes since the oldest copy may be gone. Their
-   * outcome becomes unknown, and the gets of that time are left out.
+   * outcome becomes unknown, and the gets and conflicts of that time are left out.
    */
   #withoutRolledBack(operations: readonly Operation[], placed: Keyspace): readonly Operation[] {
     if (placed.config.mode !== "strong") return operations;
@@ -252,6 +253,7 @@ export class SimRun {
     return operations.flatMap((operation): Operation[] => {
       const { op, outcome, invokedMs, endedMs } = operation;
       const isInside = rollbacks.some(({ copiedMs, atMs }) => endedMs >= copiedMs && invokedMs <= atMs);
+      if (isInside && hasLost(operation)) return [];
       if (outcome !== "ok" || !isInside) return [operation];
       return op === "get" ? [] : [{ ...operation, outcome: "info", endedMs: Infinity, gaveUpMs: endedMs }];
     });
