@@ -4,7 +4,7 @@ import type { Clock } from "./clock.ts";
 
 export const REAL_CLOCK: Clock = {
   nowMs: () => performance.now(),
-  after(ms, run, options) {
+  after(ms, run, options): () => void {
     const timer = setTimeout(run, ms);
     if (options?.isIdle) timer.unref();
     return () => clearTimeout(timer);

@@ -459,7 +459,7 @@ export class KvClient implements AsyncDisposable {
           await this.delete(key, options);
           return { key };
         case "increment":
-          return { key, value: await this.#increment(key, operation.by, options) };
+          return { key, value: await this.#increment(key, operation.by ?? 1, options) };
       }
     } catch (error) {
       if (error instanceof QuartetError) return { key, error };
@@ -468,7 +468,7 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Resolves to the sum as text, because a number could be rounded. */
-  async #increment(key: WireKey, by = 1, options: IncrementOptions): Promise<string> {
+  async #increment(key: WireKey, by: number, options: IncrementOptions): Promise<string> {
     const ttl_ms = ttlMsOf(options);
     const increment = { op: "increment", key, by } as const;
     if (ttl_ms === undefined) {
@@ -550,9 +550,10 @@ function refuse(problem: string | undefined): undefined {
 
 function expectationOf(expected: string | undefined | Expectation | Reading): Expectation {
   if (typeof expected === "string") return { value: expected };
-  const { key, value, version } = (expected ?? {}) as Partial<Reading>;
+  if (expected === undefined || expected === null) return { absent: true };
+  const { key, value, version } = expected as Partial<Reading>;
   // A missing key may have the version of its tombstone.
-  if (expected == null || key !== undefined && value === undefined && typeof version !== "number") {
+  if (key !== undefined && value === undefined && typeof version !== "number") {
     return { absent: true };
   }
   return typeof version === "object" ? { version: version.stamp } : expected as Expectation;

@@ -12,6 +12,7 @@
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
 import type { PageEntry } from "../../protocol/reply.ts";
+import type { WireKey } from "../../protocol/request.ts";
 import { onAbort, unlessAborted } from "../abort.ts";
 import { watchKeys } from "../watch.ts";
 import { aborted, type CallOptions, CLOSED, isTemporary } from "./calls.ts";
@@ -122,7 +123,8 @@ class Contender {
     const { calls, keyspace } = this.#place;
     const { signal } = this.#end;
     let nearest: PageEntry | undefined;
-    for (let after, more = true; more;) {
+    let after: WireKey | undefined;
+    for (let more = true; more;) {
       const request = { op: "scan", keyspace, prefix: this.#prefix, after, level: "LINEARIZABLE" } as const;
       const result = await calls.send(request, calls.begin({ signal }));
       if (signal.aborted) return undefined;

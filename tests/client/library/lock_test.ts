@@ -8,7 +8,7 @@ import { sized } from "../../harness/sized.ts";
 
 const TTL_MS = 2000;
 
-function start(seed = 1, onTrace?: (ms: number, line: string) => void): Promise<SimCluster> {
+function start(seed = 1, onTrace = (_ms: number, _line: string): unknown => 0): Promise<SimCluster> {
   const keyspace = { ledger: { keys: "text", mode: "strong" }, items: { keys: "text" } };
   return SimCluster.start({ seed, replicas: 3, keyspace, onTrace });
 }
@@ -93,7 +93,7 @@ Deno.test("Contenders get a lock in order, and send nothing but renewals while t
   assertEquals([order, scanCount, first.signal.aborted], [[], before, false]);
   assert(before > 0);
   const releasedMs = cluster.nowMs;
-  assertEquals(await first.release(), true);
+  assert(await first.release());
   await (await kv.lock("a")).release();
   assertEquals(order, [1, 2, 3]);
   assert(cluster.nowMs - releasedMs < 150, `${cluster.nowMs - releasedMs} ms`);
@@ -112,7 +112,7 @@ Deno.test("The signal of a lock aborts one time to live after the last renewal w
   await cluster.advance(2 * TTL_MS);
   assert(lostMs < acquiredMs + TTL_MS && lostMs > acquiredMs + TTL_MS - 100, `${lostMs - acquiredMs} ms`);
   assertMatch(lock.signal.reason.message, /no renewal has succeeded for 2000 ms/);
-  assertEquals(await lock.release(), false);
+  assert(!await lock.release());
 });
 
 Deno.test("A wait for a lock ends by its time limit, its signal or close, and leaves the line", async () => {
