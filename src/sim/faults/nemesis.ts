@@ -3,6 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { Random } from "../../base/random.ts";
 import type { DiskLoss, HistoryFault } from "../../checker/history/history.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
+import { digestOf } from "../../config/digest.ts";
 import { withEdits } from "../../config/edits.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
@@ -20,6 +21,9 @@ const LOOK_MS = 25;
 
 /** Delay before a replica restarts after its damaged data directory was wiped. */
 const REBUILD_MS = 500;
+
+/** The time after which an operator notices that an edit has not taken effect. */
+const APPLY_MS = 2000;
 
 /** The parts of a run that a nemesis needs. */
 export interface NemesisOptions {
@@ -70,6 +74,8 @@ export class Nemesis {
   /** The time of each replica's copy. */
   readonly #copiedMs = new Map<SimReplica, number>();
   #operator: Operator | undefined;
+  /** The last change that was made by editing the files. */
+  #fileChange = 0;
 
   constructor(options: NemesisOptions) {
     this.#options = options;
@@ -163,6 +169,20 @@ export class Nemesis {
       replica.resume();
       if (replica.isDown) replica.start();
     }
+    if (this.#fileChange > 0) this.#later(APPLY_MS, () => this.#applyIfApart());
+  }
+
+  /**
+   * Before the first change, a new directory takes an edited file for its configuration, and the others refuse it while
+   * their edit waits for it. The operator then runs `apply`, as the warning says.
+   */
+  #applyIfApart(): void {
+    const running = this.#options.replicas.filter(({ isMember, isUp }) => isMember && isUp).map((
+      { config },
+    ) => config);
+    const digests = new Set(running.map((config) => JSON.stringify(digestOf(config))));
+    const isUnchanged = running.every(({ agreement }) => agreement?.number === 0);
+    if (isUnchanged && digests.size > 1) this.#options.move(this.#fileChange, []);
   }
 
   /**
@@ -245,7 +265,7 @@ export class Nemesis {
           { ...fault, replicas: [] },
           `stopped, then started with configuration change ${fault.change}`,
         );
-        const file = this.#options.fileAfter(fault.change);
+        const file = this.#options.fileAfter(this.#fileChange = fault.change);
         for (const replica of this.#options.replicas) {
           replica.crash("kill");
           // A replica that the edit removes keeps its file.
