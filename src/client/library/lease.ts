@@ -105,8 +105,13 @@ export class RenewedKey implements Lease {
     if (this.signal.aborted) return false;
     this.#lose("it was released");
     const leftMs = this.#safeUntilMs - this.#place.calls.clock.nowMs();
-    const result = await this.#transact([this.condition], { op: "delete", key: this.key }, leftMs, undefined);
+    const result = await this.delete(leftMs, undefined);
     return result.ok && result.value.kind === "transacted" && result.value.succeeded;
+  }
+
+  /** Deletes the key if it meets the condition, even if the lease has ended or has never begun. */
+  delete(timeoutMs: number, signal: AbortSignal | undefined): Promise<Result<Reply, Failure>> {
+    return this.#transact([this.condition], { op: "delete", key: this.key }, timeoutMs, signal);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -60,10 +60,14 @@ export async function acquire(
     onAbort(closed, () => giveUp(CLOSED)),
     timeout_ms === undefined ? () => {} : clock.after(timeout_ms, onTimeout),
   ];
+  let contender: Contender | undefined;
   try {
     while (!wait.signal.aborted) {
       try {
-        const lock = await new Contender(place, `lock/${name}/`, ttlMs).contend(wait.signal);
+        // A write that has failed may have left its key in the line, where it would stay for a whole time to live.
+        await contender?.withdraw(wait.signal);
+        contender = new Contender(place, `lock/${name}/`, ttlMs);
+        const lock = await contender.contend(wait.signal);
         if (lock !== undefined) return lock;
       } catch (error) {
         if (wait.signal.aborted) break;
@@ -116,6 +120,12 @@ class Contender {
       if (fencing === undefined) await lease.release();
     }
     return fencing === undefined ? undefined : Object.assign(lease, { fencing });
+  }
+
+  /** Deletes the key after `contend` has ended without the lock. Throws `QuartetError`. */
+  async withdraw(signal: AbortSignal): Promise<void> {
+    const result = await this.#lease.delete(Infinity, signal);
+    if (!result.ok) throw new QuartetError(result.failure);
   }
 
   /** The key of the contender just before this one; undefined if there is none, or the wait has ended. */

@@ -148,3 +148,18 @@ Deno.test("A key that is kept alive outlives its time and its leader, but not it
   await cluster.advance(5100);
   assertEquals([await registry.get("web/1"), lease.signal.aborted], [undefined, true]);
 });
+
+Deno.test("A contender does not wait behind its own key, whose creation was not confirmed", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  await kv.put("elected", "yes");
+  cluster.fault({
+    kind: "slow_disk",
+    replicas: ["r1", "r2", "r3"],
+    firstMs: 6000,
+    lastMs: 6000,
+    forMs: 3000,
+  });
+  const lock = await kv.lock("a", { ttl: "1h", timeout_ms: 30_000 });
+  assertEquals(await Array.fromAsync(kv.keys("lock/")), [lock.key]);
+});
