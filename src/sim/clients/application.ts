@@ -5,6 +5,9 @@ import type { Clock } from "../../client/clock.ts";
 import type { KvClient } from "../../client/library/kv_client.ts";
 import { ATTEMPT_MS, type ClientDefaults, openClient } from "../../client/library/open_client.ts";
 import type { Member } from "../../config/cluster.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { Request } from "../../protocol/request.ts";
+import { encodeRequest, parseRequestLine } from "../../transport/codec/request.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
 /** The process of one application: its clock and its connections. */
@@ -77,6 +80,8 @@ export class Application implements Clock, CallerLink {
     const onEnd = (end: AttemptEnd): void => void (this.#open.delete(onEnd) && done(this.nowMs(), end));
     this.#open.add(onEnd);
     if (this.#isClosed) return onEnd({ kind: "unreachable", reason: "this client is closed" });
+    const failure = refusalOf(attempt.request);
+    if (failure !== undefined) return onEnd({ kind: "answered", result: { ok: false, failure } });
     this.#link.attempt(attempt, (_, end) => this.#run(() => onEnd(end)));
   }
 
@@ -100,4 +105,18 @@ export class Application implements Clock, CallerLink {
     queue.needsSettling = true;
     action();
   }
+}
+
+/** Why a real connection would refuse this request. The simulated link would take it for a bug of quartet. */
+function refusalOf(request: Request): Failure | undefined {
+  let line: string;
+  try {
+    line = encodeRequest(0, request);
+  } catch (cause) {
+    return { code: "malformed_request", message: `the request cannot be sent as JSON: ${cause}` };
+  }
+  const parsed = parseRequestLine(line);
+  if (!parsed.ok) return parsed.failure;
+  const first = parsed.value[0]!;
+  return first.isRequest ? undefined : first.failure;
 }

@@ -183,3 +183,10 @@ Deno.test("The same seed gives an application the same run", async () => {
   };
   assertEquals(await run(), await run());
 });
+
+Deno.test("An invalid request is refused as by a real replica, and is no fault of the simulation", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const calls = [() => kv.put("k", 5 as never), () => kv.put("k", 5n as never), () => kv.increment("k", 1.5)];
+  for (const call of calls) assertEquals((await assertRejects(call, QuartetError)).code, "malformed_request");
+});
