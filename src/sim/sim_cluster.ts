@@ -170,11 +170,21 @@ export class SimCluster implements AsyncDisposable {
     const { world, workload, config } = this.#run;
     this.#hasApplications = true;
     const name = `application${++this.#clientCount}`;
+    let isAwaited = false;
+    const isIdle = (): boolean => {
+      isAwaited = application.isBusy;
+      return !isAwaited;
+    };
     const application: Application = new Application(world, {
       name,
       link: workload.newLink(world.draw(`link of ${name}`)),
-      // If the simulation breaks down, the calls of the test and `stop` report that.
-      onBusy: () => void this.#until(() => !application.isBusy, Infinity).catch(() => {}),
+      onBusy: () => {
+        // A timer that sets the next one leaves the application idle for a moment, which no waiter sees.
+        if (isAwaited) return;
+        isAwaited = true;
+        // If the simulation breaks down, the calls of the test and `stop` report that.
+        this.#until(isIdle, Infinity).catch(() => isAwaited = false);
+      },
     });
     const client = await application.connect(config.members, options);
     this.#applications.set(client, application);

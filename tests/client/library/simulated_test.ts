@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { getEventListeners } from "node:events";
 import type { Operation } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 
 const ALL = ["r1", "r2", "r3"];
@@ -189,4 +190,26 @@ Deno.test("An invalid request is refused as by a real replica, and is no fault o
   const kv = await cluster.connect();
   const calls = [() => kv.put("k", 5 as never), () => kv.put("k", 5n as never), () => kv.increment("k", 1.5)];
   for (const call of calls) assertEquals((await assertRejects(call, QuartetError)).code, "malformed_request");
+});
+
+Deno.test("The simulation does not slow down while a watch waits", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  void kv.watch().next();
+  const original = Object.getOwnPropertyDescriptor(Application.prototype, "isBusy")!;
+  let count = 0;
+  Object.defineProperty(Application.prototype, "isBusy", {
+    get(): boolean {
+      count++;
+      return original.get!.call(this);
+    },
+  });
+  try {
+    await cluster.advance(3000);
+    const first = count;
+    await cluster.advance(3000);
+    assert(first > 0 && count - first < 2 * first, `${first} checks, and then ${count - first}`);
+  } finally {
+    Object.defineProperty(Application.prototype, "isBusy", original);
+  }
 });
