@@ -552,8 +552,8 @@ function expectationOf(expected: string | undefined | Expectation | Reading): Ex
   if (typeof expected === "string") return { value: expected };
   if (expected === undefined || expected === null) return { absent: true };
   const { key, value, version } = expected as Partial<Reading>;
-  // A missing key may have the version of its tombstone.
-  if (key !== undefined && value === undefined && typeof version !== "number") {
+  // A missing key may have the version of its tombstone. A condition of a transaction has a key too.
+  if (key !== undefined && value === undefined && typeof version !== "number" && !("exists" in expected)) {
     return { absent: true };
   }
   return typeof version === "object" ? { version: version.stamp } : expected as Expectation;

@@ -213,3 +213,12 @@ Deno.test("The simulation does not slow down while a watch waits", async () => {
     Object.defineProperty(Application.prototype, "isBusy", original);
   }
 });
+
+Deno.test("cas does not take the condition that a key exists for its opposite", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const lock = await kv.lock("a");
+  await lock.release();
+  await assertRejects(() => kv.cas(lock.key, lock.condition as never, "v"), QuartetError, "expect");
+  assertEquals(await kv.get(lock.key), undefined);
+});
