@@ -200,3 +200,11 @@ Deno.test("A change happens although its proposer has died as the only one that 
   });
   await cluster.until(async () => (await configOf(cluster, "r2")).running === 1);
 });
+
+Deno.test("A change succeeds although each vote takes more than a second to reach the disk", async () => {
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace: KEYSPACES });
+  const { number, content } = await configOf(cluster);
+  cluster.fault({ kind: "slow_disk", replicas: ["r1", "r2", "r3"], firstMs: 600, lastMs: 600 });
+  await cluster.request({ op: "configure", number, content: withKeyspace("new", {})(content) });
+  await cluster.until(async () => (await configOf(cluster)).number > number);
+});

@@ -14,6 +14,9 @@ import type { Voter } from "./voter.ts";
 const PROPOSE_MS = 1500;
 const REPEAT_MS = 200;
 const POLL_MS = 1000;
+
+/** A poll lasts this much longer while a live voter has not answered, whose disk may be slow. */
+const SLOW_VOTE_MS = 4000;
 const PAUSE_MS_MAX = 100;
 
 interface Proposed {
@@ -80,7 +83,7 @@ export class Proposals {
     }
     const open = this.#open;
     if (open !== undefined) {
-      if (this.#nowMs >= open.endMs) open.resume();
+      if (this.#nowMs >= open.endMs + (this.#awaitsLiveVoter(open) ? SLOW_VOTE_MS : 0)) open.resume();
       else if (this.#nowMs - open.sentMs >= REPEAT_MS) this.#ask(open);
     } else if (this.#nowMs >= this.#pauseUntilMs) {
       const isRecovering = vote.abstains && this.#recover();
@@ -88,6 +91,13 @@ export class Proposals {
       if (this.#proposed.length > 0) this.#propose(this.#proposed[0]!);
       else this.#completeAccepted(vote.accepted);
     }
+  }
+
+  #awaitsLiveVoter({ poll, answers }: OpenPoll): boolean {
+    const { selfId, peers } = this.#core;
+    return poll.voters.some((id) =>
+      !answers.has(id) && (id === selfId || peers.has(id) && peers.isAlive(id))
+    );
   }
 
   /** A proposer may die as the only one that knows of its success. Earlier releases complete their own proposals. */

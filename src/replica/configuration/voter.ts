@@ -19,7 +19,8 @@ export class Voter {
   #isChanged = false;
   #isWriting = false;
   #retryMs = -Infinity;
-  /** The answers that wait for the next write. */
+  /** The answers that wait for the write that is under way, and for the next one. */
+  #covered: (() => void)[] = [];
   #waiting: (() => void)[] = [];
 
   constructor(queue: EffectQueue, { stored, file }: ConfigurationStart) {
@@ -65,9 +66,11 @@ export class Voter {
     const { state, answer } = question === undefined
       ? { state: vote, answer: { chosen: vote.chosen, isGranted: false } }
       : answerTo(vote, question);
-    if (state !== vote) this.change({ vote: state });
+    // A question is repeated while it has no answer, and must not keep a slow disk busy.
+    if (state !== vote && JSON.stringify(state) !== JSON.stringify(vote)) this.change({ vote: state });
     if (!this.#isChanged && !this.#isWriting) return then(answer);
-    if (this.#queue.now.monotonicMs >= this.#retryMs) this.#waiting.push(() => then(answer));
+    if (this.#queue.now.monotonicMs < this.#retryMs) return;
+    (this.#isChanged ? this.#waiting : this.#covered).push(() => then(answer));
   }
 
   tick(): void {
@@ -85,7 +88,9 @@ export class Voter {
     const stored = this.#latest;
     this.#isChanged = false;
     this.#isWriting = true;
+    this.#covered = this.#waiting.splice(0);
     this.#queue.keep(encodeStored(stored), (isKept) => {
+      const covered = this.#covered.splice(0);
       this.#isWriting = false;
       if (!isKept) {
         mark("configuration: no room for the vote");
@@ -94,9 +99,8 @@ export class Voter {
         return void (this.#retryMs = this.#queue.now.monotonicMs + RETRY_MS);
       }
       this.#durable = stored;
-      // An answer may depend on a change that came after this write.
-      if (this.#isChanged) return this.#write();
-      for (const then of this.#waiting.splice(0)) then();
+      this.#write();
+      for (const then of covered) then();
     });
   }
 }
