@@ -216,7 +216,9 @@ export class Caller {
       const given = this.#replicas.find(({ host, port }) => host === place.host && port === place.port);
       // A given id may have got another address.
       const name = given?.id ?? (this.isGiven(peer.id) ? peer.address : peer.id);
-      if (given === undefined) this.#link.learn([{ id: name, ...place, expected: { cluster, id: peer.id } }]);
+      // The id in a cluster file may have given way to another one at the same address.
+      const isAsGiven = given !== undefined && [peer.id, peer.address].includes(given.id);
+      if (!isAsGiven) this.#link.learn([{ id: name, ...place, expected: { cluster, id: peer.id } }]);
       shared.byMember.set(peer.id, name);
     }
     shared.ids = [

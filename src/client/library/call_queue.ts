@@ -20,6 +20,9 @@ const CHARS_MAX = 8 * 1024 * 1024;
 /** An answer is slow if it has taken more than this part of the time for one attempt. */
 const SLOW_PART = 1 / 4;
 
+/** After this part of that time without any answer, the replica may have stopped. */
+const STALLED_PART = 1 / 2;
+
 /** After this time without calls, the limit begins again at its minimum, because the next calls may be heavier. */
 const IDLE_MS = 1000;
 
@@ -48,7 +51,10 @@ export class CallQueue {
   #count = 0;
   #chars = 0;
   #countMax = CALLS_MIN;
+  #sentMs = -Infinity;
   #answeredMs = -Infinity;
+  /** Whether the last call that was sent was a probe. */
+  #hasProbed = false;
   /** No waiting call has a shorter time limit. */
   #shortestMs = Infinity;
   #isDue = false;
@@ -118,6 +124,8 @@ export class CallQueue {
     if (leftMs <= 0) return end(call, timedOut(call));
     call.send = undefined;
     call.stopListening?.();
+    this.#sentMs = nowMs;
+    this.#hasProbed = false;
     this.#count++;
     this.#chars += chars;
     const { attemptMs, clock } = this.#calls;
@@ -154,7 +162,18 @@ export class CallQueue {
         else this.#shortestMs = Math.min(this.#shortestMs, call.timeoutMs);
       }
     }
+    this.#probe(nowMs);
     this.#begin();
+  }
+
+  /** If the calls in flight get no answers, sends one more, to another replica. Its answer keeps the others waiting. */
+  #probe(nowMs: number): void {
+    if (nowMs - Math.max(this.#sentMs, this.#answeredMs) < STALLED_PART * this.#calls.attemptMs) return;
+    const call = this.#waiting.find((each, at) => at < this.#timed && each?.send !== undefined);
+    if (call === undefined) return;
+    if (this.#answeredMs < this.#sentMs || !this.#hasProbed) this.#calls.turnAway();
+    this.#send(call, nowMs);
+    this.#hasProbed = true;
   }
 }
 

@@ -552,11 +552,11 @@ function expectationOf(expected: string | undefined | Expectation | Reading): Ex
   if (typeof expected === "string") return { value: expected };
   if (expected === undefined || expected === null) return { absent: true };
   const { key, value, version } = expected as Partial<Reading>;
-  // A missing key may have the version of its tombstone. A condition of a transaction has a key too.
-  if (key !== undefined && value === undefined && typeof version !== "number" && !("exists" in expected)) {
-    return { absent: true };
-  }
-  return typeof version === "object" ? { version: version.stamp } : expected as Expectation;
+  if (typeof version === "object") return { version: version.stamp };
+  // A reading of a missing key has only the key. A condition of a transaction has more.
+  const isMissing = key !== undefined && value === undefined && version === undefined &&
+    !("exists" in expected);
+  return isMissing ? { absent: true } : expected as Expectation;
 }
 
 /** The length of the values in a write, which may come from a program without type checks. */

@@ -23,6 +23,9 @@ import { QuartetError } from "./quartet_error.ts";
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
 
+/** How long a caller that gives up waits for its key to be deleted. */
+const LEAVE_MS = 400;
+
 /** A lock that this program holds. */
 export interface Lock extends Lease {
   /** The stamp of the acquisition. It is greater than that of every earlier holder. */
@@ -117,9 +120,17 @@ class Contender {
       if (!this.#end.signal.aborted) fencing = await unlessAborted(lease.renew(), signal);
     } finally {
       for (const stop of stops) stop();
-      if (fencing === undefined) await lease.release();
+      if (fencing === undefined) await this.#leave();
     }
     return fencing === undefined ? undefined : Object.assign(lease, { fencing });
+  }
+
+  /** Releases the key, but does not keep the caller waiting if the cluster does not answer. */
+  #leave(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#place.calls.clock.after(LEAVE_MS, resolve);
+      this.#lease.release().then(() => resolve(cancel()));
+    });
   }
 
   /** Deletes the key after `contend` has ended without the lock. Throws `QuartetError`. */

@@ -163,3 +163,15 @@ Deno.test("A contender does not wait behind its own key, whose creation was not 
   const lock = await kv.lock("a", { ttl: "1h", timeout_ms: 30_000 });
   assertEquals(await Array.fromAsync(kv.keys("lock/")), [lock.key]);
 });
+
+Deno.test("A wait for a lock ends in time although the cluster has stopped answering", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  await kv.lock("a");
+  const beginMs = cluster.nowMs;
+  const late = assertRejects(() => kv.lock("a", { timeout_ms: 500 }), QuartetError, "within 500 ms");
+  await cluster.advance(200);
+  cluster.fault({ kind: "pause", replicas: ["r1", "r2", "r3"] });
+  await late;
+  assert(cluster.nowMs - beginMs <= 1000, `${cluster.nowMs - beginMs} ms`);
+});

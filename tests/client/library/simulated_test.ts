@@ -147,6 +147,11 @@ Deno.test("A new counter can expire, an entry can be compared, and a scan can be
   const entry = (await kv.entry("c"))!;
   assert(await kv.cas("c", entry, "same"));
   assertEquals(await kv.cas("c", entry, "lost"), undefined);
+  const [written] = await kv.batch([{ op: "put", key: "c", value: "batch" }]);
+  assert(await kv.cas("c", written, "expires", { ttl_ms: 10 }));
+  await cluster.advance(15);
+  assert(await kv.cas("c", await kv.read("c"), null));
+  assert(await kv.cas("c", await kv.read("c"), "again"));
   await kv.batch(puts(300));
   for (const [limit, count] of [[0, 0], [3, 3], [257, 257], [1000, 300]]) {
     assertEquals((await Array.fromAsync(kv.keys({ prefix: "k", limit }))).length, count);
@@ -221,4 +226,13 @@ Deno.test("cas does not take the condition that a key exists for its opposite", 
   await lock.release();
   await assertRejects(() => kv.cas(lock.key, lock.condition as never, "v"), QuartetError, "expect");
   assertEquals(await kv.get(lock.key), undefined);
+});
+
+Deno.test("When the coordinator stops answering, only the calls that it has got fail", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "items" });
+  const { coordinator } = await kv.put("first", "v");
+  cluster.fault({ kind: "pause", replicas: [coordinator] });
+  const failed = (await kv.batch(puts(2000))).filter(({ error }) => error !== undefined);
+  assert(failed.length < 100 && failed.every(({ error }) => !error!.definite), `${failed.length} failed`);
 });
