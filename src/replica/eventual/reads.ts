@@ -20,6 +20,7 @@ import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { AnswerMessage } from "../messages/copies.ts";
 import type { Coverage } from "../sessions/coverage.ts";
+import type { Causal } from "../sessions/tokens.ts";
 import {
   alreadyRepaired,
   type Blocking,
@@ -365,6 +366,8 @@ export class Reads {
 
   #sendReply(request: ReadRequest, outcome: ReadOutcome): void {
     const { queue, selfId, peers } = this.#core;
+    const causal = this.#withWritersOf(outcome.held, request);
+    if (causal !== undefined) return this.start({ ...request, causal });
     const held = withoutExpired(outcome.held, peers.agreedWallMs);
     const answer = readAnswer(request, { ...outcome, held }, {
       coordinator: selfId,
@@ -372,6 +375,17 @@ export class Reads {
     });
     if (answer.ok) queue.reply(request.id, answer.value);
     else queue.refuse(request.id, answer.failure);
+  }
+
+  /**
+   * A session that has seen nothing is served by any copy, unless that has a sibling whose writer had seen others.
+   * Returns the tokens with which to read again in this case.
+   */
+  #withWritersOf(held: Held, { causal, keyspace }: ReadRequest): Causal | undefined {
+    const { session } = causal;
+    if (session === undefined || !keyspace.config.siblings || !isEmpty(session.vector)) return undefined;
+    const vector = this.#coverage.addSeen({}, held.filter(({ deps }) => deps !== undefined));
+    return isEmpty(vector) ? undefined : { ...causal, session: { ...session, vector } };
   }
 
   #refuse(pending: Pending): void {
