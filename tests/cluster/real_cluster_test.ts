@@ -193,7 +193,9 @@ Deno.test("The manual names the methods that a real cluster lacks, its faults, a
   const page = (await Deno.readTextFile(PAGE)).replaceAll("\n", " ");
   const [simulated, real] = [SimCluster, RealCluster].map(({ prototype }) => {
     const all = Object.entries(Object.getOwnPropertyDescriptors(prototype));
-    return new Map(all.filter(([name, { value }]) => name !== "constructor" && value instanceof Function));
+    const methods = all.filter(([, { value }]) => value instanceof Function);
+    // `stop` returns a promise in both, without being an async function.
+    return new Map(methods.filter(([name]) => name !== "constructor" && name !== "stop"));
   });
   const missing = [...simulated!.keys()].filter((name) => !real!.has(name));
   assertStringIncludes(page, `has the same methods except \`${missing.join("`, `")}\`,`);
