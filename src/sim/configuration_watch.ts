@@ -11,6 +11,8 @@ export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();
   /** By replica: the last directory that had a vote, and the configuration that it knew. */
   readonly #voted = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
+  /** The numbers that may be chosen again, because the directories that knew them have gone back in time. */
+  #forgotten = new Set<number>();
   readonly #onWrong: (sentence: string) => void;
   #newest: Known;
   #config: ClusterConfig;
@@ -29,6 +31,11 @@ export class ConfigurationWatch {
   /** The newest configuration, as a replica without local edits runs it. */
   get config(): ClusterConfig {
     return this.#config;
+  }
+
+  /** Called when several directories are put back from copies. */
+  onForked(): void {
+    this.#forgotten = new Set(this.#chosen.keys());
   }
 
   /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
@@ -51,10 +58,9 @@ export class ConfigurationWatch {
     // Until the first change, a new directory has the content of its own file.
     if (number === 0) return false;
     const known = this.#chosen.get(number);
-    if (known !== undefined) {
-      if (!isSameContent(known, value)) {
-        this.#onWrong(`${id} has another configuration ${number} than an earlier replica`);
-      }
+    if (known !== undefined && isSameContent(known, value)) return false;
+    if (known !== undefined && !this.#forgotten.delete(number)) {
+      this.#onWrong(`${id} has another configuration ${number} than an earlier replica`);
       return false;
     }
     const before = this.#chosen.get(value.forced?.number === number ? value.forced.after : number - 1);

@@ -139,7 +139,10 @@ export class SimRun {
       hasGone: () => this.#moves.hasGone,
       isJoining: (id) => this.#moves.isJoining(id),
       mayStrike: () => this.workload.okPerMille >= scenario.phases.okPerMilleMin,
-      onForked: () => this.#watches.clear(),
+      onForked: () => {
+        this.#watches.clear();
+        this.#configurations.onForked();
+      },
       leader: () => this.leader?.id,
     });
     this.workload = new Workload({

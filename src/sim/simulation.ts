@@ -10,6 +10,9 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): Promi
 }
 
 /** Generates the scenario for a seed, and runs it. */
-export function simulate(seed: number, options: RunOptions & DrawOptions = {}): Promise<RunResult> {
-  return runScenario(drawScenario(seed, options), options);
+export function simulate(
+  seed: number,
+  { onTrace, marks, meter, ...drawn }: RunOptions & DrawOptions = {},
+): Promise<RunResult> {
+  return runScenario(drawScenario(seed, drawn), { onTrace, marks, meter });
 }

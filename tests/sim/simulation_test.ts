@@ -5,7 +5,7 @@ import { sized } from "../harness/sized.ts";
 
 Deno.test("Equal seeds give equal traces and operations", async () => {
   const traces = new Set<string>();
-  for (const seed of [3, 2 ** 40 + 7]) {
+  for (const seed of [3157, 2 ** 40 + 7]) {
     const first = await simulate(seed);
     let lineCount = 0;
     const second = await simulate(seed, { onTrace: () => void lineCount++ });

@@ -98,7 +98,9 @@ export class Moves {
     const purge = change.purge?.filter((name) =>
       Object.hasOwn({ ...value.dropped, ...value.content.keyspace as object }, name)
     );
-    const request = { op: "configure", number, ...change, purge } as const;
+    const voters = votersOf(value);
+    const force = 2 * voters.filter((id) => this.#gone.has(id)).length >= voters.length || undefined;
+    const request = { op: "configure", number, ...change, purge, force } as const;
     const isSent = this.#random.pick(ready).request(this.#requestId--, request, {
       onLost: retry,
       onReply: (result) => {

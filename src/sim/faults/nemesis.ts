@@ -183,6 +183,7 @@ export class Nemesis {
     const digests = new Set(running.map((config) => JSON.stringify(digestOf(config))));
     const isUnchanged = running.every(({ agreement }) => agreement?.number === 0);
     if (isUnchanged && digests.size > 1) this.#options.move(this.#fileChange, []);
+    else if (isUnchanged) this.#later(APPLY_MS, () => this.#applyIfApart());
   }
 
   /**
@@ -272,7 +273,7 @@ export class Nemesis {
           if (file.members.some(({ id }) => id === replica.id)) replica.file = file;
           this.#startAfter(replica, fault.forMs);
         }
-        return;
+        return this.#later(fault.forMs + APPLY_MS, () => this.#applyIfApart());
       }
       case "edit":
         for (const replica of victims) {
