@@ -1,4 +1,5 @@
 /** Keeps `--rebuild` from giving up the last copy of a key. @module */
+import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupRange } from "../../placement/store_keys.ts";
@@ -6,6 +7,7 @@ import type { Status } from "../../protocol/reply.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
+import { readStored } from "./find_cluster.ts";
 import { ReadOnlyDisk } from "./inspect/read_only_disk.ts";
 import { checkPeer } from "./peer_check.ts";
 
@@ -21,6 +23,9 @@ export async function lastCopyProblem(
   },
   acceptLoss: readonly string[],
 ): Promise<string | undefined> {
+  // The cluster does without the copies of a replica that it has removed.
+  const stored = await readStored(dataDirectory).catch(() => undefined);
+  if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
   const peers = config.members.filter((member) => member.id !== id);
   const checks = await Promise.all(peers.map((member) => checkPeer(member, config)));
   const statuses = checks.flatMap(({ answer }) => answer?.status ?? []);
