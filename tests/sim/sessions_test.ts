@@ -4,10 +4,15 @@ import type { Receipt } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 
-async function ask(cluster: SimCluster, through: string, request: Request) {
+interface Answer {
+  readonly receipt: Receipt;
+  readonly siblings?: readonly { readonly value?: string }[];
+}
+
+async function ask(cluster: SimCluster, through: string, request: Request): Promise<Answer> {
   const result = await cluster.request(request, { through });
   assert(result.ok && "receipt" in result.value, JSON.stringify(result));
-  return result.value as { receipt: Receipt; siblings?: readonly { value?: string }[] };
+  return result.value as Answer;
 }
 
 Deno.test("The first get of a session shows a sibling only together with those that its writer had seen (H12)", async () => {
@@ -22,7 +27,7 @@ Deno.test("The first get of a session shows a sibling only together with those t
   const { session } = (await ask(cluster, "r2", { ...put, value: "question", session: "" })).receipt;
   await ask(cluster, "r1", { ...put, value: "answer", session });
   const get = { op: "get", key: 7, level: "ONE", session: "" } as const;
-  assertEquals((await ask(cluster, "r1", get)).receipt.maybe_stale, true);
+  assert((await ask(cluster, "r1", get)).receipt.maybe_stale);
   cluster.heal();
   await cluster.advance(2000);
   assertEquals((await ask(cluster, "r1", get)).siblings?.map(({ value }) => value), ["answer", "question"]);
