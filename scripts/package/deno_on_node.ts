@@ -44,70 +44,84 @@ async function translating<T>(result: Promise<T>): Promise<T> {
   }
 }
 
-/** A TCP connection with the methods of `Deno.TcpConn` that the client library uses. */
+const READ_BYTES = 128 * 1024;
+
+/** A TCP connection with the methods of `Deno.TcpConn` that the client library uses. It bypasses Node's streams. */
 class TcpConn {
-  readonly #socket: Socket;
-  /** Received data that has not been read yet. */
-  #chunks: Uint8Array[] = [];
+  readonly socket: Socket;
+  /** Received data that no read has taken yet. The socket is paused while there is any. */
+  #rest: Uint8Array[] = [];
   #isEnded = false;
   #error: unknown;
-  /** Wakes the pending read. */
-  #wake: () => void = () => {};
+  /** The pending read. */
+  #read: { readonly buffer: Uint8Array; resolve(count: number | Promise<number | null>): void } | undefined;
 
-  constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on("data", (chunk) => {
-      this.#chunks.push(chunk);
-      // `read` resumes the socket once all buffered data has been consumed.
-      socket.pause();
-      this.#wake();
-    });
-    const end = (): void => {
-      this.#isEnded = true;
-      this.#wake();
+  constructor(host: string, port: number) {
+    const onread = {
+      buffer: new Uint8Array(READ_BYTES),
+      callback: (count: number, bytes: Uint8Array): boolean => this.#onBytes(bytes.subarray(0, count)),
     };
-    socket.on("end", end);
-    socket.on("close", end);
-    socket.on("error", (error) => this.#error = error);
+    this.socket = dial({ host, port, allowHalfOpen: true, onread });
+    const end = (): void => {
+      const read = this.#read;
+      this.#isEnded = true;
+      this.#read = undefined;
+      read?.resolve(this.read(read.buffer));
+    };
+    this.socket.on("end", end).on("close", end).on("error", (error) => this.#error = error);
   }
 
-  async read(buffer: Uint8Array): Promise<number | null> {
-    while (this.#chunks.length === 0) {
-      if (this.#error !== undefined) throw this.#error;
-      if (this.#isEnded) return null;
-      await new Promise<void>((resolve) => this.#wake = resolve);
+  /** Returns whether the socket may go on reading. */
+  #onBytes(bytes: Uint8Array): boolean {
+    const read = this.#read;
+    const count = Math.min(bytes.length, read?.buffer.length ?? 0);
+    this.#read = undefined;
+    read?.buffer.set(count === bytes.length ? bytes : bytes.subarray(0, count));
+    read?.resolve(count);
+    if (count < bytes.length) this.#rest.push(bytes.slice(count));
+    return this.#rest.length === 0;
+  }
+
+  read(buffer: Uint8Array): Promise<number | null> {
+    const chunk = this.#rest.shift();
+    if (chunk === undefined) {
+      if (this.#error !== undefined) return Promise.reject(this.#error);
+      return this.#isEnded
+        ? Promise.resolve(null)
+        : new Promise((resolve) => this.#read = { buffer, resolve });
     }
-    const chunk = this.#chunks[0]!;
     const count = Math.min(chunk.length, buffer.length);
     buffer.set(chunk.subarray(0, count));
-    if (count < chunk.length) this.#chunks[0] = chunk.subarray(count);
-    else {
-      this.#chunks.shift();
-      if (this.#chunks.length === 0) this.#socket.resume();
-    }
-    return count;
+    if (count < chunk.length) this.#rest.unshift(chunk.subarray(count));
+    else if (this.#rest.length === 0) this.socket.resume();
+    return Promise.resolve(count);
   }
 
   write(bytes: Uint8Array): Promise<number> {
+    const { socket } = this;
+    const isOpen = socket.writable;
+    if (isOpen) socket.write(bytes);
+    // Usually the system has taken all bytes by now.
+    if (isOpen && socket.writableLength === 0 && socket.writable) return Promise.resolve(bytes.length);
     return new Promise((resolve, reject) => {
-      this.#socket.write(bytes, (error) => error ? reject(error) : resolve(bytes.length));
+      socket.write(new Uint8Array(), (error) => error ? reject(error) : resolve(bytes.length));
     });
   }
 
   closeWrite(): Promise<void> {
-    return new Promise((resolve) => this.#socket.end(resolve));
+    return new Promise((resolve) => this.socket.end(resolve));
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.socket.destroy();
   }
 
   setNoDelay(): void {
-    this.#socket.setNoDelay();
+    this.socket.setNoDelay();
   }
 
   unref(): void {
-    this.#socket.unref();
+    this.socket.unref();
   }
 }
 
@@ -119,7 +133,8 @@ function connect(
   },
 ): Promise<TcpConn> {
   return new Promise((resolve, reject) => {
-    const socket = dial({ host: hostname, port, allowHalfOpen: true });
+    const connection = new TcpConn(hostname, port);
+    const { socket } = connection;
     const abort = (): void => void socket.destroy(new Error("aborted"));
     signal?.addEventListener("abort", abort);
     const fail = (error: unknown): void => reject(translated(error));
@@ -127,7 +142,7 @@ function connect(
     socket.once("connect", () => {
       signal?.removeEventListener("abort", abort);
       socket.off("error", fail);
-      resolve(new TcpConn(socket));
+      resolve(connection);
     });
   });
 }

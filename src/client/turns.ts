@@ -1,6 +1,9 @@
 /** Waits for turns of the microtask queue, so that the callers of finished requests can run. @module */
 
+/** On Node, `then` costs a fraction of `queueMicrotask`. */
+const RESOLVED = Promise.resolve();
+
 /** Calls `fn` after this many turns of the microtask queue, but at least one. */
 export function afterTurns(count: number, fn: () => void): void {
-  queueMicrotask(() => count > 1 ? afterTurns(count - 1, fn) : fn());
+  void RESOLVED.then(count > 1 ? () => afterTurns(count - 1, fn) : fn);
 }

@@ -60,8 +60,10 @@ export interface PlacementOptions {
  */
 export class Placement {
   readonly cellCount: number;
+  /** Whether all cells have the same replicas. */
+  readonly isUniform: boolean;
   readonly #lists: readonly (readonly string[])[];
-  /** Invariant: the same lists as in `#lists`, but each in id order. */
+  /** Invariant: the same lists as in `#lists`, but each in id order. Equal ones share one array too. */
   readonly #replicas: readonly (readonly string[])[];
   /** For each cell, the index of its list in `#lists`. */
   readonly #listOf: Uint16Array;
@@ -89,7 +91,12 @@ export class Placement {
       begin = end;
     }
     this.#lists = [...lists.values()].map(({ list }) => list);
-    this.#replicas = this.#lists.map((list) => members.filter((id) => list.includes(id)));
+    const sets = new Map<string, readonly string[]>();
+    this.#replicas = this.#lists.map((list) => {
+      const set = members.filter((id) => list.includes(id));
+      return cached(sets, set.join(" "), () => set);
+    });
+    this.isUniform = sets.size === 1;
   }
 
   /** The union of two placements: each cell belongs to the members that have it in either placement. */

@@ -145,12 +145,9 @@ export class Keyspace {
     return this.cellCount === BYTE_CELLS ? key.charCodeAt(0) : hashCellOf(key);
   }
 
-  /** The replicas of a key, in id order. Keys with the same preference list share one list. */
+  /** The replicas of a key, in id order. Keys with the same replicas share one list, and so their frames. */
   replicasOf(key: ByteString): readonly ReplicaId[] {
-    // Fast path for keyspaces with a single preference list, for example with the partitioner `all`.
-    return this.#placement.replicas.length === 1
-      ? this.#placement.replicas[0]!
-      : this.replicasOfCell(this.cellOf(key));
+    return this.#placement.isUniform ? this.#placement.replicas[0]! : this.replicasOfCell(this.cellOf(key));
   }
 
   /** The replicas of a cell, in id order. */

@@ -256,8 +256,11 @@ export const ONCE_CLIENTS_MAX = 4096;
 /** Strong keyspaces: maximum number of unconfirmed write results kept for each client. */
 export const ONCE_OUTCOMES_MAX = 4096;
 
-/** Maximum number of entries in one `put_many`. */
+/** Maximum number of entries in one `put_many`, and of keys in one `get_many`. */
 export const PUT_MANY_MAX = 128;
+
+/** Maximum total length of the values in the answer to a `get_many`. */
+export const GET_MANY_CHARS_MAX = 256 * 1024;
 
 /** Maximum number of conditions and operations in one transaction. */
 export const TRANSACTION_PARTS_MAX = 128;

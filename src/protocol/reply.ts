@@ -408,7 +408,13 @@ export type Reply =
     readonly receipt: Receipt;
   }
   /** The result of `put_many`: the answer to each put, in the order of the entries. */
-  | { readonly kind: "answers"; readonly answers: readonly Result<Reply, Failure>[] }
+  | { readonly kind: "answers"; readonly answers: readonly PutAnswer[] }
+  /** The result of `get_many`, in the order of the keys. A version is null if the replicas have none. */
+  | {
+    readonly kind: "values";
+    readonly values: readonly GetAnswer[];
+    readonly versions?: readonly (VersionName | null)[];
+  }
   /** The result of a transaction. `succeeded`: all its conditions held, and `then` was carried out. */
   | {
     readonly kind: "transacted";
@@ -450,3 +456,9 @@ export type Reply =
   | { readonly kind: "voted"; readonly answer: Readonly<Record<string, unknown>> }
   /** The active faults of one replica after the request. */
   | { readonly kind: "faults"; readonly replica: string; readonly faults: readonly ActiveFault[] };
+
+/** The answer to one put of a `put_many`. A number is a stamp: the rest of the receipt is that of the put before. */
+export type PutAnswer = Result<Reply, Failure> | number;
+
+/** The answer to one get of a `get_many`: the value, null if the key does not exist, or the failure. */
+export type GetAnswer = string | null | Failure;

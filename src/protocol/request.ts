@@ -97,6 +97,7 @@ export type Request =
     readonly once?: Once;
   }
   | PutManyRequest
+  | GetManyRequest
   | IncrementRequest
   | TransactionRequest
   /** Reads the local data of the receiving replica: the given `keys`, or the page that follows `after`. */
@@ -150,6 +151,16 @@ export interface PutManyRequest {
   readonly keyspace?: string;
   readonly entries: readonly (readonly [key: WireKey, value: string])[];
   readonly level?: Level;
+}
+
+/** Several independent gets, whose answers have no receipts. */
+export interface GetManyRequest {
+  readonly op: "get_many";
+  readonly keyspace?: string;
+  readonly keys: readonly WireKey[];
+  readonly level?: Level;
+  /** Also return the version of each value. */
+  readonly versions?: true;
 }
 
 /** Waits for changes of one key, of all keys that start with `prefix`, or of all keys. */

@@ -428,6 +428,7 @@ export class Replica {
     this.#lineage.tick();
     this.#writes.tick();
     this.#frames.tick();
+    this.#reads.tick();
     if (this.#isReady) this.#positions.tick();
     this.#core.questions.tick();
     this.#forwards.tick();

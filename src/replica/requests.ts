@@ -13,11 +13,12 @@ import {
   TRACES_MAX,
   TRANSACTIONS_VERSION,
 } from "../protocol/limits.ts";
-import type { Reply, Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/reply.ts";
 import {
   type ConfigRequest,
   type Expectation,
   type ForwardedRequest,
+  type GetManyRequest,
   type IncrementRequest,
   isAboutConfig,
   type KeyRequest,
@@ -28,6 +29,7 @@ import {
   type WatchRequest,
   type WireKey,
 } from "../protocol/request.ts";
+import { Batches, type Unit } from "./batches.ts";
 import { Compactions } from "./compactions.ts";
 import type { Configuration } from "./configuration/configuration.ts";
 import type { Clock } from "./core/clock.ts";
@@ -100,6 +102,7 @@ export class Requests {
   readonly #core: Core;
   readonly #parts: RequestsOptions;
   readonly #compactions: Compactions;
+  readonly #batches: Batches;
   /** The reason why a peer rejected this process; undefined if no peer did. */
   #rejection: string | undefined;
 
@@ -107,6 +110,7 @@ export class Requests {
     this.#core = parts.core;
     this.#parts = parts;
     this.#compactions = new Compactions(parts.core);
+    this.#batches = new Batches({ ...parts, alone: (id, request) => this.onRequest(id, request) });
   }
 
   /**
@@ -132,7 +136,8 @@ export class Requests {
 
   /** Handles a client's request. Each request gets one reply, unless the replica stops first. */
   onRequest(id: RequestId, request: Request): void {
-    if (request.op === "put_many") return this.#putMany(id, request);
+    if (request.op === "put_many") return this.#batches.putMany(id, request, this.#unitOf(request));
+    if (request.op === "get_many") return this.#batches.getMany(id, request, this.#unitOf(request));
     const { meter, now } = this.#core.queue;
     const asked = this.#keyspaceOf(request);
     const level = isAtLevel(request) ? request.level ?? (asked && defaultLevelOf(asked, request)) : undefined;
@@ -167,18 +172,16 @@ export class Requests {
     this.#serve(id, request, target.value, { mayForward: true });
   }
 
-  /** Handles each entry as a separate put, and replies when all puts have ended. */
-  #putMany(id: RequestId, { keyspace, level, entries }: PutManyRequest): void {
-    const { queue } = this.#core;
-    const answers = new Array<Result<Reply, Failure>>(entries.length);
-    let openCount = entries.length;
-    entries.forEach(([key, value], at) => {
-      const putId = queue.internalId((answer) => {
-        answers[at] = answer;
-        if (--openCount === 0) queue.reply(id, { kind: "answers", answers });
-      });
-      this.onRequest(putId, { op: "put", key, value, keyspace, level });
-    });
+  /** Checks a batch once. Undefined if each entry must be handled on its own. */
+  #unitOf({ keyspace: name, level: given }: PutManyRequest | GetManyRequest): Unit | undefined {
+    const keyspace = this.#parts.keyspaces.get(name ?? this.#core.config.defaultKeyspace);
+    if (keyspace === undefined || this.refusal !== undefined || this.#overload(0)) return undefined;
+    const { mode, siblings, coordination, also, defaultLevel } = keyspace.config;
+    const level = given ?? defaultLevel;
+    const isPlain = mode === "eventual" && !siblings && coordination !== "spread" && also === undefined;
+    const isValid = EVENTUAL_LEVELS.includes(level) &&
+      requiredCount(level, keyspace.copies) <= keyspace.copies;
+    return isPlain && isValid ? { keyspace, level } : undefined;
   }
 
   /**
@@ -287,7 +290,7 @@ export class Requests {
   #parse(
     request: Exclude<
       Request,
-      ConfigRequest | { op: "put_many" | "status" | "fault" | "repair" | "compact" | "watch" }
+      ConfigRequest | { op: "put_many" | "get_many" | "status" | "fault" | "repair" | "compact" | "watch" }
     >,
   ): Result<Target, Failure> {
     const name = request.keyspace ?? this.#core.config.defaultKeyspace;

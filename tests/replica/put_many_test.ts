@@ -1,9 +1,11 @@
 /** Tests of the request `put_many`, from its line to its answer. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { PUT_MANY_MAX } from "../../src/protocol/limits.ts";
+import { wholeAnswers } from "../../src/protocol/put_answers.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { decodeReply, encodeReply } from "../../src/transport/codec/reply.ts";
 import { type ParsedRequest, parseRequestLine } from "../../src/transport/codec/request.ts";
+import { ReplicaStage } from "../harness/replica_stage.ts";
 import { StagedCluster } from "../harness/staged_cluster.ts";
 
 const PUTS: Request = { op: "put_many", level: "ALL", entries: [[1, "a"], [2, "b"], [300, "c"], [1, "d"]] };
@@ -23,7 +25,7 @@ Deno.test("put_many is answered when all its puts have ended, and each succeeds 
   const result = r1.reply(id);
   assert(result?.ok && result.value.kind === "answers", r1.outcome(id));
   assertEquals(
-    result.value.answers.map((answer) => answer.ok ? answer.value.kind : answer.failure.code),
+    wholeAnswers(result.value.answers).map((answer) => answer.ok ? answer.value.kind : answer.failure.code),
     ["written", "written", "key_out_of_range", "written"],
   );
   assertEquals([1, 2].map((key) => cluster.stage("r2").values(key)), [["d"], ["b"]]);
@@ -72,4 +74,12 @@ Deno.test("A malformed put_many is refused as a whole, and the message names the
     assertStringIncludes(request.failure.message, words);
   }
   assert(parsed({ entries: Array(PUT_MANY_MAX).fill(["a", "1"]) }).isRequest);
+});
+
+Deno.test("The puts of a batch share one frame if their keys have the same replicas, in whatever order", () => {
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 3 };
+  const stage = ReplicaStage.whole({ main, memberCount: 3 });
+  stage.request({ op: "put_many", entries: Array.from({ length: 50 }, (_, at) => [`k${at}`, "v"]) });
+  const frames = stage.takeSent("write").filter(({ to }) => to === "r2");
+  assertEquals(frames.map(({ message }) => message.entries.length), [50]);
 });

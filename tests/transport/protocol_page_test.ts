@@ -46,6 +46,7 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     "delete",
     "fault",
     "get",
+    "get_many",
     "increment",
     "inspect",
     "put",
@@ -84,6 +85,7 @@ Deno.test("The replies of the protocol page are exactly those of a replica", () 
     "status",
     "transacted",
     "value",
+    "values",
     "voted",
     "written",
   ]);

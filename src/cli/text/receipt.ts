@@ -145,10 +145,8 @@ export function replyObject(reply: Reply): Record<string, unknown> {
         ...reply.receipt,
       };
     case "answers":
-      return {
-        ok: true,
-        answers: reply.answers.map((each) => each.ok ? replyObject(each.value) : failureObject(each.failure)),
-      };
+    case "values":
+      throw new TypeError("the command line sends no batches");
     case "transacted":
       return { ok: true, succeeded: reply.succeeded, results: reply.results, ...reply.receipt };
     case "held":

@@ -9,7 +9,9 @@ import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { onAbort } from "../abort.ts";
+import { afterTurns } from "../turns.ts";
 import { aborted, type CallOptions, type Calls, isTemporary, type Limits } from "./calls.ts";
+import type { Answer } from "./joined_calls.ts";
 
 const CALLS_MIN = 64;
 const CALLS_MAX = 2048;
@@ -28,7 +30,10 @@ const IDLE_MS = 1000;
 
 const SWEEP_MS = 50;
 
-type Answer = Result<Reply, Failure>;
+type Whole = Result<Reply, Failure>;
+
+/** Sends a call, and calls `done` once. */
+export type Send = (limits: Limits, done: (answer: Answer) => void) => void;
 
 interface Waiting {
   readonly chars: number;
@@ -36,7 +41,7 @@ interface Waiting {
   readonly signal: AbortSignal | undefined;
   readonly resolve: (answer: Answer) => void;
   /** Undefined once the call has begun or failed. */
-  send: ((limits: Limits) => Promise<Answer>) | undefined;
+  send: Send | undefined;
   stopListening: (() => void) | undefined;
   /** When the program first paused after it made the call. */
   sinceMs: number;
@@ -64,24 +69,29 @@ export class CallQueue {
     this.#calls = calls;
   }
 
-  /** Calls `send` when it is the turn of this call. `chars` is the length of its values. */
-  run(options: CallOptions, chars: number, send: (limits: Limits) => Promise<Answer>): Promise<Answer> {
+  /** Calls `send` when it is the turn of this call, and `resolve` with its answer. `chars` is the length of its values. */
+  start(options: CallOptions, chars: number, send: Send, resolve: Waiting["resolve"]): void {
     const { signal } = options;
     const timeoutMs = this.#calls.timeoutOf(options);
-    return new Promise((resolve) => {
-      const call: Waiting = { chars, timeoutMs, signal, resolve, send, stopListening: undefined, sinceMs: 0 };
-      if (signal !== undefined) call.stopListening = onAbort(signal, () => end(call, aborted(signal)));
-      this.#waiting.push(call);
-      this.#shortestMs = Math.min(this.#shortestMs, timeoutMs);
-      this.#beginSoon();
-    });
+    const call: Waiting = { chars, timeoutMs, signal, resolve, send, stopListening: undefined, sinceMs: 0 };
+    if (signal !== undefined) call.stopListening = onAbort(signal, () => end(call, aborted(signal)));
+    this.#waiting.push(call);
+    if (timeoutMs < this.#shortestMs) this.#shortestMs = timeoutMs;
+    this.#beginSoon();
+  }
+
+  /** Like `start`, with promises. */
+  run(options: CallOptions, send: (limits: Limits) => Promise<Whole>): Promise<Whole> {
+    return new Promise((resolve) =>
+      this.start(options, 0, (limits, done) => void send(limits).then(done), resolve as Waiting["resolve"])
+    );
   }
 
   /** Not at once, because a program may take seconds to make its calls, and nothing is sent meanwhile. */
   #beginSoon(): void {
     if (this.#isDue) return;
     this.#isDue = true;
-    queueMicrotask(() => this.#begin());
+    afterTurns(1, () => this.#begin());
   }
 
   #begin(): void {
@@ -129,7 +139,7 @@ export class CallQueue {
     this.#count++;
     this.#chars += chars;
     const { attemptMs, clock } = this.#calls;
-    send({ timeoutMs: leftMs, attemptMs, endMs: nowMs + leftMs, signal }).then((answer) => {
+    send({ timeoutMs: leftMs, attemptMs, endMs: nowMs + leftMs, signal }, (answer) => {
       this.#count--;
       this.#chars -= chars;
       if (answer.ok || !isTemporary(answer.failure)) this.#onAnswered(clock.nowMs(), nowMs);

@@ -46,9 +46,13 @@ export function isTemporary({ code }: Failure): boolean {
   return TEMPORARY.has(code);
 }
 
-/** Whether a put in a `put_many` has failed temporarily. */
+/** Whether an entry of a batch has failed temporarily. */
 function hasTemporaryFailure(reply: Reply): boolean {
-  return reply.kind === "answers" && reply.answers.some((each) => !each.ok && isTemporary(each.failure));
+  if (reply.kind === "values") {
+    return reply.values.some((each) => typeof each === "object" && each !== null && isTemporary(each));
+  }
+  return reply.kind === "answers" &&
+    reply.answers.some((each) => typeof each === "object" && !each.ok && isTemporary(each.failure));
 }
 
 /** Errors caused by the request itself, which a retry would not change. See also `isDecision`. */
@@ -160,18 +164,14 @@ export class Calls {
 
   /** Sends a request, and retries after temporary failures if a retry is safe and there is time. */
   send(request: Request, limits: Limits): Promise<Result<Reply, Failure>> {
-    // Uses callbacks, not `await`. Why: each promise costs as much as several other steps of a call.
-    return new Promise((resolve) =>
-      this.#attempt({
-        request,
-        limits,
-        isRepeatable: !isWrite(request) || "once" in request,
-        resolve,
-        attempts: 0,
-        leftMs: limits.timeoutMs,
-        unknown: undefined,
-      })
-    );
+    return new Promise((resolve) => this.start(request, limits, resolve));
+  }
+
+  /** Like `send`, but calls `resolve` once, possibly at once. A promise costs as much as several steps of a call. */
+  start(request: Request, limits: Limits, resolve: Call["resolve"]): void {
+    const isRepeatable = !isWrite(request) || "once" in request;
+    const leftMs = limits.timeoutMs;
+    this.#attempt({ request, limits, isRepeatable, resolve, attempts: 0, leftMs, unknown: undefined });
   }
 
   #attempt(call: Call): void {

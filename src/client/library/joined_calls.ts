@@ -1,19 +1,21 @@
 /**
  * Combines concurrent calls to one keyspace into a single request. Each call still gets its own answer.
  *
- * In a strong keyspace, gets share one transaction and puts share another. In an eventual keyspace, puts
- * share a `put_many`, and gets are sent individually.
+ * In a strong keyspace, gets share one transaction and puts share another. In an eventual keyspace, puts share a
+ * `put_many`, and gets a `get_many`. So do gets that name their level, in any keyspace.
  *
- * The consistency level in a successful answer shows whether a keyspace is strong. Gets are therefore sent
- * individually until a get has succeeded, and puts until a put has succeeded.
+ * The consistency level in a successful answer shows whether a keyspace is strong. Until there is one, puts and gets
+ * without a level are sent individually.
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { type Level, LEVELS } from "../../protocol/level.ts";
 import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
-import type { OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
+import { wholeAnswers } from "../../protocol/put_answers.ts";
+import type { GetAnswer, OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
 import type { KeyRequest, Operation, TransactionRequest } from "../../protocol/request.ts";
+import type { VersionName } from "../../protocol/version_name.ts";
 import { isTtl } from "../../transport/codec/ttl.ts";
 import { afterTurns } from "../turns.ts";
 import { type Calls, isTemporary, type Limits } from "./calls.ts";
@@ -24,7 +26,7 @@ import type { OnceWrites, WriteRequest } from "./once_writes.ts";
  * the client handles one answer while the replicas work on the next request.
  */
 const JOINED_MAX = 64;
-/** `countMax` shrinks when a transaction is too large, and grows back by this amount with each send. */
+/** `countMax` shrinks when a request or its answer is too large, and grows back by this amount with each send. */
 const GROWTH = 1 / 16;
 /** Calls that are made at the same time usually arrive within this many turns of the microtask queue. */
 const GATHER_TURNS = 4;
@@ -35,31 +37,49 @@ const VALUE_CHARS_MAX = 4096;
 type GetRequest = KeyRequest & { readonly op: "get" };
 type PutRequest = Extract<KeyRequest, { op: "put" }>;
 
+/** What a `get_many` tells of one key. */
+export interface Found {
+  readonly kind: "found";
+  readonly value: string | undefined;
+  readonly version: VersionName | undefined;
+}
+
+export type Answer = Result<Reply | Found, Failure>;
+
+/** What the caller of a get needs. Unless that is the whole answer, it may get a `Found`. */
+export type Need = "value" | "version" | "answer";
+
+type Done = (answer: Answer) => void;
+
 interface Call {
   readonly request: GetRequest | PutRequest;
   readonly limits: Limits;
-  /** The level of a put to an eventual keyspace; undefined for the default level, and for other calls. */
+  /** The level of a call in a batch; undefined for the default level, and in a transaction. */
   readonly level: Level | undefined;
-  readonly resolve: (answer: Result<Reply, Failure> | Promise<Result<Reply, Failure>>) => void;
+  readonly need: Need;
+  readonly resolve: Done;
 }
 
 /** A queue for either the gets or the puts of one keyspace. */
 interface Lane {
   readonly isStrong: boolean;
+  /** Whether a replica runs a release without the batch that these calls need. */
+  isAlone: boolean;
   /** The calls that wait to be sent together. */
   calls: Call[];
   /** Maximum number of calls in one request. The fractional part is ignored; see `GROWTH`. */
   countMax: number;
 }
 
-/** The lane of each keyspace, or `alone` if calls cannot be joined. `undefined` is the default keyspace. */
-type Lanes = Map<string | undefined, Lane | "alone">;
+/** The lane of each keyspace. `undefined` is the default keyspace. */
+type Lanes = Map<string | undefined, Lane>;
 
 /** Sends gets and writes, and joins concurrent calls into one request where possible. */
 export class JoinedCalls {
   readonly #calls: Calls;
   readonly #writes: OnceWrites;
   readonly #gets: Lanes = new Map();
+  readonly #getsAtLevel: Lanes = new Map();
   readonly #puts: Lanes = new Map();
 
   constructor(calls: Calls, writes: OnceWrites) {
@@ -68,39 +88,36 @@ export class JoinedCalls {
   }
 
   /** Sends a get. */
-  get(request: GetRequest, limits: Limits): Promise<Result<Reply, Failure>> {
-    const lane = this.#gets.get(request.keyspace);
-    const isAlone = lane === "alone" || request.level !== undefined || !isPlain(request, limits);
-    if (isAlone) return this.#calls.send(request, limits);
-    if (lane === undefined) return learn(this.#gets, request, this.#calls.send(request, limits));
-    return this.#join(lane, request, limits, undefined);
+  get(request: GetRequest, limits: Limits, need: Need, resolve: Done): void {
+    const { keyspace, level } = request;
+    if (!isPlain(request, limits)) return this.#calls.start(request, limits, resolve);
+    const lanes = level === undefined ? this.#gets : this.#getsAtLevel;
+    if (level !== undefined && !lanes.has(keyspace)) lanes.set(keyspace, newLane({ isStrong: false }));
+    const lane = lanes.get(keyspace);
+    if (lane === undefined) return this.#calls.start(request, limits, learning(lanes, request, resolve));
+    if (lane.isAlone || !lane.isStrong && need === "answer") {
+      return this.#calls.start(request, limits, resolve);
+    }
+    this.#join(lane, { request, limits, level, need, resolve });
   }
 
   /** Sends a write. `level` is the default for eventual keyspaces. */
-  write(request: WriteRequest, limits: Limits, level?: Level): Promise<Result<Reply, Failure>> {
+  write(request: WriteRequest, limits: Limits, level: Level | undefined, resolve: Done): void {
     const lane = this.#puts.get(request.keyspace);
-    if (lane === "alone") return this.#writes.send(request, limits, level);
     const isPut = request.op === "put" && isPlain(request, limits);
     // A transaction cannot carry a consistency level, and a `put_many` cannot carry a TTL.
-    if (isPut && lane !== undefined && (lane.isStrong ? request.level : request.ttl_ms) === undefined) {
-      return this.#join(lane, request, limits, lane.isStrong ? undefined : request.level ?? level);
+    if (isPut && lane?.isAlone === false && (lane.isStrong ? request.level : request.ttl_ms) === undefined) {
+      const joined = lane.isStrong ? undefined : request.level ?? level;
+      return this.#join(lane, { request, limits, level: joined, need: "answer", resolve });
     }
     // Queued puts are sent first. Why: the last write to a key must win, unless a request fails.
     if (lane !== undefined) this.#sendAll(lane);
-    const answer = this.#writes.send(request, limits, level);
-    return lane === undefined && isPut ? learn(this.#puts, request, answer) : answer;
+    const done = lane === undefined && isPut ? learning(this.#puts, request, resolve) : resolve;
+    this.#writes.start(request, limits, level, done);
   }
 
-  #join(
-    lane: Lane,
-    request: Call["request"],
-    limits: Limits,
-    level: Call["level"],
-  ): Promise<Result<Reply, Failure>> {
-    return new Promise((resolve) => {
-      lane.calls.push({ request, limits, level, resolve });
-      if (lane.calls.length === 1) afterTurns(GATHER_TURNS, () => this.#sendAll(lane));
-    });
+  #join(lane: Lane, call: Call): void {
+    if (lane.calls.push(call) === 1) afterTurns(GATHER_TURNS, () => this.#sendAll(lane));
   }
 
   /**
@@ -116,11 +133,12 @@ export class JoinedCalls {
     let begin = 0;
     let chars = 0;
     const written = new Set<unknown>();
-    for (const [at, { request, limits, level }] of calls.entries()) {
+    for (let at = 0; at < calls.length; at++) {
+      const { request, limits, level } = calls[at]!;
       const { key, keyspace } = request;
       chars += sizeOf(request);
       const isOver = at - begin >= Math.floor(lane.countMax) || chars > SMALL_VALUE_BYTES ||
-        written.has(key) ||
+        lane.isStrong && written.has(key) ||
         // The default keyspace may have changed since the lane was created.
         keyspace !== calls[begin]!.request.keyspace ||
         limits.timeoutMs !== calls[begin]!.limits.timeoutMs || level !== calls[begin]!.level;
@@ -138,28 +156,60 @@ export class JoinedCalls {
   #send(lane: Lane, calls: readonly Call[]): void {
     if (calls.length === 1) this.#sendAlone(calls[0]!, calls[0]!.limits);
     else if (lane.isStrong) void this.#transact(lane, calls);
-    else void this.#putMany(calls);
+    else if (calls[0]!.request.op === "put") this.#putMany(lane, calls);
+    else this.#getMany(lane, calls);
   }
 
-  /**
-   * Sends puts as one `put_many`. A put that definitely failed, but may succeed on its own, is sent again.
-   */
-  async #putMany(calls: readonly Call[]): Promise<void> {
+  #putMany(lane: Lane, calls: readonly Call[]): void {
     const [{ request: { keyspace }, limits, level }] = calls as [Call];
     const entries = calls.map(({ request }) => [request.key, (request as PutRequest).value] as const);
-    const result = await this.#calls.send({ op: "put_many", keyspace, entries, level }, limits);
-    // Older versions of quartet refuse `put_many` with this code.
-    if (!result.ok && result.failure.code === "malformed_request") this.#puts.set(keyspace, "alone");
-    const answers = result.ok && result.value.kind === "answers" ? result.value.answers : [];
-    for (const [at, call] of calls.entries()) {
-      const answer = answers[at] ?? result;
-      // `Calls` has already retried the whole request after temporary failures, but not the individual puts.
-      const mayRepeat = !answer.ok && isDefinite(answer.failure) &&
-        (result.ok ? isTemporary(answer.failure) : !isTemporary(answer.failure));
-      if (mayRepeat && this.#calls.clock.nowMs() < call.limits.endMs) {
-        this.#sendAlone(call, this.#calls.remainingOf(call.limits));
-      } else call.resolve(answer);
+    this.#calls.start({ op: "put_many", keyspace, entries, level }, limits, (result) => {
+      if (!result.ok) return this.#onBatchFailed(lane, calls, result.failure);
+      const answers = result.value.kind === "answers" ? wholeAnswers(result.value.answers) : [];
+      for (let at = 0; at < calls.length; at++) {
+        const answer = answers[at] ?? result;
+        // `Calls` retries the whole request, but not its entries.
+        if (answer.ok || !isDefinite(answer.failure) || !isTemporary(answer.failure)) {
+          calls[at]!.resolve(answer);
+        } else this.#repeat(calls[at]!, answer.failure);
+      }
+    });
+  }
+
+  #getMany(lane: Lane, calls: readonly Call[]): void {
+    const [{ request: { keyspace }, limits, level }] = calls as [Call];
+    const keys = calls.map(({ request }) => request.key);
+    const versions = calls.some(({ need }) => need === "version") || undefined;
+    this.#calls.start({ op: "get_many", keyspace, keys, level, versions }, limits, (result) => {
+      if (!result.ok) return this.#onBatchFailed(lane, calls, result.failure);
+      const { values = [], versions } = result.value.kind === "values" ? result.value : {};
+      const unfitCount = values.filter((value) => isFailure(value) && value.code === "too_large").length;
+      if (unfitCount > 0) lane.countMax = Math.max(1, (calls.length - unfitCount) / 2);
+      for (let at = 0; at < calls.length; at++) {
+        const [call, value] = [calls[at]!, values[at]];
+        if (value === undefined) call.resolve(result);
+        else if (!isFailure(value)) {
+          call.resolve(
+            ok({ kind: "found", value: value ?? undefined, version: versions?.[at] ?? undefined }),
+          );
+        } else if (isTemporary(value) || value.code === "too_large") this.#repeat(call, value);
+        else call.resolve(fail(value));
+      }
+    });
+  }
+
+  /** If the batch itself was refused, each call may succeed on its own. */
+  #onBatchFailed(lane: Lane, calls: readonly Call[], failure: Failure): void {
+    lane.isAlone ||= failure.code === "malformed_request";
+    for (const call of calls) {
+      if (isDefinite(failure) && !isTemporary(failure)) this.#repeat(call, failure);
+      else call.resolve(fail(failure));
     }
+  }
+
+  #repeat(call: Call, failure: Failure): void {
+    if (this.#calls.clock.nowMs() >= call.limits.endMs) call.resolve(fail(failure));
+    else this.#sendAlone(call, this.#calls.remainingOf(call.limits));
   }
 
   /** Sends calls as one transaction. After some failures, sends each call on its own. */
@@ -190,27 +240,30 @@ export class JoinedCalls {
   }
 
   #sendAlone({ request, level, resolve }: Call, limits: Limits): void {
-    resolve(
-      request.op === "get" ? this.#calls.send(request, limits) : this.#writes.send(request, limits, level),
-    );
+    if (request.op === "get") this.#calls.start(request, limits, resolve);
+    else this.#writes.start(request, limits, level, resolve);
   }
 }
 
-/** Uses the first successful answer to decide whether gets or puts to the keyspace can be joined. */
-async function learn(
-  lanes: Lanes,
-  { op, keyspace }: KeyRequest,
-  answer: Promise<Result<Reply, Failure>>,
-): Promise<Result<Reply, Failure>> {
-  const result = await answer;
-  if (!result.ok || !("receipt" in result.value) || lanes.has(keyspace)) return result;
-  const { level, keyspace: name } = result.value.receipt;
-  const isStrong = level === "LINEARIZABLE";
-  const lane = lanes.get(name) ??
-    (isStrong || op === "put" ? { isStrong, calls: [], countMax: JOINED_MAX } : "alone");
-  // The lane is also stored under the keyspace's name, in case the request used the default keyspace.
-  lanes.set(keyspace, lane).set(name, lane);
-  return result;
+function newLane({ isStrong }: Pick<Lane, "isStrong">): Lane {
+  return { isStrong, isAlone: false, calls: [], countMax: JOINED_MAX };
+}
+
+/** Uses the first successful answer to decide how gets or puts to the keyspace are joined. */
+function learning(lanes: Lanes, { keyspace }: KeyRequest, resolve: Done): Done {
+  return (result) => {
+    if (result.ok && "receipt" in result.value && !lanes.has(keyspace)) {
+      const { level, keyspace: name } = result.value.receipt;
+      const lane = lanes.get(name) ?? newLane({ isStrong: level === "LINEARIZABLE" });
+      // The lane is also stored under the keyspace's name, in case the request used the default keyspace.
+      lanes.set(keyspace, lane).set(name, lane);
+    }
+    resolve(result);
+  };
+}
+
+function isFailure(value: GetAnswer): value is Failure {
+  return typeof value === "object" && value !== null;
 }
 
 /** Whether a call may share a request. An invalid key, value or level would make the whole request fail. */

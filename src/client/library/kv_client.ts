@@ -20,9 +20,9 @@ import type { VersionName } from "../../protocol/version_name.ts";
 import { show, unknownField, wrongField } from "../../transport/codec/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { changeExpiry } from "../expire.ts";
-import { CallQueue } from "./call_queue.ts";
-import { type CallOptions, type Calls, isTemporary, type Limits } from "./calls.ts";
-import type { JoinedCalls } from "./joined_calls.ts";
+import { CallQueue, type Send } from "./call_queue.ts";
+import { type CallOptions, type Calls, isTemporary } from "./calls.ts";
+import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
@@ -159,9 +159,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Reads a value; undefined if the key does not exist. */
-  async get(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
-    const result = await this.#read(key, options);
-    return isMissing(result) ? undefined : expected("value", valueOf(result)).value;
+  get(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<string | undefined> {
+    return this.#read(key, options, "value", textOf);
   }
 
   /** Reads a value and its version; undefined if the key does not exist. */
@@ -175,22 +174,21 @@ export class KvClient implements AsyncDisposable {
    * whether the data may be stale. In keyspaces with siblings, the result also contains the context for the
    * next write.
    */
-  async read(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Reading> {
-    const result = await this.#read(key, options);
-    if (isMissing(result)) return readingOf(key, result.failure);
-    const { value, siblings, receipt } = expected("value", valueOf(result));
-    return { ...readingOf(key, receipt), value, ...(siblings && { siblings }) };
+  read(key: WireKey, options: ReadOptions = NO_OPTIONS): Promise<Reading> {
+    return this.#read(key, options, "answer", (answer) => readingIn(key, answer));
   }
 
   /** Writes a value. */
-  async put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
-    const { context, level } = this.#checked(options);
-    const ttl_ms = ttlMsOf(options);
-    const { keyspace } = this.#defaults;
-    const session = this.#session?.token;
-    // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
-    const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-    return receiptOf(valueOf(await this.#write(request, options)));
+  put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
+    return new Promise((resolve) => {
+      const { context, level } = this.#checked(options);
+      const ttl_ms = ttlMsOf(options);
+      const { keyspace } = this.#defaults;
+      const session = this.#session?.token;
+      // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
+      const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
+      this.#startWrite(request, options, this.#settling(receiptIn, resolve));
+    });
   }
 
   /** Deletes a key. The key does not have to exist. */
@@ -218,13 +216,13 @@ export class KvClient implements AsyncDisposable {
       throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
     }
     const change = { keyspace, mode: undefined, key, ttlMs: ttl_ms ?? undefined, level: options.level };
-    const result = await this.#queue.run(options, 0, (limits) => {
+    const result = await this.#queue.run(options, (limits) => {
       const ask = (request: KeyRequest): Promise<Result<Reply, Failure>> =>
-        this.#heard(
-          request.op === "get"
-            ? calls.send({ ...request, level: request.level ?? level }, calls.remainingOf(limits))
-            : joined.write(request, calls.remainingOf(limits), level),
-        );
+        new Promise((resolve) => {
+          const [left, done] = [calls.remainingOf(limits), this.#settling(whole, resolve)];
+          if (request.op === "get") calls.start({ ...request, level: request.level ?? level }, left, done);
+          else joined.write(request, left, level, done);
+        });
       return changeExpiry(ask, { ...change, session: this.#session?.token });
     });
     return isMissing(result) ? undefined : receiptOf(valueOf(result));
@@ -446,8 +444,13 @@ export class KvClient implements AsyncDisposable {
       if (problem !== undefined) throw new QuartetError(problem);
       switch (op) {
         case "get": {
-          const entry = await this.entry(key, options);
-          return entry === undefined ? { key } : { key, value: entry.value, version: entry.version };
+          const { value, version } = await this.#read(
+            key,
+            options,
+            "version",
+            (found) => readingIn(key, found),
+          );
+          return value === undefined ? { key } : { key, value, version };
         }
         case "put": {
           const ttl_ms = ttlMsOf(operation);
@@ -485,16 +488,24 @@ export class KvClient implements AsyncDisposable {
     return results[0]!.value ?? create.value;
   }
 
-  #read(key: WireKey, options: ReadOptions): Promise<Result<Reply, Failure>> {
-    const { keyspace } = this.#defaults;
-    const { level = this.#defaults.level } = this.#checked(options);
-    const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
-    return this.#heard(this.#queue.run(options, 0, (limits) => this.#parts.joined.get(request, limits)));
+  #read<T>(key: WireKey, options: ReadOptions, need: Need, convert: (answer: Answer) => T): Promise<T> {
+    return new Promise((resolve) => {
+      const { keyspace } = this.#defaults;
+      const { level = this.#defaults.level } = this.#checked(options);
+      const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
+      const send: Send = (limits, done) => this.#parts.joined.get(request, limits, need, done);
+      this.#queue.start(options, 0, send, this.#settling(convert, resolve));
+    });
   }
 
   #write(request: WriteRequest, options: WriteOptions): Promise<Result<Reply, Failure>> {
-    const send = (limits: Limits) => this.#parts.joined.write(request, limits, this.#defaults.level);
-    return this.#heard(this.#queue.run(options, charsOf(request), send));
+    return new Promise((resolve) => this.#startWrite(request, options, this.#settling(whole, resolve)));
+  }
+
+  #startWrite(request: WriteRequest, options: WriteOptions, settle: (answer: Answer) => void): void {
+    const send: Send = (limits, done) =>
+      this.#parts.joined.write(request, limits, this.#defaults.level, done);
+    this.#queue.start(options, charsOf(request), send, settle);
   }
 
   /** The fields that every write has. */
@@ -502,15 +513,20 @@ export class KvClient implements AsyncDisposable {
     return { keyspace: this.#defaults.keyspace, level, session: this.#session?.token };
   }
 
-  /** Adds the token of an answer to the session. A `not_found` error also carries a token. */
-  #heard(answer: Promise<Result<Reply, Failure>>): Promise<Result<Reply, Failure>> {
-    const session = this.#session;
-    if (session === undefined) return answer;
-    return answer.then((result) => {
-      if (!result.ok) session.add(result.failure.session);
-      else if ("receipt" in result.value) session.add(result.value.receipt.session);
-      return result;
-    });
+  /** Settles the only promise of a call. Adds the token of the answer to the session; `not_found` has one too. */
+  #settling<T>(
+    convert: (answer: Answer) => T,
+    resolve: (value: T | Promise<T>) => void,
+  ): (answer: Answer) => void {
+    return (answer) => {
+      if (!answer.ok) this.#session?.add(answer.failure.session);
+      else if ("receipt" in answer.value) this.#session?.add(answer.value.receipt.session);
+      try {
+        resolve(convert(answer));
+      } catch {
+        resolve(later(() => convert(answer)));
+      }
+    };
   }
 
   async *#pages(
@@ -527,7 +543,7 @@ export class KvClient implements AsyncDisposable {
     }
     while (left > 0) {
       const next = { ...request, after, limit: left < PAGE_COUNT_MAX ? left : undefined };
-      const result = await this.#queue.run(given, 0, (limits) => this.#parts.calls.send(next, limits));
+      const result = await this.#queue.run(given, (limits) => this.#parts.calls.send(next, limits));
       const { page } = expected("page", valueOf(result));
       yield* page.entries.slice(0, left);
       if (!page.more) return;
@@ -606,12 +622,42 @@ function withTtlMs(operations: readonly Operation[]): readonly WireOperation[] {
 }
 
 /** Returns the reply, or throws `QuartetError` if the request failed. */
-function valueOf(result: Result<Reply, Failure>): Reply {
+function valueOf<Value>(result: Result<Value, Failure>): Value {
   if (result.ok) return result.value;
   throw new QuartetError(result.failure);
 }
 
-function isMissing(result: Result<Reply, Failure>): result is Extract<typeof result, { ok: false }> {
+/** Calls a function once the caller's `await` is linked to the result, so that the stack of an error names the caller. */
+async function later<T>(fn: () => T): Promise<T> {
+  await undefined;
+  await undefined;
+  return fn();
+}
+
+/** Only gets are answered with a `Found`. */
+function whole(answer: Answer): Result<Reply, Failure> {
+  return answer as Result<Reply, Failure>;
+}
+
+function receiptIn(answer: Answer): Receipt {
+  return receiptOf(valueOf(answer));
+}
+
+function textOf(answer: Answer): string | undefined {
+  if (isMissing(answer)) return undefined;
+  const reply = valueOf(answer);
+  return reply.kind === "found" ? reply.value : expected("value", reply).value;
+}
+
+function readingIn(key: WireKey, answer: Answer): Reading {
+  if (isMissing(answer)) return readingOf(key, answer.failure);
+  const reply = valueOf(answer);
+  if (reply.kind === "found") return { key, value: reply.value, version: reply.version };
+  const { value, siblings, receipt } = expected("value", reply);
+  return { ...readingOf(key, receipt), value, ...(siblings && { siblings }) };
+}
+
+function isMissing(result: Answer): result is Extract<typeof result, { ok: false }> {
   return !result.ok && result.failure.code === "not_found";
 }
 
@@ -629,11 +675,11 @@ function readingOf(
 }
 
 /** Returns a reply of the given kind; throws `QuartetError` for any other kind. */
-function expected<K extends Reply["kind"]>(kind: K, reply: Reply): Extract<Reply, { kind: K }> {
+function expected<K extends Reply["kind"]>(kind: K, reply: Reply | Found): Extract<Reply, { kind: K }> {
   if (reply.kind === kind) return reply as Extract<Reply, { kind: K }>;
   throw new QuartetError({ code: "internal", message: `expected a ${kind} answer, got ${reply.kind}` });
 }
 
-function receiptOf(reply: Reply): Receipt {
+function receiptOf(reply: Reply | Found): Receipt {
   return expected("written", reply).receipt;
 }

@@ -45,19 +45,19 @@ export class OnceWrites {
    * is the default for eventual keyspaces.
    */
   send(request: WriteRequest, limits: Limits, level: Level | undefined): Promise<Result<Reply, Failure>> {
-    const registration = this.#registrationIn(request.keyspace ?? "");
-    return registration.isStrong === false
-      ? this.#sendEventual(request, limits, level)
-      : this.#sendOnce(registration, request, limits, level);
+    return new Promise((resolve) => this.start(request, limits, level, resolve));
   }
 
-  #sendEventual(
+  /** Like `send`, with a callback. */
+  start(
     request: WriteRequest,
     limits: Limits,
     level: Level | undefined,
-  ): Promise<Result<Reply, Failure>> {
-    const needsLevel = level !== undefined && request.level === undefined;
-    return this.#calls.send(needsLevel ? { ...request, level } : request, limits);
+    done: (answer: Result<Reply, Failure>) => void,
+  ): void {
+    const registration = this.#registrationIn(request.keyspace ?? "");
+    if (registration.isStrong === false) this.#calls.start(atLevel(request, level), limits, done);
+    else void this.#sendOnce(registration, request, limits, level).then(done);
   }
 
   async #sendOnce(
@@ -83,7 +83,7 @@ export class OnceWrites {
       registration.isStrong = result.ok;
       limits = this.#calls.remainingOf(limits);
     }
-    if (!registration.isStrong) return await this.#sendEventual(request, limits, level);
+    if (!registration.isStrong) return await this.#calls.send(atLevel(request, level), limits);
     const result = await this.#calls.send({ ...request, once: window.once(sequence) }, limits);
     window.end(sequence);
     // `malformed_request` may mean that the default keyspace has changed to an eventual keyspace.
@@ -110,4 +110,8 @@ export class OnceWrites {
     this.#registrations.set(keyspace, registration);
     return registration;
   }
+}
+
+function atLevel(request: WriteRequest, level: Level | undefined): WriteRequest {
+  return level !== undefined && request.level === undefined ? { ...request, level } : request;
 }

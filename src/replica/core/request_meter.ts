@@ -89,7 +89,8 @@ class KeyspaceCounts {
 /** The part of a failure that the meter needs. */
 type MeteredFailure = Pick<Failure, "code" | "coordinator">;
 
-interface Begun {
+/** Where the requests that began together are counted. */
+export interface Measure {
   readonly counts: OpCounts;
   readonly keyspace: KeyspaceCounts | undefined;
   readonly level: number;
@@ -100,11 +101,12 @@ interface Begun {
 export class RequestMeter {
   readonly #byOp = new Map<string, OpCounts>();
   readonly #byKeyspace = new Map<string, KeyspaceCounts>();
-  readonly #begun = new PassingMap<RequestId, Begun>();
+  readonly #begun = new PassingMap<RequestId, Measure>();
+  #inFlight = 0;
 
   /** The number of unfinished requests. */
   get inFlight(): number {
-    return this.#begun.size;
+    return this.#inFlight;
   }
 
   /**
@@ -112,17 +114,27 @@ export class RequestMeter {
    * exists, so that clients cannot create counters for arbitrary names.
    */
   begin(id: RequestId, op: Request["op"], level: Level | undefined, atMs: number, keyspace?: string): void {
+    this.#begun.set(id, this.measure(op, level, atMs, keyspace));
+    this.#inFlight++;
+  }
+
+  /** For the entries of a batch, which have no ids. Requires: `onBegun` and `endOne` are called for each. */
+  measure(op: Request["op"], level: Level | undefined, atMs: number, keyspace?: string): Measure {
     let counts = this.#byOp.get(op);
     if (counts === undefined) {
       counts = new OpCounts();
       this.#byOp.set(op, counts);
     }
-    this.#begun.set(id, {
+    return {
       counts,
       keyspace: keyspace === undefined ? undefined : this.#countsOf(keyspace),
       level: level === undefined ? 0 : LEVEL_INDEX.get(level)!,
       atMs,
-    });
+    };
+  }
+
+  onBegun(count: number): void {
+    this.#inFlight += count;
   }
 
   #countsOf(keyspace: string): KeyspaceCounts {
@@ -136,6 +148,11 @@ export class RequestMeter {
     const begun = this.#begun.get(id);
     if (begun === undefined) return;
     this.#begun.delete(id);
+    this.endOne(begun, result, atMs);
+  }
+
+  endOne(begun: Measure, result: Result<unknown, MeteredFailure>, atMs: number): void {
+    this.#inFlight--;
     const { counts, level, keyspace } = begun;
     const outcome = result.ok ? 0 : OUTCOME_INDEX.get(result.failure.code)!;
     counts.cells[level * OUTCOMES.length + outcome]!++;

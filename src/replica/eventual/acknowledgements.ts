@@ -19,6 +19,7 @@ import type { Trace } from "../core/trace.ts";
 import { encodeLogged } from "../feed/log_record.ts";
 import type { RefusedEntry } from "../messages/copies.ts";
 import type { Causal } from "../sessions/tokens.ts";
+import type { BatchEntry } from "./put_batch.ts";
 
 /** An upper bound for the overhead of a write in a batch, without the names of its keyspace and replicas. */
 const WRITE_SLACK_BYTES = 64;
@@ -39,6 +40,8 @@ export interface WriteRequest {
   readonly causal: Causal;
   /** Whether another replica has chosen this one as the coordinator. */
   readonly isForwarded?: boolean;
+  /** Set if the answer goes to a batch, whose request has the `id`. */
+  readonly entry?: BatchEntry;
 }
 
 /** A write in a frame. */

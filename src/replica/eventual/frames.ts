@@ -8,11 +8,13 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
+import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { writeBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { StoreChange } from "../../ports.ts";
 import { BATCH_BYTES_MAX } from "../../protocol/limits.ts";
+import type { Receipt } from "../../protocol/reply.ts";
 import { hasLiveValue } from "../../versions/expiry.ts";
 import { decodeRecord, firstDot, isSameFirst } from "../../versions/record.ts";
 import type { Stamp } from "../../versions/stamp.ts";
@@ -344,7 +346,7 @@ export class Frames {
       if (frame.isStoredFirst) this.#versions.release(write.request, write.record.length);
       if (!write.isReplied) {
         this.#end(frame, write);
-        this.#core.queue.refuse(write.request.id, failure);
+        this.#fail(write, failure);
       }
       write.request.trace?.release();
     }
@@ -377,18 +379,23 @@ export class Frames {
   #reply(frame: Frame, write: PendingWrite): void {
     this.#end(frame, write);
     this.#window.onAnswered(write.request.value?.length ?? 0);
-    this.#core.queue.reply(write.request.id, {
-      kind: "written",
-      receipt: receiptOf(frame, write, this.#addSeen),
-    });
+    const { id, entry } = write.request;
+    const receipt = (): Receipt => receiptOf(frame, write, this.#addSeen);
+    if (entry === undefined) this.#core.queue.reply(id, { kind: "written", receipt: receipt() });
+    else entry.batch.onWritten(entry, write, frame.ackedFor(write), receipt);
   }
 
   #refuse(frame: Frame, write: PendingWrite): void {
     this.#end(frame, write);
-    const { selfId, queue, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
-    const { request: { id, level }, required } = write;
+    const { selfId, config: { settings: { requestTimeoutMs: timeoutMs } } } = this.#core;
+    const { request: { level }, required } = write;
     const outcome = { level, required, acked: frame.ackedFor(write), refusal: frame.refusal, timeoutMs };
-    queue.refuse(id, failures.writeTimeout(selfId, outcome));
+    this.#fail(write, failures.writeTimeout(selfId, outcome));
+  }
+
+  #fail({ request: { id, entry } }: PendingWrite, failure: Failure): void {
+    if (entry === undefined) this.#core.queue.refuse(id, failure);
+    else entry.batch.onFailed(entry, fail(failure));
   }
 
   #end(frame: Frame, write: PendingWrite): void {

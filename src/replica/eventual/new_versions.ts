@@ -8,7 +8,7 @@ import { encodeRecord, ttlField } from "../../versions/record.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Origin, Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
-import { type Causal, depsOf } from "../sessions/tokens.ts";
+import { type Causal, depsOf, UNTOLD } from "../sessions/tokens.ts";
 import { seenOf, SiblingRoom } from "./siblings.ts";
 
 /** A client's write. */
@@ -34,6 +34,9 @@ export class NewVersions {
 
   /** Creates the version for a write, with the given stamp. */
   of({ keyspace, key, value, ttlMs, causal }: Writing, stamp: Stamp): Version {
+    if (causal === UNTOLD && value !== undefined && ttlMs === undefined) {
+      return { stamp, origin: this.#origin, value };
+    }
     return {
       stamp,
       origin: this.#origin,

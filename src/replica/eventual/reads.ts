@@ -8,7 +8,7 @@ import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { requiredCount } from "../../protocol/level.ts";
+import { type Level, requiredCount } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Session } from "../../protocol/tokens.ts";
 import { decodeRecord, encodeRecord } from "../../versions/record.ts";
@@ -20,7 +20,7 @@ import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { AnswerMessage } from "../messages/copies.ts";
 import type { Coverage } from "../sessions/coverage.ts";
-import type { Causal } from "../sessions/tokens.ts";
+import { type Causal, UNTOLD } from "../sessions/tokens.ts";
 import {
   alreadyRepaired,
   type Blocking,
@@ -35,6 +35,9 @@ import { ReadRound } from "./read_round.ts";
 
 const NO_REPLICAS: readonly ReplicaId[] = [];
 
+/** With the wait for the next tick, a comparison is at most 100 ms late. */
+const COMPARISON_WAIT_MS = 75;
+
 /** All coordinated reads of one replica. */
 export class Reads {
   readonly #core: CollectingCore;
@@ -44,6 +47,9 @@ export class Reads {
   readonly #self: readonly ReplicaId[];
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #repairs = new Map<string, ReadRepair>();
+  /** The keys that wait to be compared, and the time when they leave. */
+  readonly #comparisons: { readonly name: string; readonly key: ByteString }[] = [];
+  #compareMs = 0;
   #unansweredCount = 0;
   /**
    * The total size of the local copies that unfinished reads keep in memory. Invariant: the sum of
@@ -82,6 +88,65 @@ export class Reads {
 
   /** Starts a read. */
   start(request: ReadRequest): void {
+    const { keyspace, key, level, trace } = request;
+    const needsFresh = !this.#isLocalFresh(request);
+    const held = needsFresh || trace !== undefined ? undefined : this.readLocal(keyspace, key, level);
+    if (held !== undefined) {
+      return this.#sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
+    }
+    const isLocalEnough = !needsFresh && this.#isLocalEnough(keyspace, key, level) &&
+      !this.#isComparisonDue(keyspace, key);
+    this.#ask(request, { needsFresh, isLocalEnough });
+  }
+
+  /**
+   * The fast path: the local versions of a key, if a get needs no others. A comparison for read repair that is due
+   * leaves later, together with others.
+   */
+  readLocal(keyspace: Keyspace, key: ByteString, level: Level): Held | undefined {
+    const { queue, store, config, peers } = this.#core;
+    const comparesAll = config.settings.readRepairIntervalMs === 0 && this.#repairs.has(keyspace.name);
+    if (comparesAll || !this.#isLocalEnough(keyspace, key, level)) return undefined;
+    if (this.#isComparisonDue(keyspace, key) && this.#comparisons.push({ name: keyspace.name, key }) === 1) {
+      this.#compareMs = queue.now.monotonicMs + COMPARISON_WAIT_MS;
+    }
+    const value = store.get(keyspace.storeKey(key));
+    const held = value ? decodeRecord(value) : [];
+    this.#observe(held);
+    return withoutExpired(held, peers.agreedWallMs);
+  }
+
+  /** Starts the comparisons that have waited. */
+  tick(): void {
+    const { queue } = this.#core;
+    if (this.#comparisons.length === 0 || queue.now.monotonicMs < this.#compareMs) return;
+    mark("reads: comparisons sent together");
+    for (const { name, key } of this.#comparisons.splice(0)) {
+      const keyspace = this.#keyspaces.get(name);
+      if (keyspace === undefined) continue;
+      const id = queue.internalId(() => {});
+      const request = { id, keyspace, key, level: "ONE", trace: undefined, causal: UNTOLD } as const;
+      this.#ask(request, { needsFresh: false, isLocalEnough: false });
+    }
+  }
+
+  #isLocalEnough(keyspace: Keyspace, key: ByteString, level: Level): boolean {
+    return requiredCount(level, keyspace.copies) === 1 && this.#hasEveryWrite(keyspace, key, level);
+  }
+
+  /**
+   * Whether the local copy counts, and is sent every write of the key. In the joint step no single copy is, because
+   * some coordinators may have the next placement already.
+   */
+  #hasEveryWrite(keyspace: Keyspace, key: ByteString, level: Level): boolean {
+    return keyspace.replicasOf(key).includes(this.#core.selfId) && !this.#core.isRecovering() &&
+      keyspace.nextQuorumOf(key, level) === undefined;
+  }
+
+  #ask(
+    request: ReadRequest,
+    { needsFresh, isLocalEnough }: { readonly needsFresh: boolean; readonly isLocalEnough: boolean },
+  ): void {
     const { queue, store, peers, selfId, config, questions } = this.#core;
     const { keyspace, key, level } = request;
     const replicas = keyspace.replicasOf(key);
@@ -91,11 +156,6 @@ export class Reads {
     const { isLeftOut } = this.#core.collecting;
     const holdsCopy = replicas.includes(selfId) && !isLeftOut;
     const next = keyspace.nextQuorumOf(key, level);
-    // In the joint step, no single copy gets every write: some coordinators may have the next placement already.
-    const needsFresh = !this.#isLocalFresh(request, { holdsCopy: holdsCopy && next === undefined });
-    const isLocalEnough = !needsFresh && required === 1 && next === undefined && holdsCopy &&
-      !this.#core.isRecovering() && !this.#isComparisonDue(keyspace, key);
-    if (isLocalEnough && request.trace === undefined) return this.#readLocal(request);
     const live = this.#core.counted(replicas);
     if (live.length < required) {
       mark("reads: refused because too few replicas are live");
@@ -198,14 +258,11 @@ export class Reads {
    * sibling may have seen other versions that the local copy lacks, and a session that reads the sibling must
    * see those versions too.
    */
-  #isLocalFresh(
-    { causal: { session }, keyspace }: ReadRequest,
-    { holdsCopy }: { readonly holdsCopy: boolean },
-  ): boolean {
+  #isLocalFresh({ causal: { session }, keyspace, key, level }: ReadRequest): boolean {
     if (session === undefined || isEmpty(session.vector)) return true;
     this.#core.counters.add("session_gets", 1);
     if (
-      keyspace.config.siblings || !holdsCopy || this.#core.isRecovering() ||
+      keyspace.config.siblings || !this.#hasEveryWrite(keyspace, key, level) ||
       this.#coverage.coveredOf(session.vector, keyspace).length < Object.keys(session.vector).length
     ) return false;
     this.#core.counters.add("session_gets_fresh", 1);
@@ -219,14 +276,6 @@ export class Reads {
   #isTooMuch(bytes: number): boolean {
     return bytes > SMALL_VALUE_BYTES && this.#heldBytes > 0 &&
       this.#heldBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
-  }
-
-  /** The fast path: answers from the local copy. Why: a local read needs no `ReadRound` and no deadline. */
-  #readLocal(request: ReadRequest): void {
-    const value = this.#core.store.get(request.keyspace.storeKey(request.key));
-    const held = value ? decodeRecord(value) : [];
-    this.#observe(held);
-    this.#sendReply(request, { held, required: 1, answered: this.#self, repaired: NO_REPLICAS });
   }
 
   #onAnswer(pending: Pending, from: ReplicaId, answer: AnswerMessage): void {

@@ -5,11 +5,13 @@
  */
 import { mark } from "../../base/mark.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, encodeStamp } from "../../placement/store_keys.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { encodeRecord } from "../../versions/record.ts";
+import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import * as failures from "../core/failures.ts";
 import { greatestOf, UNTOLD } from "../sessions/tokens.ts";
@@ -18,8 +20,15 @@ import { mayWrite } from "./forwards.ts";
 import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Frames } from "./frames.ts";
 import type { NewVersions } from "./new_versions.ts";
-import type { WriteRequest } from "./acknowledgements.ts";
+import type { PendingWrite, WriteRequest } from "./acknowledgements.ts";
 import type { WriteLoad } from "./put_window.ts";
+
+/** The replicas that get a write, and those that must acknowledge it. */
+interface Plan extends Pick<PendingWrite, "required" | "quorums"> {
+  readonly replicas: readonly ReplicaId[];
+}
+
+const NONE: readonly never[] = [];
 
 /** All coordinated writes of one replica. */
 export class Writes {
@@ -84,63 +93,97 @@ export class Writes {
    * ceiling. Requires: the write has passed the sibling check.
    */
   #start(request: WriteRequest, parkedUntilMs: number): void {
-    const { queue, selfId, kept } = this.#core;
+    const plan = this.#planOf(request, request.value?.length ?? 0);
+    if ("code" in plan) return this.#core.queue.refuse(request.id, plan);
+    if (request.causal !== UNTOLD) this.#clock.observe(greatestOf(request.causal));
+    const stamp = this.#clock.next(this.#core.queue.now.wallMs);
+    if (this.#mayRenew) this.renewCeiling();
+    if (stamp !== undefined) return this.#add(request, stamp, plan);
+    mark("writes: parked until the clock ceiling is higher");
+    request.trace?.step("parked");
+    this.#parked.push({ request, deadlineMs: parkedUntilMs });
+    this.#parkedBytes += request.value?.length ?? 0;
+  }
+
+  /**
+   * Returns a function that starts a put of a batch whose values have this total length, or returns false if the put
+   * would be refused or must wait. Puts with the same replicas are checked once. Requires: the puts have one level
+   * and one keyspace, without siblings or a move, and are all started in this step.
+   */
+  starter(chars: number): (request: WriteRequest) => boolean {
+    const plans = new Map<readonly ReplicaId[], Plan | Failure>();
+    return (request) => {
+      const replicas = request.keyspace.replicasOf(request.key);
+      const known = plans.get(replicas);
+      const plan = known ?? this.#planOf(request, chars);
+      if (known === undefined) plans.set(replicas, plan);
+      const stamp = "code" in plan ? undefined : this.#clock.next(this.#core.queue.now.wallMs);
+      if (stamp === undefined) return false;
+      if (known === undefined && this.#mayRenew) this.renewCeiling();
+      this.#add(request, stamp, plan as Plan);
+      return true;
+    };
+  }
+
+  /** Where a write goes, or why it is refused. The disk needs room for values of this length. */
+  #planOf(request: WriteRequest, chars: number): Plan | Failure {
+    const { selfId, kept } = this.#core;
     const { keyspace, level } = request;
+    const problem = this.#roomProblem(request, chars);
+    if (problem !== undefined) return problem;
+    const clockProblem = this.#clockProblem();
+    if (clockProblem !== undefined) {
+      mark("writes: refused because the clock is ahead");
+      return clockProblem;
+    }
     const required = requiredCount(level, keyspace.copies);
     const counting = keyspace.replicasOf(request.key);
     const quorums = keyspace.config.also && this.#quorumsOf(request, { replicas: counting, required });
     const replicas = quorums === undefined ? counting : keyspace.holdersOf(request.key);
-    if (queue.isDiskFull) {
-      mark("writes: refused for a full disk");
-      return queue.refuse(request.id, failures.diskFull(selfId));
-    }
-    if (this.#lacksSpace(request)) {
-      mark("writes: refused to keep the disk reserve");
-      return queue.refuse(request.id, failures.reserveReached(selfId));
-    }
-    if (queue.memory.refuses(request.value === undefined ? "delete" : "put")) {
-      return queue.refuse(request.id, failures.memoryFull(selfId, queue.memory));
-    }
-    if (queue.isOverloaded) return queue.refuse(request.id, failures.diskSlow(selfId));
-    const clockProblem = this.#clockProblem();
-    if (clockProblem !== undefined) {
-      mark("writes: refused because the clock is ahead");
-      return queue.refuse(request.id, clockProblem);
-    }
-    if (!replicas.includes(selfId)) return queue.refuse(request.id, failures.noHolder(selfId, keyspace));
+    if (!replicas.includes(selfId)) return failures.noHolder(selfId, keyspace);
     if (!mayWrite(this.#core, keyspace, replicas)) {
       mark("writes: refused because siblings may be missing");
-      return queue.refuse(request.id, failures.lacksSiblings(selfId));
+      return failures.lacksSiblings(selfId);
     }
     const live = this.#core.counted(counting);
-    const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
-    if (live.length >= required && short !== undefined) {
-      return queue.refuse(
-        request.id,
-        failures.nextUnavailable(keyspace, level, short, this.#core.counted(short.replicas)),
-      );
-    }
     if (live.length < required) {
       mark("writes: refused because too few replicas are live");
-      return queue.refuse(
-        request.id,
-        failures.unavailable(keyspace, level, required, { live, uncounted: this.#core.uncounted(counting) }),
-      );
+      return failures.unavailable(keyspace, level, required, {
+        live,
+        uncounted: this.#core.uncounted(counting),
+      });
+    }
+    const short = quorums?.find((quorum) => this.#core.counted(quorum.replicas).length < quorum.required);
+    if (short !== undefined) {
+      return failures.nextUnavailable(keyspace, level, short, this.#core.counted(short.replicas));
     }
     if (!kept.isKnown && collectsTombstones(keyspace.config)) {
       mark("writes: refused until the floors of others are known");
-      return queue.refuse(request.id, failures.floorsUnknown(selfId));
+      return failures.floorsUnknown(selfId);
     }
-    if (request.causal !== UNTOLD) this.#clock.observe(greatestOf(request.causal));
-    const stamp = this.#clock.next(queue.now.wallMs);
-    if (this.#mayRenew) this.renewCeiling();
-    if (stamp === undefined) {
-      mark("writes: parked until the clock ceiling is higher");
-      request.trace?.step("parked");
-      this.#parked.push({ request, deadlineMs: parkedUntilMs });
-      this.#parkedBytes += request.value?.length ?? 0;
-      return;
+    return { replicas, required, quorums };
+  }
+
+  #roomProblem({ keyspace, key, value }: WriteRequest, chars: number): Failure | undefined {
+    const { queue, queue: { disk }, selfId } = this.#core;
+    if (queue.isDiskFull) {
+      mark("writes: refused for a full disk");
+      return failures.diskFull(selfId);
     }
+    const lacksSpace = value === undefined
+      ? disk.isFull && disk.refusesDeletes([keyspace.storeKey(key)])
+      : disk.refusesPut(this.#frames.load.bytes + chars);
+    if (lacksSpace) {
+      mark("writes: refused to keep the disk reserve");
+      return failures.reserveReached(selfId);
+    }
+    if (queue.memory.refuses(value === undefined ? "delete" : "put")) {
+      return failures.memoryFull(selfId, queue.memory);
+    }
+    return queue.isOverloaded ? failures.diskSlow(selfId) : undefined;
+  }
+
+  #add(request: WriteRequest, stamp: Stamp, { replicas, required, quorums }: Plan): void {
     const version = this.#versions.of(request, stamp);
     const record = encodeRecord([version]);
     this.#hasWritten = true;
@@ -148,7 +191,7 @@ export class Writes {
       request.trace.hold();
       request.trace.step("stamped", { version: versionName(version) });
     }
-    if (keyspace.config.siblings) this.#versions.reserve(request, record.length);
+    if (request.keyspace.config.siblings) this.#versions.reserve(request, record.length);
     this.#frames.add({
       request,
       version,
@@ -156,10 +199,10 @@ export class Writes {
       required,
       quorums,
       isReplied: false,
-      beside: [],
+      beside: NONE,
       isNew: false,
       supersededBy: undefined,
-      refusedBy: [],
+      refusedBy: NONE,
     }, replicas);
   }
 
@@ -176,12 +219,6 @@ export class Writes {
     const isFormer = keyspace.config.isHandedOver && isForwarded &&
       !counting.replicas.includes(this.#core.selfId);
     return isFormer ? [counting] : undefined;
-  }
-
-  #lacksSpace({ keyspace, key, value }: WriteRequest): boolean {
-    const { disk } = this.#core.queue;
-    if (value !== undefined) return disk.refusesPut(this.#frames.load.bytes + value.length);
-    return disk.isFull && disk.refusesDeletes([keyspace.storeKey(key)]);
   }
 
   /** The reason why this replica's clock must not stamp writes, if there is one. */

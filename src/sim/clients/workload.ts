@@ -3,7 +3,7 @@ import type { Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { hasLost } from "../../checker/register/register.ts";
-import { Client } from "../../client/client.ts";
+import { Client, type Outcome } from "../../client/client.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
@@ -14,6 +14,7 @@ import { RequestNumbers, SimLink } from "../world/sim_link.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 import { ClientContexts } from "./contexts.ts";
+import { Joiner, type Send } from "./joiner.ts";
 import { type KeyRequest, recordOperation, requestOf } from "./record.ts";
 import { ClientSession } from "./session.ts";
 import { ClientValues } from "./values.ts";
@@ -46,12 +47,14 @@ export class Workload {
   readonly #options: WorkloadOptions;
   readonly #clients = new Map<number, SimClient>();
   readonly #numbers = new RequestNumbers();
+  readonly #joiner: Joiner;
   #isOver = false;
   #endedCount = 0;
   #okCount = 0;
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
+    this.#joiner = new Joiner(options.world.queue);
   }
 
   /** Successes and conflicts per 1000 completed operations; 1000 before the first operation ends. */
@@ -96,7 +99,11 @@ export class Workload {
       (isStrong ? values.expect(plain, { isBlind }) : plain);
     const { queue } = world;
     const invokedMs = queue.nowMs;
-    client.request(invokedMs, request, ({ result, replica }) => {
+    const send: Send = (sent, then) => {
+      client.request(queue.nowMs, sent, then);
+      queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
+    };
+    const onOutcome = ({ result, replica }: Outcome): void => {
       const operation = recordOperation({
         client: number,
         coordinator: replica,
@@ -118,8 +125,10 @@ export class Workload {
       if (list) list.push(operation);
       else this.operations.set(request.keyspace, [operation]);
       done(operation, result);
-    });
-    queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
+    };
+    if (profile.batches && !this.#isOver && !isStrong && !siblings) {
+      this.#joiner.request(request, send, onOutcome);
+    } else send(request, onOutcome);
   }
 
   /**

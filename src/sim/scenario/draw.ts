@@ -9,6 +9,7 @@ import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts"
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { drawClientSteps, type StepKeyspace } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
+import { withBatches } from "./draw_batches.ts";
 import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
@@ -142,7 +143,9 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const hasFounder = given.founder ??
     (moves && isOpen && !withoutFile && Random.of(seed, "has founder").chance(FOUNDER_PER_MILLE));
   const options = { ...withoutFile && WITHOUT_FILE, ...hasFounder && FOUNDER, ...given, moves, withoutFile };
-  const scenario = drawWithoutExpiry(seed, options);
+  const plain = drawWithoutExpiry(seed, options);
+  const hasSiblings = (plain.cluster.keyspace["main"] as Partial<KeyspaceConfig>).siblings;
+  const scenario = isOpen && !plain.clients.sessions && !hasSiblings ? withBatches(plain) : plain;
   if (hasFounder) return withFounder(scenario);
   const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
   return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
@@ -200,7 +203,7 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     changes,
     network: drawNetwork(Random.of(seed, "network"), names),
     disk: { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: random.pick([0, 0, 100]) },
-    clients: { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, sessions },
+    clients: { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, sessions, batches: false },
     clocks: drawClocks(Random.of(seed, "clocks"), names, skewMsMax),
     faults: [...moves.faults, ...faults],
     steps: drawSteps(

@@ -117,6 +117,8 @@ export interface ClientProfile {
   readonly backOffMs: number;
   /** Whether the requests of `steps` carry the session of their client. */
   readonly sessions: boolean;
+  /** Whether puts or gets that begin together are sent as one batch. */
+  readonly batches: boolean;
 }
 
 /** The initial error of one replica's clock, and its drift. */

@@ -90,7 +90,7 @@ export class SimLink implements Link {
           result: fail({
             code: "connection_lost",
             message: `the connection to ${replica.id} was lost`,
-            definite: request.op === "get" || undefined,
+            definite: request.op === "get" || request.op === "get_many" || undefined,
           }),
         })
       );

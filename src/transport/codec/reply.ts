@@ -8,8 +8,8 @@ import { ERRORS, isErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { LEVELS } from "../../protocol/level.ts";
 import { PUT_MANY_MAX, SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";
-import type { Held, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
-import { type VersionName, versionName } from "../../protocol/version_name.ts";
+import type { GetAnswer, Held, PutAnswer, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
+import type { VersionName } from "../../protocol/version_name.ts";
 import { isActiveFaultList } from "./fault.ts";
 import {
   type Fields,
@@ -44,7 +44,7 @@ export interface ParsedReply {
  * Encodes a reply as a line without its newline. A reply without an id is part of a message between replicas.
  */
 export function encodeReply(id: WireId | null | undefined, result: Result<Reply, Failure>): string {
-  if (!result.ok) return encodeFailure(id, result.failure);
+  if (!result.ok) return JSON.stringify(failureFields(id, result.failure));
   const named = id === undefined ? "" : `"id":${typeof id === "number" ? id : JSON.stringify(id)},`;
   const head = `{${named}"ok":true,`;
   const reply = result.value;
@@ -57,7 +57,13 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
         reply.siblings === undefined ? "" : `"siblings":${JSON.stringify(reply.siblings)},`
       }${encodeReceipt(reply.receipt)}`;
     case "answers":
-      return `${head}"answers":[${encodeAnswers(reply.answers)}]}`;
+      return `${head}"answers":[${reply.answers.map(encodeAnswer).join(",")}]}`;
+    case "values": {
+      const values = reply.values.map((value) =>
+        typeof value === "string" || value === null ? value : failureFields(undefined, value)
+      );
+      return head + JSON.stringify({ values, versions: reply.versions }).slice(1);
+    }
     case "transacted": {
       const results = JSON.stringify(reply.results);
       return `${head}"succeeded":${reply.succeeded},"results":${results},${encodeReceipt(reply.receipt)}`;
@@ -97,63 +103,42 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
   }
 }
 
-/**
- * Encodes the answers of `put_many`. If an answer differs from the previous answer only in its stamp, only
- * the stamp is encoded.
- */
-function encodeAnswers(answers: readonly Result<Reply, Failure>[]): string {
-  return answers.map((answer, at) => {
-    const receipt = receiptOfWrite(answer);
-    const before = at === 0 ? undefined : receiptOfWrite(answers[at - 1]);
-    const isRepeated = receipt !== undefined && before !== undefined && isRepetition(receipt, before);
-    return isRepeated ? receipt.version!.stamp : encodeReply(undefined, answer);
-  }).join(",");
+function encodeAnswer(answer: PutAnswer): string {
+  return typeof answer === "number" ? String(answer) : encodeReply(undefined, answer);
 }
 
-function decodeAnswers(input: unknown): Result<Reply, Failure>[] | undefined {
+function decodeAnswers(input: unknown): PutAnswer[] | undefined {
   if (!Array.isArray(input) || input.length > PUT_MANY_MAX) return undefined;
-  const answers: Result<Reply, Failure>[] = [];
+  let mayRepeat = false;
+  const answers: PutAnswer[] = [];
   for (const item of input) {
-    const answer = isCount(item) ? repeated(answers.at(-1), item) : isFields(item) && decodeAnswer(item);
-    if (!answer) return undefined;
+    if (mayRepeat && isCount(item)) {
+      answers.push(item);
+      continue;
+    }
+    if (!isFields(item)) return undefined;
+    const receipt = item.ok === true ? decodeReceipt(item) : undefined;
+    const answer = receipt ? ok({ kind: "written", receipt } as const) : decodeFailure(item);
+    if (answer === undefined) return undefined;
+    mayRepeat = receipt?.version !== undefined;
     answers.push(answer);
   }
   return answers;
 }
 
-/** Decodes the answer to one put of `put_many`; undefined if the answer is malformed. */
-function decodeAnswer(input: Fields): Result<Reply, Failure> | undefined {
-  if (input.ok !== true) return decodeFailure(input);
-  const receipt = decodeReceipt(input);
-  return receipt && ok({ kind: "written", receipt });
-}
-
-/** Clones the answer to a write with a new stamp. The lists are copied too. Why: callers may modify them. */
-function repeated(
-  answer: Result<Reply, Failure> | undefined,
-  stamp: number,
-): Result<Reply, Failure> | undefined {
-  const receipt = receiptOfWrite(answer);
-  if (receipt === undefined) return undefined;
-  const { acked, owed, repaired } = receipt;
-  const version = versionName({ stamp, origin: receipt.version!.origin });
-  return ok({
-    kind: "written",
-    receipt: { ...receipt, acked: [...acked], owed: [...owed], repaired: [...repaired], version },
-  });
-}
-
-/** The receipt of a successful write, if the receipt has a version that does not expire. */
-function receiptOfWrite(answer: Result<Reply, Failure> | undefined): Receipt | undefined {
-  if (!answer?.ok || answer.value.kind !== "written") return undefined;
-  const { receipt } = answer.value;
-  return receipt.version === undefined || receipt.version.expires_ms !== undefined ? undefined : receipt;
-}
-
-/** Whether two receipts with versions differ only in their stamps. */
-function isRepetition(a: Receipt, b: Receipt): boolean {
-  return isSameHead(a, b) && a.version!.origin === b.version!.origin &&
-    RARE_FIELDS.every((name) => a[name] === b[name]);
+function decodeValues({ values: input, versions }: Fields): Result<Reply, Failure> | undefined {
+  if (!Array.isArray(input) || input.length > PUT_MANY_MAX) return undefined;
+  const values: GetAnswer[] = [];
+  for (const item of input) {
+    const failed = isFields(item) ? decodeFailure(item) : undefined;
+    if (failed?.ok === false) values.push(failed.failure);
+    else if (typeof item === "string" || item === null) values.push(item);
+    else return undefined;
+  }
+  if (versions === undefined) return ok({ kind: "values", values });
+  const areValid = Array.isArray(versions) && versions.length === values.length &&
+    versions.every((each) => each === null || isVersionName(each));
+  return areValid ? ok({ kind: "values", values, versions }) : undefined;
 }
 
 /** A recently encoded receipt, and the text of its first fields. */
@@ -215,8 +200,8 @@ function isSameList(a: readonly string[], b: readonly string[] | undefined): boo
   return true;
 }
 
-function encodeFailure(id: WireId | null | undefined, failure: Failure): string {
-  return JSON.stringify({
+function failureFields(id: WireId | null | undefined, failure: Failure): Fields {
+  return {
     id,
     ok: false,
     error: failure.code,
@@ -235,7 +220,7 @@ function encodeFailure(id: WireId | null | undefined, failure: Failure): string 
     session: failure.session,
     maybe_stale: failure.maybe_stale,
     next: failure.next,
-  });
+  };
 }
 
 /**
@@ -296,6 +281,7 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
   if (input.status !== undefined) {
     return isStatus(input.status) ? ok({ kind: "status", status: input.status }) : undefined;
   }
+  if (input.values !== undefined) return decodeValues(input);
   if (input.answers !== undefined) {
     const answers = decodeAnswers(input.answers);
     return answers && ok({ kind: "answers", answers });

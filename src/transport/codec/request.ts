@@ -66,7 +66,8 @@ export type ParsedRequest =
   | { readonly isRequest: false; readonly id: WireId | null; readonly failure: Failure };
 
 const ID_ALLOWED = "a safe integer, or a string of 1 to 64 characters";
-const OPS_ALLOWED = "put, get, delete, put_many, increment, txn, inspect, scan, watch, register, transfer, " +
+const OPS_ALLOWED =
+  "put, get, delete, put_many, get_many, increment, txn, inspect, scan, watch, register, transfer, " +
   "status, repair, compact, config, configure, vote, fault";
 const EXPECT_ALLOWED = '{"value": TEXT}, {"version": STAMP} or {"absent": true}';
 const ONCE_ALLOWED =
@@ -80,11 +81,8 @@ const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
 const TOKEN_ALLOWED = `a token from an earlier answer, at most ${TOKEN_CHARS_MAX} characters`;
 const ENTRIES_ALLOWED = `an array of 1 to ${PUT_MANY_MAX} pairs such as ["key", "value"]`;
 const ENTRY_ALLOWED = `[KEY, VALUE], where KEY is ${KEY_ALLOWED}, and VALUE a well-formed string`;
-/**
- * The fields of a put that `put_many` refuses. Why: ignoring these fields would change the meaning of the
- * puts.
- */
-const NOT_FOR_PUT_MANY = ["ttl", "ttl_ms", "session", "context", "trace", "expect", "once"];
+/** The fields of a put or get that a batch refuses, because ignoring them would change its meaning. */
+const NOT_FOR_BATCHES = ["ttl", "ttl_ms", "session", "context", "trace", "expect", "once"];
 const KEYS_ALLOWED = `an array of at most ${PAGE_COUNT_MAX} keys`;
 
 /** Whether `value` is a valid request id. */
@@ -151,6 +149,8 @@ function parseOperation(input: Fields): Result<Request, Failure> {
       return parseKeyOperation(input.op, input);
     case "put_many":
       return parsePutMany(input);
+    case "get_many":
+      return parseGetMany(input);
     case "increment":
       return parseIncrement(input);
     case "txn":
@@ -267,17 +267,33 @@ function parsePutMany(input: Fields): Result<PutManyRequest, Failure> {
   }
   const wrong = entries.findIndex((entry) => !isEntry(entry));
   if (wrong >= 0) return refuseField(`entries[${wrong}]`, entries[wrong], ENTRY_ALLOWED);
-  const refused = NOT_FOR_PUT_MANY.find((name) => input[name] !== undefined);
-  if (refused !== undefined) {
-    return fail({
-      code: "malformed_request",
-      message: `put_many does not support "${refused}"; send each put on its own`,
-    });
+  const common = parseBatch("put", input);
+  return common.ok ? ok({ op: "put_many", entries, ...common.value }) : common;
+}
+
+function parseGetMany(input: Fields): Result<Request, Failure> {
+  const { keys, versions } = input;
+  if (!Array.isArray(keys) || keys.length === 0 || keys.length > PUT_MANY_MAX) {
+    return refuseField("keys", keys, `an array of 1 to ${PUT_MANY_MAX} keys`);
   }
-  // Keyspace and level are parsed like those of a get.
+  const wrong = keys.findIndex((key) => !isWireKey(key));
+  if (wrong >= 0) return refuseField(`keys[${wrong}]`, keys[wrong], KEY_ALLOWED);
+  if (!isOptional(versions, isBoolean)) return refuseField("versions", versions, "true, false");
+  const common = parseBatch("get", input);
+  return common.ok ? ok({ op: "get_many", keys, ...common.value, ...versions && { versions } }) : common;
+}
+
+function parseBatch(
+  op: "put" | "get",
+  input: Fields,
+): Result<Pick<KeyRequest, "keyspace" | "level">, Failure> {
+  const refused = NOT_FOR_BATCHES.find((name) => input[name] !== undefined);
+  if (refused !== undefined) {
+    const message = `${op}_many does not support "${refused}"; send each ${op} on its own`;
+    return fail({ code: "malformed_request", message });
+  }
   const parsed = parseKeyOperation("get", { key: "", keyspace: input.keyspace, level: input.level });
-  if (!parsed.ok) return parsed;
-  return ok(present({ op: "put_many", keyspace: parsed.value.keyspace, entries, level: parsed.value.level }));
+  return parsed.ok ? ok(present({ keyspace: parsed.value.keyspace, level: parsed.value.level })) : parsed;
 }
 
 function isEntry(entry: unknown): boolean {

@@ -19,9 +19,13 @@ export interface Share {
   readonly weight: number;
 }
 
-/** The weight of a request in the connection's limits. `put_many` counts as one request per entry. */
+/** The weight of a request in the connection's limits. A batch counts as one request per key. */
 export function weightOf(request: Request): number {
-  return request.op === "put_many" ? request.entries.length : 1;
+  return request.op === "put_many"
+    ? request.entries.length
+    : request.op === "get_many"
+    ? request.keys.length
+    : 1;
 }
 
 /** The part of a connection that its request queue uses. */

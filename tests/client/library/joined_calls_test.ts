@@ -146,14 +146,6 @@ Deno.test("H15 if a transaction has an unknown outcome, so has each of its calls
   }
 });
 
-Deno.test("Gets on an eventual keyspace are never joined", async () => {
-  await using replica = new ScriptedReplica(() => ({ ...RECEIPT, value: "1" }));
-  await using kv = await connect({ addresses: replica.address });
-  await kv.get("a");
-  await Promise.all([kv.get("a"), kv.get("b")]);
-  assertEquals(replica.received.map(wordsOf), ["get a", "get a", "get b"]);
-});
-
 clusterTest(
   "Hundreds of concurrent calls on a strong keyspace succeed, except those with an invalid key",
   { replicas: 3, keyspaces: { main: { keys: "text", mode: "strong" } }, inProcess: true },

@@ -1,5 +1,5 @@
-/** Tests of concurrent puts on eventual keyspaces, which the client library sends as `put_many`. @module */
-import { assert, assertEquals } from "@std/assert";
+/** Tests of concurrent calls on eventual keyspaces, which the library sends as `put_many` and `get_many`. @module */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { type ErrorCode, isErrorCode } from "../../../src/protocol/error_codes.ts";
@@ -76,6 +76,44 @@ Deno.test("A replica that does not know put_many gets each put on its own", asyn
   await kv.put("first", "1");
   assertEquals([await putAll(kv, ["a", "b"]), await putAll(kv, ["c", "d"])].flat(), ["ok", "ok", "ok", "ok"]);
   assertEquals(replica.received.slice(1).map(wordsOf), ["put_many a,b", "put a", "put b", "put c", "put d"]);
+});
+
+Deno.test("Concurrent gets share a request, and only those that may succeed alone are repeated", async () => {
+  await using replica = new ScriptedReplica(({ op, keys }) =>
+    op === "get_many"
+      ? {
+        ok: true,
+        values: (keys as string[]).map((key) =>
+          isErrorCode(key) ? errorOf(key) : key === "none" ? null : key
+        ),
+      }
+      : { ...RECEIPT, value: "alone" }
+  );
+  await using kv = await connect({ addresses: replica.address, level: "ONE" });
+  const keys = ["a", "none", "timeout", "too_large", "key_out_of_range"];
+  const results = await Promise.all(keys.map((key) => kv.get(key).catch(({ code }) => code)));
+  assertEquals(results, ["a", undefined, "alone", "alone", "key_out_of_range"]);
+  assertEquals(replica.received.map(({ op }) => op), ["get_many", "get", "get"]);
+});
+
+Deno.test("A replica that does not know get_many gets each get on its own", async () => {
+  await using replica = new ScriptedReplica(({ op, key }) =>
+    op === "get" ? { ...RECEIPT, value: key } : errorOf("malformed_request")
+  );
+  await using kv = await connect({ addresses: replica.address, level: "ONE" });
+  for (const keys of [["a", "b"], ["c", "d"]]) {
+    assertEquals(await Promise.all(keys.map((key) => kv.get(key))), keys);
+  }
+  assertEquals(replica.received.map(({ op }) => op), ["get_many", "get", "get", "get", "get"]);
+});
+
+Deno.test("The stack of a failed call names the function that awaited it", async () => {
+  await using replica = new ScriptedReplica(() => errorOf("too_large"));
+  await using kv = await connect({ addresses: replica.address });
+  async function reserveSeat(): Promise<void> {
+    await kv.put("seat", "1");
+  }
+  assertStringIncludes((await assertRejects(reserveSeat, Error)).stack!, "reserveSeat");
 });
 
 clusterTest(

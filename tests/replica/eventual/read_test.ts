@@ -76,14 +76,17 @@ Deno.test("ONE returns the coordinator's copy, stale or not, and compares at mos
   const stage = ReplicaStage.whole({ settings: { read_repair_interval_ms: 1000 } });
   stage.plant(7, [OLD]);
   assertEquals(stage.outcome(stage.get(7)), "value old answered=r1");
+  stage.tick(100);
   assertEquals(asked(stage).to, ["r2", "r3", "r4"], "the first read compares");
-  for (const [passMs, count] of [[0, 0], [950, 0], [50, 3], [0, 0]] as const) {
+  for (const [passMs, count] of [[0, 0], [700, 0], [0, 3], [0, 0]] as const) {
     stage.tick(passMs);
     stage.takeAll();
     assertEquals(stage.outcome(stage.get(7)), "value old answered=r1");
+    stage.tick(100);
     assertEquals(asked(stage).to.length, count, `after ${passMs} ms more`);
   }
   stage.get(8);
+  stage.tick(100);
   assertEquals(asked(stage).to.length, 3, "each key has its own interval");
 });
 

@@ -1,0 +1,22 @@
+/** The answers to a `put_many`, as a client uses them. @module */
+import { ok, type Result } from "../base/failure.ts";
+import type { Failure } from "./failure.ts";
+import type { PutAnswer, Receipt, Reply } from "./reply.ts";
+import { versionName } from "./version_name.ts";
+
+/** Replaces each stamp with a whole receipt. Requires: a stamp follows only a put that succeeded. */
+export function wholeAnswers(answers: readonly PutAnswer[]): Result<Reply, Failure>[] {
+  let last: Receipt | undefined;
+  return answers.map((answer) => {
+    if (typeof answer === "number") return ok({ kind: "written", receipt: withStamp(last!, answer) });
+    if (answer.ok && answer.value.kind === "written") last = answer.value.receipt;
+    return answer;
+  });
+}
+
+/** The lists are copied, because callers may change them. */
+function withStamp(receipt: Receipt, stamp: number): Receipt {
+  const { acked, owed, repaired } = receipt;
+  const version = versionName({ stamp, origin: receipt.version!.origin });
+  return { ...receipt, acked: acked.slice(), owed: owed.slice(), repaired: repaired.slice(), version };
+}

@@ -1,0 +1,156 @@
+/**
+ * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the frames or the store. An
+ * entry that needs more, such as another coordinator or an error message, becomes a request of its own.
+ * @module
+ */
+import { fail, ok, type Result } from "../base/failure.ts";
+import { mark } from "../base/mark.ts";
+import type { Keyspace } from "../placement/keyspace.ts";
+import type { Failure } from "../protocol/failure.ts";
+import type { Level } from "../protocol/level.ts";
+import { GET_MANY_CHARS_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
+import type { GetAnswer, Reply } from "../protocol/reply.ts";
+import type { GetManyRequest, KeyRequest, PutManyRequest } from "../protocol/request.ts";
+import { type VersionName, versionName } from "../protocol/version_name.ts";
+import type { Core } from "./core/core.ts";
+import type { RequestId } from "./core/event.ts";
+import { PutBatch } from "./eventual/put_batch.ts";
+import type { Reads } from "./eventual/reads.ts";
+import { shownFirst } from "./eventual/siblings.ts";
+import type { Writes } from "./eventual/writes.ts";
+import { UNTOLD } from "./sessions/tokens.ts";
+
+/** The keyspace and the level of a batch that this replica may coordinate as a unit. */
+export interface Unit {
+  readonly keyspace: Keyspace;
+  readonly level: Level;
+}
+
+interface BatchesOptions {
+  readonly core: Core;
+  readonly writes: Writes;
+  readonly reads: Reads;
+  readonly alone: (id: RequestId, request: KeyRequest) => void;
+}
+
+const FOUND = ok(undefined);
+const MISSING = fail({ code: "not_found" } as const);
+
+const NO_ROOM: Failure = {
+  code: "too_large",
+  message:
+    `the values of a get_many may have ${GET_MANY_CHARS_MAX} characters together; get this key on its own`,
+};
+
+export class Batches {
+  readonly #options: BatchesOptions;
+
+  constructor(options: BatchesOptions) {
+    this.#options = options;
+  }
+
+  putMany(id: RequestId, request: PutManyRequest, unit: Unit | undefined): void {
+    const { core: { queue, counters, config }, writes, alone } = this.#options;
+    const { entries } = request;
+    const batch = new PutBatch(queue, id, entries.length);
+    // A character takes at most three bytes.
+    const charsMax = Math.min(SMALL_VALUE_BYTES, config.settings.valueBytesMax / 3);
+    const start = writes.starter(entries.reduce((sum, [, value]) => sum + value.length, 0));
+    const measure = unit && queue.meter.measure("put", unit.level, queue.now.monotonicMs, unit.keyspace.name);
+    let count = 0;
+    for (let at = 0; at < entries.length; at++) {
+      const [given, value] = entries[at]!;
+      const key = value.length <= charsMax && value.isWellFormed()
+        ? unit?.keyspace.parseKey(given)
+        : undefined;
+      const isStarted = key?.ok && start({
+        id,
+        keyspace: unit!.keyspace,
+        key: key.value,
+        value,
+        level: unit!.level,
+        trace: undefined,
+        causal: UNTOLD,
+        entry: { batch, at, measure: measure! },
+      });
+      if (isStarted) count++;
+      else {alone(batch.idOf(at), {
+          op: "put",
+          key: given,
+          value,
+          keyspace: request.keyspace,
+          level: request.level,
+        });}
+    }
+    if (count < entries.length) mark("batches: a put of a batch handled alone");
+    queue.meter.onBegun(count);
+    counters.add("puts", count);
+    counters.add("coordinated", count);
+  }
+
+  getMany(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
+    const { core: { queue, counters }, reads, alone } = this.#options;
+    const { keys } = request;
+    const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
+    const measure = unit && queue.meter.measure("get", unit.level, queue.now.monotonicMs, unit.keyspace.name);
+    let count = 0;
+    for (let at = 0; at < keys.length; at++) {
+      if (batch.isFull) {
+        batch.set(at, NO_ROOM);
+        continue;
+      }
+      const key = unit?.keyspace.parseKey(keys[at]!);
+      const held = key?.ok ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
+      if (held === undefined) {
+        const get = { op: "get", key: keys[at]!, keyspace: request.keyspace, level: request.level } as const;
+        alone(queue.internalId((answer) => batch.onAnswer(at, answer)), get);
+        continue;
+      }
+      const version = shownFirst(held);
+      count++;
+      queue.meter.endOne(measure!, version?.value === undefined ? MISSING : FOUND, queue.now.monotonicMs);
+      batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
+    }
+    queue.meter.onBegun(count);
+    counters.add("gets", count);
+    counters.add("coordinated", count);
+  }
+}
+
+/** The answers of one `get_many`, until its last get has ended. */
+class GetBatch {
+  readonly #values: GetAnswer[];
+  readonly #versions: (VersionName | null)[] | undefined;
+  readonly #reply: (reply: Reply) => void;
+  #openCount: number;
+  #chars = 0;
+
+  constructor(count: number, hasVersions: true | undefined, reply: (reply: Reply) => void) {
+    this.#values = new Array(count);
+    this.#versions = hasVersions && new Array(count).fill(null);
+    this.#reply = reply;
+    this.#openCount = count;
+  }
+
+  get isFull(): boolean {
+    return this.#chars > GET_MANY_CHARS_MAX;
+  }
+
+  onAnswer(at: number, answer: Result<Reply, Failure>): void {
+    if (answer.ok) {
+      const { value, receipt } = answer.value as Extract<Reply, { kind: "value" }>;
+      this.set(at, value, receipt.version);
+    } else if (answer.failure.code === "not_found") this.set(at, null, answer.failure.version);
+    else this.set(at, answer.failure);
+  }
+
+  set(at: number, value: GetAnswer, version?: VersionName): void {
+    if (typeof value === "string") this.#chars += value.length;
+    const fits = typeof value !== "string" || !this.isFull;
+    if (!fits) mark("batches: a value does not fit into the answer");
+    this.#values[at] = fits ? value : NO_ROOM;
+    if (fits && version !== undefined && this.#versions !== undefined) this.#versions[at] = version;
+    if (--this.#openCount > 0) return;
+    this.#reply({ kind: "values", values: this.#values, ...this.#versions && { versions: this.#versions } });
+  }
+}

@@ -1,0 +1,71 @@
+/** The answers of one `put_many`, until its last put has ended. @module */
+import { ok, type Result } from "../../base/failure.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { PutAnswer, Receipt, Reply } from "../../protocol/reply.ts";
+import type { EffectQueue } from "../core/effect_queue.ts";
+import type { RequestId } from "../core/event.ts";
+import type { Measure } from "../core/request_meter.ts";
+
+interface Written {
+  readonly version: { readonly stamp: number };
+  readonly isNew: boolean;
+  readonly supersededBy: object | undefined;
+}
+
+const WRITTEN = ok(undefined);
+
+export class PutBatch {
+  readonly #queue: EffectQueue;
+  readonly #id: RequestId;
+  readonly #answers: PutAnswer[];
+  #openCount: number;
+  /** The entry whose receipt may be just a stamp, if it has these acknowledgements and this `isNew`. */
+  #nextAt = -1;
+  #acked: readonly ReplicaId[] | undefined;
+  #isNew = false;
+
+  constructor(queue: EffectQueue, id: RequestId, count: number) {
+    this.#queue = queue;
+    this.#id = id;
+    this.#answers = new Array(count);
+    this.#openCount = count;
+  }
+
+  /** The id of a request of its own, whose answer is that of this entry. */
+  idOf(at: number): RequestId {
+    return this.#queue.internalId((answer) => this.#set(at, answer));
+  }
+
+  /** Answers a put that succeeded. Writes of one frame that are answered together share the list `acked`. */
+  onWritten(
+    { at, measure }: BatchEntry,
+    { version, isNew, supersededBy }: Written,
+    acked: readonly ReplicaId[],
+    receipt: () => Receipt,
+  ): void {
+    const isShort = at === this.#nextAt && acked === this.#acked && isNew === this.#isNew && !supersededBy;
+    this.#nextAt = supersededBy ? -1 : at + 1;
+    this.#acked = acked;
+    this.#isNew = isNew;
+    this.#queue.meter.endOne(measure, WRITTEN, this.#queue.now.monotonicMs);
+    this.#set(at, isShort ? version.stamp : ok({ kind: "written", receipt: receipt() }));
+  }
+
+  onFailed({ at, measure }: BatchEntry, answer: Result<Reply, Failure>): void {
+    this.#queue.meter.endOne(measure, answer, this.#queue.now.monotonicMs);
+    this.#set(at, answer);
+  }
+
+  #set(at: number, answer: PutAnswer): void {
+    this.#answers[at] = answer;
+    if (--this.#openCount === 0) this.#queue.reply(this.#id, { kind: "answers", answers: this.#answers });
+  }
+}
+
+/** The place of a put in a `put_many`. */
+export interface BatchEntry {
+  readonly batch: PutBatch;
+  readonly at: number;
+  readonly measure: Measure;
+}
