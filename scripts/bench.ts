@@ -6,6 +6,7 @@ import { LocalCluster } from "../tests/harness/processes.ts";
 import { fillCluster } from "./bench/fill.ts";
 import { measureHttp } from "./bench/http_load.ts";
 import { disposable } from "./bench/interrupt.ts";
+import { installLibraries } from "./bench/library/install.ts";
 import { describeMachine } from "./bench/machine.ts";
 import { measure } from "./bench/measurement.ts";
 import { type BenchOptions, HELP, parseBenchOptions } from "./bench/options.ts";
@@ -33,7 +34,9 @@ async function bench(options: BenchOptions): Promise<number> {
   // Loads the saved results and checks the programs first. Why: a wrong name or a missing program must be
   // reported before the measurement.
   const before = compareName === undefined ? undefined : loadResults(compareName);
-  const peerVersion = peer && await PEERS[peer].version();
+  const server = peer && await PEERS[peer].version(options);
+  const libraries = options.isLibrary ? await installLibraries() : undefined;
+  const peerVersion = libraries && peer ? `${server} (client: ${libraries[peer]})` : server;
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
   const whyNoSyncs = options.isSyncCounted ? await whyNoStrace() : undefined;
   if (whyNoSyncs !== undefined) throw new UsageError(`--syncs needs strace, but ${whyNoSyncs}`);
@@ -51,7 +54,7 @@ async function bench(options: BenchOptions): Promise<number> {
   await using quartet = await startQuartet(options);
   if (mode === "fill") return show(await fillCluster(quartet, options));
   if (mode === "http") return show(await measureHttp(quartet, options));
-  await using other = peer && await PEERS[peer].start(options.generatorCount);
+  await using other = peer && await PEERS[peer].start(options);
   const rows = await measure(other ? [quartet, other] : [quartet], options);
   const results = resultsOf(machine, options, rows);
   if (saveName !== undefined) printError(`saved in ${saveResults(saveName, results)}`);
@@ -77,4 +80,21 @@ async function measureStart(binary: string | undefined): Promise<Report> {
   return { fields: { startMs }, lines: [line] };
 }
 
-await runTask("bench", (args) => bench(parseBenchOptions(args)));
+/** Without a peer, `--library` runs once for each. */
+async function main(args: string[]): Promise<number> {
+  const options = parseBenchOptions(args);
+  if (!options.isLibrary || options.peer !== undefined || options.mode === "help") {
+    return await bench(options);
+  }
+  for (const { version } of Object.values(PEERS)) await version(options);
+  for (const peer of Object.keys(PEERS)) {
+    const [saveName, compareName] = [options.saveName, options.compareName].map((name) =>
+      name && `${name}-${peer}`
+    );
+    const code = await bench({ ...parseBenchOptions([...args, "--peer", peer]), saveName, compareName });
+    if (code !== 0) return code;
+  }
+  return 0;
+}
+
+await runTask("bench", main);

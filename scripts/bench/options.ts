@@ -10,6 +10,7 @@ export type BenchOptions = Readonly<ReturnType<typeof parseBenchOptions>>;
 
 const FLAGS: Flags = {
   peer: { value: "NAME", help: "compare with three servers of redis or etcd" },
+  library: { help: "use the client libraries on Node; without --peer, compare with both stores" },
   ops: { value: "OP,OP", help: "put or get, with or without a level, or mix; default: put-TWO,get-ONE,mix" },
   clients: { value: "N,N", help: "number of clients, one run per number; default: 1,16,64,256 (--http: 64)" },
   "value-bytes": { value: "N,N", help: "length of the values; default: 128" },
@@ -73,20 +74,28 @@ export const parseBenchOptions = (args: readonly string[]) => {
   const peer = choice("peer", ["redis", "etcd"]);
   const operationNames =
     valueOf("ops", operations.map(operationName).join(", "), (name) => operationOf(name) !== undefined) ??
-      (mode === "fill" ? "put-TWO" : peer === "etcd" ? "put,get" : "put-TWO,get-ONE,mix");
+      (mode === "fill"
+        ? "put-TWO"
+        : peer === "etcd"
+        ? "put,get"
+        : `put-TWO,get-ONE${flags.has("library") ? "" : ",mix"}`);
   if (peer === "redis" && flags.has("connections")) {
     // Why: Redis answers in order, and WAIT blocks a connection.
     throw new UsageError("--connections with --peer redis: with Redis, each client needs its own connection");
   }
+  const isLibrary = flags.has("library");
+  const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
+  if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
   return {
     mode,
     peer,
+    isLibrary,
     replicaCount: replicaIds.length,
     operations: operationNames.split(",").map((name) => operationOf(name)!),
-    clientCounts: integers("clients", mode === "http" ? "64" : "1,16,64,256", 4000),
+    clientCounts: integers("clients", mode === "http" ? "64" : isLibrary ? "1,64,1024" : "1,16,64,256", 4000),
     /** If undefined, there is one connection for every `clientsPerConnection` clients. */
-    connectionCount: flags.has("connections") ? integer("connections", 1, 4000) : undefined,
+    connectionCount: flags.has("connections") ? integer("connections", 1, 4000) : isLibrary ? 1 : undefined,
     // With etcd, 64 clients share a connection. Why: a put costs etcd half the CPU time when its clients
     // share few connections.
     clientsPerConnection: peer === "etcd" ? 64 : 1,
@@ -124,11 +133,15 @@ With --peer there are three replicas instead of four, both stores run in each ro
 etcd the defaults are --ops put,get and one connection per 64 clients, and the last lines compare the results with the
 goals.
 
+With --library a client is one call in flight, and the defaults are 1, 64 and 1024. The first run downloads ioredis and
+etcd3 with npm. Without --peer, --save NAME writes NAME-redis and NAME-etcd.
+
 ops/s and ratio are medians of the rounds, with the minimum and maximum in brackets. scripts/bench/README.md
 explains the columns. Progress goes to stderr.
 
   deno task bench --ops put-TWO --clients 64
   deno task bench --peer redis --compare latest
   deno task bench --peer etcd --syncs
+  deno task bench --library
   deno task bench --fill 5000000
   deno task bench --start --binary dist/quartet`;

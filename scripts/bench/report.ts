@@ -72,7 +72,7 @@ function loadLine({ rounds, seconds, connections, coordinator, generatorCount }:
 export function resultLines({ rows, load }: Results): string[] {
   const titles = ["op", "clients", "bytes", "store", "ops/s (min–max)", "ratio (min–max)"];
   const cells = [[...titles, ...Object.keys(COLUMNS)]];
-  const remarks = goalLines(rows);
+  const remarks = load.isLibrary ? [] : goalLines(rows);
   let busiest = 0;
   for (const { run, ours, peer, ratio } of rows) {
     for (const [store, measured] of Object.entries({ quartet: ours, ...(peer && { peer }) })) {
@@ -134,7 +134,11 @@ export function markdownLines({ machine, load, rows }: Results): string[] {
       both((measured) => (measured.syncsPerOperation ?? measured.tracedSyncsPerOperation)?.toFixed(2) ?? "–"),
     ];
   });
-  const remarks = [...headerLines(machine, load.binary), loadLine(load), ...goalLines(rows)];
+  const remarks = [
+    ...headerLines(machine, load.binary),
+    loadLine(load),
+    ...load.isLibrary ? [] : goalLines(rows),
+  ];
   return [...remarks.map((text) => `- ${text}`), "", ...table(titles, cells)];
 }
 

@@ -18,6 +18,8 @@ export interface Results {
     /** The number of connections, or a text such as `one per client`. */
     readonly connections: number | string;
     readonly coordinator: string;
+    /** Whether client libraries have made the requests. */
+    readonly isLibrary?: true;
     /** The file name of the compiled binary, or `source`. */
     readonly binary: string;
   };
@@ -41,7 +43,11 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
     seconds,
     generatorCount,
     connections: connectionCount ?? `one per ${clients}`,
-    coordinator: [...coordinators].join(", ").replace("all", "each in turn"),
+    coordinator: [...coordinators].join(", ").replace(
+      "all",
+      options.isLibrary ? "the first" : "each in turn",
+    ),
+    ...options.isLibrary && { isLibrary: true as const },
     binary: basename(binary ?? "source"),
   };
   return { format: FORMAT, takenAt: new Date().toISOString(), machine, load, rows };

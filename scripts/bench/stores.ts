@@ -2,7 +2,6 @@
 import { join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import type { Status } from "../../src/protocol/reply.ts";
-import { hasProgram } from "../../tests/harness/abilities.ts";
 import { ClusterClient } from "../../tests/harness/cluster_client.ts";
 import { pickPlaces, type Place } from "../../tests/harness/cluster_toml.ts";
 import { eventually } from "../../tests/harness/eventually.ts";
@@ -11,9 +10,13 @@ import { ROOT } from "../repository.ts";
 import { attempt } from "../../src/cli/local/os_process.ts";
 import { KEYSPACE, LEDGER, operationName } from "./dialects.ts";
 import { disposable } from "./interrupt.ts";
+import { LIBRARY_LOAD } from "./library/install.ts";
 import { LoadProcesses } from "./load_process.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
+import { outputOf } from "./programs.ts";
+
+type LoadOptions = Pick<BenchOptions, "generatorCount" | "isLibrary">;
 
 /**
  * The stores that quartet can be compared with, by name. `version` throws `UsageError` if a package is
@@ -52,7 +55,7 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
     },
   });
   const client = new ClusterClient(cluster);
-  const load = new LoadProcesses(options.generatorCount);
+  const load = startLoad(options);
   const ending = disposable(async () => {
     client[Symbol.dispose]();
     await load[Symbol.asyncDispose]();
@@ -75,6 +78,12 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
   };
 }
 
+function startLoad({ generatorCount, isLibrary }: LoadOptions): LoadProcesses {
+  return isLibrary
+    ? new LoadProcesses(generatorCount, "node", [LIBRARY_LOAD])
+    : new LoadProcesses(generatorCount);
+}
+
 async function redisVersion(): Promise<string> {
   const text = await outputOf("redis-server", ["--version"], "redis-server");
   return `Redis ${/v=(\S+)/.exec(text)?.[1]}`;
@@ -84,8 +93,8 @@ async function redisVersion(): Promise<string> {
  * Starts a primary and two replicas. The replicas may still be connecting when this function resolves, but
  * WAIT waits for them.
  */
-async function startRedis(generatorCount: number): Promise<System> {
-  const load = new LoadProcesses(generatorCount);
+async function startRedis(options: LoadOptions): Promise<System> {
+  const load = startLoad(options);
   const servers = await startServers("redis-server", load, ({ host, port }, [primary], directory) => [
     ...["--port", `${port}`, "--bind", host, "--dir", directory, "--logfile", join(directory, "log")],
     ...["--daemonize", "no", "--appendonly", "yes", "--appendfsync", "always", "--save", ""],
@@ -100,8 +109,9 @@ async function startRedis(generatorCount: number): Promise<System> {
   return { ...servers, name: "redis", operations, places: servers.places.slice(0, 1) };
 }
 
-async function etcdVersion(): Promise<string> {
+async function etcdVersion({ isLibrary } = { isLibrary: false }): Promise<string> {
   const etcd = /etcd Version: (\S+)/.exec(await outputOf("etcd", ["--version"], ETCD_PACKAGES))?.[1];
+  if (isLibrary) return `etcd ${etcd}`;
   const go = /go(\d\S*)/.exec(await outputOf("go", ["version"], ETCD_PACKAGES))?.[1];
   const sources = `${GO_PATH}/src/go.etcd.io/etcd/etcdserver/etcdserverpb`;
   if (attempt(() => Deno.statSync(sources)) === undefined) {
@@ -111,8 +121,8 @@ async function etcdVersion(): Promise<string> {
 }
 
 /** Starts three etcd members. All tuning settings except the storage quota keep their defaults. */
-async function startEtcd(generatorCount: number): Promise<System> {
-  const load = await startEtcdLoad(generatorCount);
+async function startEtcd(options: LoadOptions): Promise<System> {
+  const load = options.isLibrary ? startLoad(options) : await startEtcdLoad(options.generatorCount);
   const servers = await startServers("etcd", load, ({ id, host, port, httpPort }, places, directory) => [
     `--name=${id}`,
     `--data-dir=${join(directory, "data")}`,
@@ -209,16 +219,4 @@ async function startServers(
     throw new Error(`${(error as Error).message}; log of the first server:\n${log}`);
   }
   return { ...servers, load, places, pids: () => children.map(({ pid }) => pid) };
-}
-
-/**
- * Runs a program and returns its output. If the program is not installed, throws a `UsageError` that names
- * the Debian packages to install.
- */
-export async function outputOf(program: string, args: readonly string[], packages: string): Promise<string> {
-  if (!await hasProgram(program)) {
-    throw new UsageError(`${program} is not on PATH; on Debian: apt-get install ${packages}`);
-  }
-  const { stdout, stderr } = await runCommand(program, args);
-  return stdout + stderr;
 }

@@ -3,7 +3,8 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import type { LoadCommand } from "../../scripts/bench/load.ts";
 import { measure, type Row } from "../../scripts/bench/measurement.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
-import { outputOf, PEERS, startQuartet, syncsIn } from "../../scripts/bench/stores.ts";
+import { outputOf } from "../../scripts/bench/programs.ts";
+import { PEERS, startQuartet, syncsIn } from "../../scripts/bench/stores.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 
@@ -32,7 +33,7 @@ const whyNoEtcd = WHY_NOT_LINUX ??
 Deno.test({
   ...unless(whyNoEtcd, "The load on etcd makes and counts operations like the load on quartet"),
   async fn(): Promise<void> {
-    await using etcd = await PEERS.etcd.start(1);
+    await using etcd = await PEERS.etcd.start({ generatorCount: 1, isLibrary: false });
     const command: LoadCommand = {
       store: "etcd",
       op: "get",
@@ -67,7 +68,7 @@ Deno.test({
     const shape = ["--clients", "4", "--keys", "100", "--seconds", "1", "--rounds", "1"];
     const options = parseBenchOptions(["--peer", "etcd", "--ops", "put", ...shape]);
     await using quartet = await startQuartet(options);
-    await using etcd = await PEERS.etcd.start(1);
+    await using etcd = await PEERS.etcd.start({ generatorCount: 1, isLibrary: false });
     const rows = await measure([quartet, etcd], options);
     const [{ ours, peer: theirs, ratio, p99Ratio }] = rows as [Row];
     assertEquals([ours.firstError, theirs?.firstError], [undefined, undefined]);

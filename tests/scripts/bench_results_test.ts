@@ -149,3 +149,11 @@ Deno.test("README.md contains the saved results", async () => {
     assertEquals(text, markdownLines(loadResults(name!)).join("\n"));
   }
 });
+
+Deno.test("--library measures 1, 64 and 1024 calls on one connection, and refuses flags that it would ignore", () => {
+  const { clientCounts, connectionCount, operations } = parseBenchOptions(["--library", "--peer", "redis"]);
+  assertEquals([clientCounts, connectionCount, operations.length], [[1, 64, 1024], 1, 2]);
+  for (const other of [["--http"], ["--connections", "2"]]) {
+    assertThrows(() => parseBenchOptions(["--library", ...other]), UsageError, `--library and ${other[0]}`);
+  }
+});

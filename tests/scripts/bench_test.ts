@@ -150,7 +150,9 @@ Deno.test({
     const shape = ["--clients", "4", "--keys", "100", "--seconds", "1", "--rounds", "1", "--generators", "2"];
     const options = parseBenchOptions(["--ops", "mix", ...shape]);
     await using quartet = await startQuartet(options);
-    await using redis = hasRedis ? await PEERS.redis.start(1) : undefined;
+    await using redis = hasRedis
+      ? await PEERS.redis.start({ generatorCount: 1, isLibrary: false })
+      : undefined;
     const rows = await measure(redis ? [quartet, redis] : [quartet], options);
     assertEquals(rows.length, 1);
     const [row] = rows as [Row];

@@ -1,0 +1,102 @@
+/**
+ * A load generator like `../load.ts`, but for Node, and with the client library of each store. A client is a loop that
+ * has one call in flight.
+ * @module
+ */
+import { createRequire } from "node:module";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import type { connect } from "../../../src/client/library/connect.ts";
+import { keyName, KEYSPACE, LEDGER } from "../dialects.ts";
+import { Histogram } from "../histogram.ts";
+import type { LoadCommand } from "../load.ts";
+
+const WARM_UP_MS = 300;
+
+const require = createRequire(import.meta.url);
+
+interface Library {
+  put(key: string, value: string): Promise<unknown>;
+  get(key: string): Promise<unknown>;
+  close(): void;
+}
+
+const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library | Promise<Library>> = {
+  quartet({ places, level }): Promise<Library> {
+    const quartet: { connect: typeof connect } = require("./quartet/lib/client.js");
+    const addresses = places.map(({ host, port }) => `${host}:${port}`);
+    return quartet.connect({ addresses, keyspace: level ? KEYSPACE : LEDGER, level });
+  },
+
+  /** The writes of one turn of the event loop share one `WAIT`. */
+  redis({ places: [primary], level }): Library {
+    const redis = new (require("ioredis"))({ ...primary, enableAutoPipelining: true });
+    const count = level === "ONE" ? 0 : level === "THREE" ? 2 : 1;
+    let copied: Promise<unknown> | undefined;
+    const wait = (resolve: (value: unknown) => void): void => {
+      copied = undefined;
+      resolve(redis.wait(count, 0));
+    };
+    return {
+      put(key, value): Promise<unknown> {
+        const written = redis.set(key, value);
+        if (count === 0) return written;
+        return Promise.all([written, copied ??= new Promise((resolve) => process.nextTick(wait, resolve))]);
+      },
+      get: (key) => redis.get(key),
+      close: () => redis.disconnect(),
+    };
+  },
+
+  etcd({ places: [first], level }): Library {
+    const etcd = new (require("etcd3").Etcd3)({ hosts: `http://${first!.host}:${first!.port}` });
+    return {
+      put: (key, value) => etcd.put(key).value(value).exec(),
+      get: (key) => etcd.get(key).serializable(level === "ONE").string(),
+      close: () => etcd.close(),
+    };
+  },
+};
+
+async function run(command: LoadCommand): Promise<void> {
+  const { op, clientCount, keyCount, durationMs, operationCount } = command;
+  const library = await LIBRARIES[command.store](command);
+  const keys = Array.from({ length: keyCount }, (_, key) => keyName(key));
+  const value = "v".repeat(command.valueBytes);
+  const getShare = { put: 0, get: 1, mix: 0.9 }[op];
+  const latency = new Histogram();
+  const errors = { errorCount: 0, firstError: undefined as string | undefined };
+  let [startedCount, endedCount, isMeasuring, isOver] = [0, 0, operationCount !== undefined, false];
+  const client = async (): Promise<void> => {
+    while (!isOver && startedCount !== operationCount) {
+      const key =
+        keys[operationCount === undefined ? Math.floor(Math.random() * keyCount) : startedCount % keyCount]!;
+      const beganMs = performance.now();
+      startedCount++;
+      try {
+        if (Math.random() >= getShare) await library.put(key, value);
+        else if (typeof await library.get(key) !== "string") throw new Error(`${key} has no value`);
+        if (!isMeasuring) continue;
+        endedCount++;
+        latency.add((performance.now() - beganMs) * 1000);
+      } catch (error) {
+        errors.errorCount++;
+        errors.firstError ??= String(error);
+      }
+    }
+  };
+  const clients = Promise.all(Array.from({ length: clientCount }, client));
+  const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+  if (!isMeasuring) await pause(WARM_UP_MS);
+  const beganMs = performance.now();
+  isMeasuring = true;
+  process.stdout.write("\n");
+  await (operationCount === undefined ? pause(durationMs) : clients);
+  const perSecond = endedCount / (performance.now() - beganMs) * 1000;
+  [isMeasuring, isOver] = [false, true];
+  await clients;
+  library.close();
+  process.stdout.write(`${JSON.stringify({ perSecond, latency: [...latency], ...errors })}\n`);
+}
+
+for await (const line of createInterface({ input: process.stdin })) await run(JSON.parse(line));
