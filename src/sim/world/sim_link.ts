@@ -139,8 +139,8 @@ function carriedReply(id: number, result: Result<Reply, Failure>): Result<Reply,
 function checkTrace(request: Request, result: Result<Reply, Failure>): void {
   // Before the trace begins, a replica may refuse a keyspace that it does not know yet, or a token if its clock is wrong.
   const isParsed = result.ok || !["malformed_request", "unknown_keyspace"].includes(result.failure.code);
-  const isTraced = isParsed && "trace" in request && request.trace === true;
   const steps = receiptOf(result).trace;
+  const isTraced = (isParsed || steps !== undefined) && "trace" in request && request.trace === true;
   const ends = steps?.filter(({ what }) => what === "level_met" || what === "failed");
   const isInOrder = steps?.every(({ at_ms }, index) => index === 0 || at_ms >= steps[index - 1]!.at_ms);
   if (isTraced ? ends?.length !== 1 || !isInOrder : steps !== undefined) {
