@@ -377,7 +377,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
       put: "const { hintedHandoff } = keyspace.config;\n    const isStoredFirst = false;",
     }, {
       file: WRITES,
-      find: "if (keyspace.config.siblings) this.#versions.reserve(request, record.length);",
+      find: "if (request.keyspace.config.siblings) this.#versions.reserve(request, record.length);",
       put: "",
     }],
     draw: {

@@ -20,7 +20,7 @@ export interface Scores {
     readonly problems: readonly string[];
     readonly requests: number;
     readonly unanswered: number;
-    /** The number of messages between replicas, excluding forwarded requests and their answers. */
+    /** The number of messages between replicas. */
     readonly messages: number;
     readonly median_ms: number;
     readonly p99_ms: number;

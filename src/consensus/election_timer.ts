@@ -41,6 +41,11 @@ export class ElectionTimer {
     return nowMs - this.#heardMs < this.#timeoutMs;
   }
 
+  /** When the timer expires; 0 if it is not running yet. */
+  get expiresMs(): number {
+    return this.#expiresMs === Infinity ? 0 : this.#expiresMs;
+  }
+
   /** Whether to start an election now. Starts the timer if not already running. */
   isExpired(nowMs: number): boolean {
     if (this.#expiresMs === Infinity) this.restart(nowMs);

@@ -21,16 +21,18 @@ const HEARTBEATS_PER_TIMEOUT = 3;
 const TRANSFER_PAUSE_TIMEOUTS = 5;
 
 /**
- * A spare follower gets its entries when it lacks this many, or one heartbeat interval after its last
- * entries.
+ * A spare follower gets its entries when it lacks this many, or one heartbeat interval after its last entries. In a
+ * group of up to four, where a follower serves a larger share of the watches, it waits for `SHORT_WAIT_MS`.
  */
 const SPARE_ENTRIES_MAX = 16;
 
 /** Larger entries do not wait. Why: the log may drop them, and the follower would then need a snapshot. */
 const SPARE_BYTES_MAX = 16 * 1024;
 
-/** After an overdue or rejected append, no follower is spare for this many election timeouts. */
-const TROUBLE_TIMEOUTS = 4;
+const SHORT_WAIT_MS = 5;
+
+/** A spare follower stands in for one whose answer has taken this long, and twice as long as usual. */
+const LATE_MS_MIN = 10;
 
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
@@ -151,21 +153,30 @@ export class Leadership<C> {
       mark("raft: a leadership transfer timed out");
       this.#transfer = undefined;
     }
-    if (nowMs >= this.#choiceMs) this.#chooseSpares();
     const silent: MemberName[] = [];
     for (const [name, progress] of this.#progress) {
       if (progress.isOverdue(nowMs, heartbeatMs)) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
-        this.#onTrouble();
       }
-      // A member that needs a snapshot has no appends in flight, so none becomes overdue.
-      if (progress.needsSnapshot) this.#onTrouble();
+      if (!this.#spares.includes(name) && progress.isLate(nowMs, LATE_MS_MIN)) this.#choiceMs = nowMs;
       const hasNews = progress.isReady && progress.next <= this.#log.lastIndex;
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
     }
+    if (nowMs >= this.#choiceMs) this.#chooseSpares();
     this.#ask(silent);
     return true;
+  }
+
+  /** The time of the next heartbeat; 0 while a member lacks entries, or anything else is under way. */
+  get deadlineMs(): number {
+    let sentMs = Infinity;
+    for (const progress of this.#progress.values()) {
+      if (progress.match < this.#log.lastIndex) return 0;
+      sentMs = Math.min(sentMs, progress.sentMs);
+    }
+    const isBusy = this.isTransferring || this.#options.reads.isWaiting;
+    return isBusy ? 0 : sentMs + this.#options.timeoutMs / HEARTBEATS_PER_TIMEOUT;
   }
 
   read(ticket: ReadTicket): void {
@@ -217,8 +228,6 @@ export class Leadership<C> {
     else {
       mark("raft: the leader goes back to an earlier entry of a follower");
       progress.onRejected(rejected);
-      // A new leader's first append is often rejected, although nothing was lost.
-      if (progress.match > 0) this.#onTrouble();
     }
     this.#confirmReads();
     this.#sendTimeoutNow();
@@ -277,30 +286,39 @@ export class Leadership<C> {
     return true;
   }
 
-  /**
-   * Chooses the spare followers: the slowest voters of a large group. The others are enough to commit even if
-   * one of them fails.
-   */
+  /** Chooses the spare followers: all but the fastest, which are just enough for a commit, unless one of these is late. */
   #chooseSpares(): void {
+    const { self, timeoutMs } = this.#options;
     const { voters } = this.#log.membership;
+    const nowMs = this.#options.nowMs();
+    const others = voters.filter((voter) => voter !== self);
     const roundTripOf = (name: MemberName): number => this.#progress.get(name)!.roundTripMs;
-    this.#spares = voters.filter((voter) => voter !== this.#options.self)
-      .sort((a, b) => roundTripOf(a) - roundTripOf(b)).slice(majorityOf(voters.length));
-    this.#choiceMs = this.#options.nowMs() + this.#options.timeoutMs;
-  }
-
-  /** Sends all entries at once for a while. Why: if messages are lost, a commit may need any follower. */
-  #onTrouble(): void {
-    this.#spares = [];
-    this.#choiceMs = this.#options.nowMs() + TROUBLE_TIMEOUTS * this.#options.timeoutMs;
+    const needed = others.filter((name) => !this.#progress.get(name)!.isLate(nowMs, LATE_MS_MIN))
+      .sort((a, b) => roundTripOf(a) - roundTripOf(b));
+    const count = majorityOf(voters.length) - (voters.length - others.length);
+    const isEnough = needed.length >= count;
+    needed.splice(count);
+    this.#spares = isEnough ? others.filter((name) => !needed.includes(name)) : [];
+    this.#choiceMs = isEnough ? nowMs + timeoutMs : nowMs;
   }
 
   /** Whether new entries for a follower may wait, so that they share a message with later ones. */
   #mayWait(name: MemberName, { entriesMs, next }: Progress): boolean {
     const { timeoutMs, nowMs } = this.#options;
-    return this.#spares.includes(name) && !this.isTransferring &&
-      nowMs() - entriesMs < timeoutMs / HEARTBEATS_PER_TIMEOUT &&
-      this.#log.lastIndex - next + 1 < SPARE_ENTRIES_MAX && this.#isSmallFrom(next);
+    const waitMs = this.#log.membership.voters.length < 5
+      ? SHORT_WAIT_MS
+      : timeoutMs / HEARTBEATS_PER_TIMEOUT;
+    return this.#spares.includes(name) && !this.isTransferring && nowMs() - entriesMs < waitMs &&
+      this.#log.lastIndex - next + 1 < SPARE_ENTRIES_MAX && this.#isSmallFrom(next) &&
+      !this.#isOwnDiskLate;
+  }
+
+  /** Whether a commit waits only for the leader's own copy, for which a spare follower can stand in. */
+  get #isOwnDiskLate(): boolean {
+    const { self, savedIndex, commit } = this.#options;
+    const matchOf = (voter: MemberName): number =>
+      voter === self ? Infinity : this.#progress.get(voter)!.match;
+    return reachedByMajority(this.#log.membership, matchOf) > Math.max(savedIndex(), commit());
   }
 
   /** Whether the log still has the entries from `first` on, and they are small enough to wait. */

@@ -51,6 +51,11 @@ export class Progress {
     return first !== undefined && nowMs - first.sentMs >= Math.max(timeoutMs, 2 * this.#roundTripMs);
   }
 
+  /** Whether a commit should not count on this member at present. */
+  isLate(nowMs: number, timeoutMs: number): boolean {
+    return this.needsSnapshot || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
+  }
+
   /** Entries up to `last` were sent. */
   onSent(last: number, nowMs: number): void {
     this.sentMs = nowMs;

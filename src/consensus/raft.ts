@@ -143,6 +143,12 @@ export class Raft<C> {
     return this.#leading;
   }
 
+  /** The next time at which `tick` has something to do, unless a message or a command comes before. */
+  get deadlineMs(): number {
+    if (this.#leading !== undefined) return this.#leading.deadlineMs;
+    return this.#role === "follower" ? this.#timer.expiresMs : 0;
+  }
+
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#saves.retry();
@@ -318,6 +324,8 @@ export class Raft<C> {
     if (isNewer && !isPre) this.#follow(term, undefined);
     const isCovered = this.#log.isCoveredBy(request);
     if (isPre) {
+      // The candidate may be a spare follower. The election need not wait until this member's time is up too.
+      if (isNewer && !isCovered && this.#role === "follower") this.campaignSoon(this.#timer.cause);
       if (!isNewer || !isCovered) return this.#refuseVote(from, { isPre });
       if (this.#following.givesWayTo(from)) {
         this.#timer.postpone(this.#nowMs);

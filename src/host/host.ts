@@ -20,6 +20,7 @@ import { keepConfiguration } from "../replica/configuration_file.ts";
 import type { Event, HostNews, RequestId } from "../replica/core/event.ts";
 import { Replica } from "../replica/replica.ts";
 import { Runner } from "../replica/runner.ts";
+import { Ticker } from "../replica/ticker.ts";
 import { digestOf } from "../config/digest.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
 import { runningCommit } from "./commit.ts";
@@ -66,6 +67,16 @@ export class Host {
   readonly #local = new LocalClient((id, request) =>
     this.#guard(() => this.#feed({ kind: "request", id, request }))
   );
+  readonly #ticker = new Ticker({
+    tickMs: TICK_MS,
+    nowMs: () => performance.now(),
+    after: (delayMs, run) => {
+      const timer = setTimeout(run, delayMs);
+      return () => clearTimeout(timer);
+    },
+    tick: (count) => this.#guard(() => this.#tick(count)),
+    restMs: () => this.#isPaused ? 0 : this.#replica.restMs(),
+  });
   readonly #members: MemberClient;
   /** The functions that stop the timers. */
   readonly #stops: (() => void)[] = [];
@@ -97,12 +108,11 @@ export class Host {
       undefined
     );
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
-    const timer = setInterval(this.#tick, TICK_MS);
-    this.#stops.push(() => clearInterval(timer));
+    this.#stops.push(() => this.#ticker.stop());
     if (options.start) {
       this.#stops.push(followOlderPeers((request) => this.#local.ask(request), this.#members));
     }
-    this.#tick();
+    this.#ticker.tick();
   }
 
   /**
@@ -316,18 +326,17 @@ export class Host {
 
   readonly #flush = (): void =>
     this.#guard(() => {
-      this.#runner.flush();
+      this.#ticker.endTurn(() => this.#runner.flush());
       this.#turnNow = undefined;
     });
 
-  readonly #tick = (): void =>
-    this.#guard(() => {
-      if (this.#isPaused) return;
-      this.#runner.feed({ kind: "tick" });
-      this.#store.engine.tick();
-      this.#memory.tick();
-      if (this.#replica.isReady && !this.#replica.isSettling) this.#recovered.resolve();
-    });
+  #tick(count: number): void {
+    if (this.#isPaused) return;
+    this.#runner.feed({ kind: "tick" });
+    for (let i = 0; i < count; i++) this.#store.engine.tick();
+    this.#memory.tick();
+    if (this.#replica.isReady && !this.#replica.isSettling) this.#recovered.resolve();
+  }
 
   #onRequest(id: RequestId, request: Request): void {
     // A paused replica must still accept the request that ends the pause.

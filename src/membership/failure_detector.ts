@@ -5,6 +5,9 @@
  * members, each idle link therefore carries regular heartbeats. In larger clusters an idle link is mostly
  * silent. A peer then also counts as alive while gossip (`gossip.ts`) reports it as alive, unless the peer
  * stays silent while this replica awaits an answer.
+ *
+ * Other messages carry heartbeats along, so a heartbeat of its own goes only where nothing else went. The appends of
+ * a Raft leader thus relay the gossip of all members.
  * @module
  */
 import { Gossip, roundMs } from "./gossip.ts";
@@ -33,17 +36,30 @@ const TRIES = 10;
  */
 const SUSPICION_SHARE = 0.7;
 
+/** While other messages bring news of every live peer, gossip pauses. This fraction of the failure timeout is new. */
+const NEWS_SHARE = 0.6;
+
+/** While gossip pauses, two members still exchange a heartbeat after this many intervals, for their clocks. */
+const QUIET_FACTOR = 16;
+
+/** The number of heartbeats that other messages carry in one interval: to one peer, and to all together. */
+const CARRIED_MAX = 2;
+const CARRIED_TOTAL_MAX = 16;
+
 /** The longest time for which a live member normally sends nothing to a peer. */
 export function quietMsMax(peerCount: number, intervalMs: number): number {
+  if (peerCount <= DIRECT_PEERS_MAX) return intervalMs;
   // The gap can last two gossip rounds. Why: a peer may come first in one round and last in the next.
-  return peerCount > DIRECT_PEERS_MAX ? 2 * roundMs(peerCount, intervalMs) : intervalMs;
+  return Math.max(QUIET_FACTOR * intervalMs, 2 * roundMs(peerCount, intervalMs));
 }
 
 interface Peer {
   isLinked: boolean;
   heardMs: number | undefined;
-  /** The time of the last heartbeat to the peer. */
+  /** The time of the last heartbeat that asked the peer for an answer. */
   sentMs: number;
+  /** The time of the last heartbeat of any kind, including answers and carried ones. */
+  toldMs: number;
   /** Whether the peer takes part in gossip. If not, its idle link carries regular heartbeats. */
   isGossiping: boolean;
   /** The time since which the peer has been silent while an answer is pending; otherwise undefined. */
@@ -66,6 +82,8 @@ export class FailureDetector {
   readonly #settings: DetectorOptions;
   /** Undefined in a small cluster. */
   #gossip: Gossip | undefined;
+  /** When another message last carried a heartbeat to this member. */
+  #carriedMs = -Infinity;
 
   constructor(options: DetectorOptions) {
     this.#settings = options;
@@ -83,6 +101,7 @@ export class FailureDetector {
           isLinked: false,
           heardMs: undefined,
           sentMs: -Infinity,
+          toldMs: -Infinity,
           isGossiping: false,
           owesSinceMs: undefined,
         };
@@ -130,8 +149,30 @@ export class FailureDetector {
   /** Called when a heartbeat was sent to the peer. The peer is now expected to answer. */
   onSent(id: string, nowMs: number): void {
     const peer = this.#peers.get(id);
-    if (peer) peer.sentMs = nowMs;
+    if (peer) peer.sentMs = peer.toldMs = nowMs;
     this.onOwing(id, nowMs);
+  }
+
+  /** Called when the peer was sent a heartbeat that needs no answer. */
+  onTold(id: string, nowMs: number): void {
+    const peer = this.#peers.get(id);
+    if (peer) peer.toldMs = nowMs;
+  }
+
+  /** Called when another message has carried a heartbeat to this member. */
+  onCarried(nowMs: number): void {
+    this.#carriedMs = nowMs;
+  }
+
+  /** Whether a message to the peer should carry a heartbeat. */
+  shouldCarry(id: string, nowMs: number): boolean {
+    const share = Math.max(1 / CARRIED_MAX, this.#peers.size / CARRIED_TOTAL_MAX);
+    return nowMs - (this.#peers.get(id)?.toldMs ?? nowMs) >= share * this.#settings.intervalMs;
+  }
+
+  /** Makes the rare heartbeats due, because this member has news. */
+  hurry(): void {
+    for (const peer of this.#peers.values()) peer.toldMs = -Infinity;
   }
 
   /** Called while a request to the peer is unanswered. */
@@ -150,11 +191,27 @@ export class FailureDetector {
    * peer should receive soon.
    */
   due(nowMs: number, isUninformed: (id: string) => boolean): Set<string> {
-    const due = new Set(this.#gossip?.partners(nowMs, (id) => this.#isPartner(id)));
+    const isPaused = nowMs < this.#pausedUntilMs(nowMs);
+    const due = new Set(isPaused ? [] : this.#gossip?.partners(nowMs, (id) => this.#isPartner(id)));
+    if (isPaused) this.#gossip!.skip(nowMs);
     for (const [id, peer] of this.#peers) {
-      if (peer.isLinked && nowMs - peer.sentMs >= this.#pauseMs(id, peer, nowMs, isUninformed)) due.add(id);
+      if (peer.isLinked && nowMs >= this.#dueMs(id, peer, nowMs, { isPaused, isUninformed })) due.add(id);
     }
     return due;
+  }
+
+  /** The next time at which a heartbeat is due, or a peer dies, unless a message arrives before. */
+  deadlineMs(nowMs: number, isUninformed: (id: string) => boolean): number {
+    const pausedUntilMs = this.#pausedUntilMs(nowMs);
+    const isPaused = nowMs < pausedUntilMs;
+    let deadlineMs = isPaused ? pausedUntilMs : this.#gossip?.turnMs ?? Infinity;
+    for (const [id, peer] of this.#peers) {
+      if (!peer.isLinked) continue;
+      const deathMs = this.#newsMs(id, peer) + this.#settings.timeoutMs;
+      const dueMs = this.#dueMs(id, peer, nowMs, { isPaused, isUninformed });
+      deadlineMs = Math.min(deadlineMs, dueMs, deathMs > nowMs ? deathMs : Infinity);
+    }
+    return deadlineMs;
   }
 
   /** Whether the peer is likely to answer a request. */
@@ -191,21 +248,49 @@ export class FailureDetector {
     return peer !== undefined && peer.isLinked && peer.isGossiping;
   }
 
-  /** The interval between heartbeats to a peer, not counting the heartbeats that gossip schedules. */
-  #pauseMs(id: string, peer: Peer, nowMs: number, isUninformed: (id: string) => boolean): number {
-    const silentMs = silenceOf(peer, nowMs);
-    const isSilent = silentMs >= this.#settings.intervalMs;
-    const rareMs = RARE_FACTOR * this.#settings.intervalMs;
-    if (!peer.isGossiping) return isSilent ? this.#settings.intervalMs : rareMs;
-    const ageMs = Math.min(this.#gossip!.ageMs(id, nowMs), nowMs - peer.heardMs!);
-    // A dead peer gets no extra heartbeats. Why: each gossip round still includes the peer, and the peer
-    // sends heartbeats after coming back.
-    if (ageMs >= this.#settings.timeoutMs) return Infinity;
-    if (silentMs >= this.#settings.timeoutMs) return rareMs;
-    if (isSilent || ageMs >= SUSPICION_SHARE * this.#settings.timeoutMs) {
-      return this.#settings.timeoutMs / TRIES;
+  /** The time of the last sign of life of a linked peer, direct or through gossip. */
+  #newsMs(id: string, { heardMs, isGossiping }: Peer): number {
+    return Math.max(heardMs!, isGossiping ? this.#gossip!.madeMs(id) : -Infinity);
+  }
+
+  /** The time until which other messages make gossip needless. */
+  #pausedUntilMs(nowMs: number): number {
+    if (this.#gossip === undefined) return -Infinity;
+    const newMs = NEWS_SHARE * this.#settings.timeoutMs;
+    let untilMs = this.#carriedMs + newMs;
+    for (const [id, peer] of this.#peers) {
+      if (this.isAlive(id, nowMs)) untilMs = Math.min(untilMs, this.#newsMs(id, peer) + newMs);
     }
-    return isUninformed(id) ? rareMs : Infinity;
+    return untilMs;
+  }
+
+  /** The time of the next heartbeat to a linked peer, not counting those that gossip schedules. */
+  #dueMs(
+    id: string,
+    peer: Peer,
+    nowMs: number,
+    { isPaused, isUninformed }: {
+      readonly isPaused: boolean;
+      readonly isUninformed: (id: string) => boolean;
+    },
+  ): number {
+    const { intervalMs, timeoutMs } = this.#settings;
+    const { sentMs, toldMs, owesSinceMs = Infinity } = peer;
+    const [newsMs, rareMs] = [this.#newsMs(id, peer), RARE_FACTOR * intervalMs];
+    if (!peer.isGossiping) return Math.min(Math.max(newsMs, sentMs) + intervalMs, toldMs + rareMs);
+    // Each round of gossip includes a dead peer too, which finds the end of a partition.
+    if (nowMs - newsMs >= timeoutMs) return isPaused ? sentMs + rareMs : Infinity;
+    if (nowMs - owesSinceMs >= timeoutMs) return sentMs + rareMs;
+    const suspectMs = Math.min(owesSinceMs + intervalMs, newsMs + SUSPICION_SHARE * timeoutMs);
+    const quietMs = isUninformed(id)
+      ? rareMs
+      : isPaused
+      ? quietMsMax(this.#peers.size, intervalMs)
+      : Infinity;
+    return Math.min(
+      Math.max(suspectMs, sentMs + timeoutMs / TRIES),
+      quietMs < Infinity ? toldMs + quietMs : Infinity,
+    );
   }
 }
 

@@ -116,6 +116,16 @@ export class Gossip {
     return partners;
   }
 
+  /** The time of the next turn. */
+  get turnMs(): number {
+    return this.#turnMs + this.#settings.intervalMs / PARTNERS;
+  }
+
+  /** Leaves out the turns up to now, except one. */
+  skip(nowMs: number): void {
+    this.#turnMs = Math.max(this.#turnMs, nowMs - this.#settings.intervalMs / PARTNERS);
+  }
+
   #next(mayTalk: (id: ReplicaId) => boolean): ReplicaId | undefined {
     for (let tries = 0; tries < 2 * this.#ids.length; tries++) {
       if (this.#round.length === 0) this.#round = this.#ids.filter((_, index) => index !== this.#self);

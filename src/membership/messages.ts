@@ -3,7 +3,7 @@
 /**
  * A heartbeat, sent for example on a new link and when the failure detector asks for one. The peer answers
  * with `heartbeat_ack`, unless the peer is still starting. Only a heartbeat can have `unreached`, and only an
- * answer can have `reached`.
+ * answer can have `reached`. Another message may carry a `heartbeat_ack` that nobody has asked for.
  */
 export interface Heartbeat {
   readonly type: "heartbeat" | "heartbeat_ack";

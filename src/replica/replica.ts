@@ -30,7 +30,7 @@ import { Questions } from "./core/questions.ts";
 import type { CollectingCore } from "./tombstones/collecting.ts";
 import { Counters, countMessage } from "./core/counters.ts";
 import { EffectQueue } from "./core/effect_queue.ts";
-import type { Message } from "./core/envelope.ts";
+import type { Arrival, Message } from "./core/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
 import { leftOut, type Uncounted } from "./core/failures.ts";
 import { Peers } from "./core/peers.ts";
@@ -58,11 +58,15 @@ import { Requests } from "./requests.ts";
 import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
 import { StrongRequests } from "./strong/requests.ts";
+import { REST_MS_MAX } from "./ticker.ts";
 import { Collecting } from "./tombstones/collecting.ts";
 import { Watches } from "./watch/watches.ts";
 
 /** The minimum interval between two probes of a full disk. */
 const PROBE_INTERVAL_MS = 200;
+
+/** After an event that may have started work, the replica does not rest for this long. */
+const WORK_MS = 200;
 
 /** One replica. */
 export class Replica {
@@ -96,6 +100,7 @@ export class Replica {
   #startedMs: number | undefined;
   #isReady = false;
   #probedMs = -Infinity;
+  #workedMs = -Infinity;
   #lastRound: number;
 
   constructor(options: ReplicaOptions) {
@@ -371,6 +376,7 @@ export class Replica {
   /** Handles one event and returns its effects. */
   step(now: Now, event: Event): readonly Effect[] {
     this.#queue.now = now;
+    if (isWork(event)) this.#workedMs = now.monotonicMs;
     switch (event.kind) {
       case "tick":
         this.#onTick();
@@ -413,7 +419,25 @@ export class Replica {
       default:
         unreachable(event);
     }
-    return this.#queue.take();
+    return this.#core.peers.withHeartbeats(this.#queue.take());
+  }
+
+  /** How long the replica needs no tick, unless an event comes before. */
+  restMs(): number {
+    const { queue, queue: { now }, peers, questions, config } = this.#core;
+    const isBusy = now.monotonicMs - this.#workedMs < WORK_MS || !this.#isReady ||
+      this.#core.isRecovering() ||
+      queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty || this.#strong.load.count > 0 ||
+      this.#repairs.isComparing || this.#feedLog.hasBacklog || !this.#lineage.hasListened ||
+      this.#configuration?.isAtRest === false;
+    if (isBusy) return 0;
+    const soonMs = peers.agreedWallMs() + REST_MS_MAX;
+    for (const name of config.keyspaces.keys()) {
+      if (this.#options.leaves.expiries.mayHave(name, soonMs)) return 0;
+    }
+    let deadlineMs = peers.deadlineMs;
+    for (const group of this.#groups.all()) deadlineMs = Math.min(deadlineMs, group.deadlineMs);
+    return deadlineMs - now.monotonicMs;
   }
 
   #onTick(): void {
@@ -504,11 +528,15 @@ export class Replica {
     this.#repairs.onDied(id);
   }
 
-  #onMessages(from: ReplicaId, messages: readonly Message[]): void {
+  #onMessages(from: ReplicaId, messages: readonly Arrival[]): void {
     const allowance = { bytes: READ_BYTES_IN_FLIGHT_MAX };
     for (let i = 0; i < messages.length; i++) {
       const message = messages[i]!;
       countMessage(this.#counters, message);
+      if (message.heartbeat !== undefined && this.#accepts(from, message.heartbeat)) {
+        this.#core.peers.onCarried();
+        this.#onMessage(from, message.heartbeat);
+      }
       if (!this.#accepts(from, message)) continue;
       if (message.type === "write") this.#copies.onWrite(from, message);
       else if (message.type === "read") this.#copies.onRead(from, message, allowance);
@@ -625,4 +653,27 @@ export class Replica {
       },
     };
   }
+}
+
+/** False for the events that an idle replica has too. */
+function isWork(event: Event): boolean {
+  switch (event.kind) {
+    case "tick":
+    case "turn":
+      return false;
+    case "link":
+      return event.state !== "heard";
+    case "request":
+      return event.request.op !== "status" && event.request.op !== "config";
+    case "messages":
+      return !event.messages.every(isRoutine);
+    default:
+      return true;
+  }
+}
+
+/** Messages that bring data cause a write, which counts as work. */
+function isRoutine(message: Message): boolean {
+  if (message.type === "group") return message.body.kind === "append" || message.body.kind === "appended";
+  return ["heartbeat", "heartbeat_ack", "compare", "compared", "passed"].includes(message.type);
 }

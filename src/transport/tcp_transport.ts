@@ -16,7 +16,7 @@ import { type Envelope, isAnswer } from "../replica/core/envelope.ts";
 import type { RequestId } from "../replica/core/event.ts";
 import type { ForwardedMessage } from "../replica/messages/copies.ts";
 import { shortForwarded } from "./codec/forward.ts";
-import { encodeMessage, fitsLine } from "./codec/message.ts";
+import { encodeCarrying, encodeMessage, fitsLine } from "./codec/message.ts";
 import { encodeReply } from "./codec/reply.ts";
 import type { WireId } from "./codec/request.ts";
 import { AnswerTurns, type Expected } from "./connection/answer_turns.ts";
@@ -171,13 +171,19 @@ export class TcpTransport {
    * peer, and other messages use the outgoing link.
    */
   send(envelope: Envelope): void {
-    const { message } = envelope;
-    const encoded = encodeMessage(message);
+    const { to, message, heartbeat } = envelope;
+    if (heartbeat === undefined) return this.#send(to, message, encodeMessage(message));
+    const parts = encodeCarrying(message, heartbeat);
+    if (parts.length > 1) this.#send(to, heartbeat, parts[0]!);
+    this.#send(to, message, parts.at(-1)!);
+  }
+
+  #send(to: readonly ReplicaId[], message: Envelope["message"], encoded: string): void {
     const isLong = !fitsLine(encoded, this.#options.config.settings.lineBytesMax);
     const targets: ReadonlyMap<ReplicaId, InboundConnection | PeerLink> = isAnswer(message)
       ? this.#inboundPeers
       : this.#links;
-    for (const id of envelope.to) {
+    for (const id of to) {
       // A peer closes the connection after a line that is too long for it.
       if (isLong && !fitsLine(encoded, this.#links.get(id)?.lineBytesMax ?? 0)) {
         this.#dropLong(id, message);

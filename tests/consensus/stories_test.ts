@@ -12,7 +12,7 @@ const STORIES = {
   rejoining_member: "A member that was partitioned away does not disturb the others when it returns",
   conflict_repair: "A leader goes back a whole term at a time to find the last matching entry",
   reads: "A read waits until a majority has answered a message that was sent after the read arrived",
-  spare_follower: "In a group of five, the slowest follower gets several entries in one message",
+  spare_follower: "In a group of five, the two slowest followers get several entries in one message",
   snapshot: "A member that needs compacted entries gets a snapshot",
   lost_majority: "A leader that hears no majority steps down",
   broken_connection: "A member whose connection to the leader broke starts an election before the timeout",

@@ -138,6 +138,7 @@ export class Detectors {
   #send(from: Member, to: string, type: "heartbeat" | "heartbeat_ack"): void {
     this.sentCount++;
     if (type === "heartbeat") from.detector.onSent(to, this.nowMs);
+    else from.detector.onTold(to, this.nowMs);
     const news = from.detector.lives(this.nowMs, this.nowMs);
     const lives: Lives | undefined = this.#old.includes(from.id) ? undefined : news;
     if (this.#random.chance(this.#lossPerMille) || this.#cuts.has(`${from.id} ${to}`)) return;

@@ -27,7 +27,7 @@ import {
   startOf,
   type StoredConfiguration,
 } from "../../src/replica/configuration/stored.ts";
-import type { Message } from "../../src/replica/core/envelope.ts";
+import type { Envelope, Message } from "../../src/replica/core/envelope.ts";
 import type { Event, HostNews } from "../../src/replica/core/event.ts";
 import type { MemoryUse } from "../../src/replica/core/memory_guard.ts";
 import type { ReplicaMetrics } from "../../src/replica/core/request_meter.ts";
@@ -74,6 +74,7 @@ export interface StageOptions {
 export interface Sent<Type extends Message["type"] = Message["type"]> {
   readonly to: string;
   readonly message: Message & { readonly type: Type };
+  readonly heartbeat?: Envelope["heartbeat"];
 }
 
 /** One replica, with methods for its events. */
@@ -163,13 +164,13 @@ export class ReplicaStage {
     });
     this.#runner = new Runner(this.#replica, this.#store(), {
       now: () => ({ monotonicMs: this.nowMs, wallMs: STAGE_WALL_MS + this.nowMs + this.skewMs }),
-      send: ({ to, message }) => {
+      send: ({ to, message, heartbeat }) => {
         // An answer to a client may be too long, and is then replaced by an error.
         const fits = message.type === "forwarded" ||
           fitsLine(encodeMessage(message), config.settings.lineBytesMax) ||
           hasTextBeyond(message, Math.max(config.settings.valueBytesMax, 64 * 1024));
         assert(fits, `a message of type ${message.type} does not fit into a line`);
-        this.#sent.push(...to.map((each) => ({ to: each, message })));
+        this.#sent.push(...to.map((each) => ({ to: each, message, ...heartbeat && { heartbeat } })));
       },
       reply: (request, result) => {
         assert(!this.#replies.has(request), `request ${request} was answered twice`);

@@ -69,7 +69,10 @@ export class StagedCluster {
     for (let count = 1; count > 0;) {
       const sent = [...this.stages].flatMap(([from, stage]) => {
         stage.endTurn();
-        return stage.takeAll().map(({ to, message }) => ({ from, to, message }));
+        // A carried heartbeat travels on its own here, so that `isCarried` sees it.
+        return stage.takeAll().flatMap(({ to, message, heartbeat }) =>
+          (heartbeat ? [heartbeat, message] : [message]).map((each) => ({ from, to, message: each }))
+        );
       });
       count = sent.length;
       for (const carried of sent) {

@@ -36,7 +36,7 @@ export function scoreTable(rows: readonly ScoreRow[]): string[] {
   ];
 }
 
-/** The object that `sim --score --json` prints. `messages` does not include forwarding messages. */
+/** The object that `sim --score --json` prints. */
 export function scoreObject(rows: readonly ScoreRow[]): Record<string, unknown> {
   return {
     ok: rows.every(({ problems }) => problems.length === 0),
@@ -112,7 +112,7 @@ const COMPARED: readonly {
   readonly of: (score: Omit<Score, "problems">) => number;
   readonly leastDifference: number;
 }[] = [
-  { what: "messages without forwards", of: messageCount, leastDifference: 20 },
+  { what: "messages", of: messageCount, leastDifference: 20 },
   { what: "forwards", of: ({ messages }) => messages.forwards, leastDifference: 100 },
   { what: "requests without success", of: (score) => score.failed + score.unanswered, leastDifference: 2 },
   { what: "ms median latency", of: ({ medianMs }) => medianMs, leastDifference: 1 },

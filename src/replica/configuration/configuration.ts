@@ -154,6 +154,12 @@ export class Configuration {
       (this.#proposals.count > 0 || this.isBehind || !!this.#mover);
   }
 
+  /** Whether no change is under way. */
+  get isAtRest(): boolean {
+    return this.#proposals.count === 0 && this.#mover === undefined && this.#voter.chosen === this.#running &&
+      !this.#voter.latest.vote.abstains;
+  }
+
   /** The field of a heartbeat. */
   get report(): ConfigurationReport {
     const { number, value: { identity, settled } } = this.#voter.durable.stored.vote.chosen;

@@ -41,7 +41,12 @@ export type Message =
 export interface Envelope {
   readonly to: readonly ReplicaId[];
   readonly message: Message;
+  /** A heartbeat that the message carries to its only recipient. */
+  readonly heartbeat?: Heartbeat;
 }
+
+/** A message as it arrives. */
+export type Arrival = Message & { readonly heartbeat?: Heartbeat };
 
 /**
  * Whether a message is an answer to another message. A replica sends answers on the connection that the peer

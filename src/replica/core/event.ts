@@ -5,7 +5,7 @@ import type { CompactResult, StoreResult, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
-import type { Envelope, Message } from "./envelope.ts";
+import type { Arrival, Envelope } from "./envelope.ts";
 
 /** Identifies a request in flight. The host chooses the ids of client requests, `EffectQueue` all others. */
 export type RequestId = number;
@@ -29,7 +29,7 @@ export type Event =
    */
   | { readonly kind: "rejected"; readonly reason: string }
   /** The messages in one line from a peer. */
-  | { readonly kind: "messages"; readonly from: ReplicaId; readonly messages: readonly Message[] }
+  | { readonly kind: "messages"; readonly from: ReplicaId; readonly messages: readonly Arrival[] }
   | { readonly kind: "request"; readonly id: RequestId; readonly request: Request }
   | { readonly kind: "stored"; readonly ticket: Ticket; readonly result: StoreResult }
   /** The file of the configuration is on disk, or the disk is full. */

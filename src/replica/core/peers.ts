@@ -14,6 +14,7 @@ import { originOf } from "../../versions/version.ts";
 import { ClockReadings, type TtlStart } from "./clock_readings.ts";
 import { ClockWatch } from "./clock_watch.ts";
 import type { EffectQueue } from "./effect_queue.ts";
+import type { Effect } from "./event.ts";
 import { Reach } from "./reach.ts";
 
 /** The maximum number of epochs that are remembered for each member. */
@@ -21,6 +22,9 @@ const EPOCHS_MAX = 8;
 
 /** A replica that has received no clock reading from a peer trusts its own clock after this much uptime. */
 const CLOCK_SET_MS = 10 * 60_000;
+
+/** After such a jump of its wall clock a replica asks for the others, which may have jumped too. */
+const JUMP_MS_MIN = 1000;
 
 const NONE: readonly ReplicaId[] = [];
 
@@ -80,6 +84,8 @@ export class Peers {
   /** The smallest known `version` of all peers. */
   #oldestVersion = Infinity;
   #leadMs: number | undefined;
+  /** The wall clock at time 0 of the monotonic clock, according to the last tick. */
+  #zeroMs: number | undefined;
   readonly #clocks = new ClockReadings();
   readonly #clockWatch: ClockWatch;
 
@@ -302,7 +308,40 @@ export class Peers {
     if (heartbeat.reached !== undefined) this.#reach.onAnswer(id, heartbeat.reached);
     if (heartbeat.type !== "heartbeat") return;
     const reached = heartbeat.unreached?.filter((other) => this.isAlive(other));
+    this.#detector.onTold(id, this.#queue.now.monotonicMs);
     this.#queue.send([id], this.#heartbeat("heartbeat_ack", peer, reached && { reached }));
+  }
+
+  /** Called when another message has carried a heartbeat. */
+  onCarried(): void {
+    this.#detector.onCarried(this.#queue.now.monotonicMs);
+  }
+
+  /** Lets the messages of a step carry the heartbeats that their recipients should get soon. */
+  withHeartbeats(effects: readonly Effect[]): readonly Effect[] {
+    if (!this.#isRecovered || !effects.some(this.#mayCarry)) return effects;
+    return effects.flatMap((effect): Effect[] => {
+      if (effect.kind !== "send" || !this.#mayCarry(effect)) return [effect];
+      const { to, message } = effect.envelope;
+      return to.map((id) => {
+        if (!this.#shouldCarry(id)) return { kind: "send", envelope: { to: [id], message } };
+        this.#detector.onTold(id, this.#queue.now.monotonicMs);
+        const heartbeat = this.#heartbeat("heartbeat_ack", this.#peers.get(id)!);
+        return { kind: "send", envelope: { to: [id], message, heartbeat } };
+      });
+    });
+  }
+
+  readonly #mayCarry = (effect: Effect): boolean =>
+    effect.kind === "send" && effect.envelope.to.some(this.#shouldCarry) &&
+    !effect.envelope.message.type.startsWith("heartbeat");
+
+  readonly #shouldCarry = (id: ReplicaId): boolean =>
+    this.#detector.shouldCarry(id, this.#queue.now.monotonicMs);
+
+  /** The next time at which `tick` has something to do, unless an event comes before. */
+  get deadlineMs(): number {
+    return this.#detector.deadlineMs(this.#queue.now.monotonicMs, this.#isUninformed);
   }
 
   /**
@@ -313,6 +352,9 @@ export class Peers {
     this.#leadMs = undefined;
     const nowMs = this.#queue.now.monotonicMs;
     this.#reach.tick(nowMs);
+    const zeroMs = this.#queue.now.wallMs - nowMs;
+    if (Math.abs(zeroMs - (this.#zeroMs ?? zeroMs)) >= JUMP_MS_MIN) this.#detector.hurry();
+    this.#zeroMs = zeroMs;
     if (this.#detector.isLarge) { for (const id of this.#awaited()) this.#detector.onOwing(id, nowMs); }
     const due = this.#detector.due(nowMs, this.#isUninformed);
     const returned: ReplicaId[] = [];

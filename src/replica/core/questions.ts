@@ -148,6 +148,10 @@ export class Questions {
     return open.asker;
   }
 
+  get isEmpty(): boolean {
+    return this.#open.size === 0;
+  }
+
   /** The replicas that have not answered yet. A replica is listed once for each pending request. */
   *awaited(): Iterable<ReplicaId> {
     for (const { waiting } of this.#open.values()) yield* waiting;

@@ -246,6 +246,10 @@ export class Repairs {
     };
   }
 
+  get isComparing(): boolean {
+    return this.#pass !== undefined;
+  }
+
   get #nowMs(): number {
     return this.#core.queue.now.monotonicMs;
   }

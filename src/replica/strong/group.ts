@@ -193,6 +193,13 @@ export class Group {
     return this.#raft === undefined && !this.#founding.isUnderWay;
   }
 
+  /** The next time at which `tick` has something to do; 0 while the group has not settled. */
+  get deadlineMs(): number {
+    const isSettled = this.hasState && !this.#isReplacing && !this.isRestoring &&
+      this.#restoring === undefined;
+    return isSettled ? this.#raft!.deadlineMs : 0;
+  }
+
   get leaderId(): ReplicaId | undefined {
     return this.#raft?.leader && replicaOf(this.#raft.leader);
   }

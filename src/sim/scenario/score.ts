@@ -61,9 +61,9 @@ export async function scoreScenario(scenario: Scenario): Promise<Score> {
   };
 }
 
-/** The number of messages that count towards the goal: all except forwarded requests and their answers. */
+/** The number of messages of all causes. */
 export function messageCount({ messages }: Pick<Score, "messages">): number {
-  return Object.values(messages).reduce((sum, count) => sum + count, 0) - messages.forwards;
+  return Object.values(messages).reduce((sum, count) => sum + count, 0);
 }
 
 function isRefused({ outcome, code }: Operation): boolean {
@@ -74,7 +74,7 @@ function missedGoals(score: Omit<Score, "problems">, { goals }: Scenario): strin
   const { requests, failed, unanswered, duplicates, putMs, forwardedPutMs } = score;
   const rows: readonly (readonly [what: string, is: number, max: number])[] = [
     ["writes applied twice", duplicates, 0],
-    ["messages without forwards", messageCount(score), goals.messagesMax],
+    ["messages", messageCount(score), goals.messagesMax],
     ["unanswered requests", unanswered, goals.unansweredPerMilleMax * requests / 1000],
     ["failed requests", failed, goals.failedPerMilleMax * requests / 1000],
     ["ms for the median put through the leader", putMs, goals.putMsMax],

@@ -2,7 +2,7 @@
 import type { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Envelope, isAnswer, type Message } from "../../replica/core/envelope.ts";
-import { encodeMessage } from "../../transport/codec/message.ts";
+import { encodeCarrying, encodeMessage } from "../../transport/codec/message.ts";
 import type { SimNetwork } from "./sim_network.ts";
 
 /** The buffered messages for one peer and connection, in encoded form. */
@@ -34,9 +34,14 @@ export class SimOutbox {
   }
 
   /** Adds a message. */
-  add({ to, message }: Envelope): void {
+  add({ to, message, heartbeat }: Envelope): void {
+    const parts = heartbeat === undefined ? [encodeMessage(message)] : encodeCarrying(message, heartbeat);
+    if (parts.length > 1) this.#add(to, heartbeat!, parts[0]!);
+    this.#add(to, message, parts.at(-1)!);
+  }
+
+  #add(to: readonly ReplicaId[], message: Message, encoded: string): void {
     const needsLink = !isAnswer(message);
-    const encoded = encodeMessage(message);
     for (const id of to) {
       // Without an open connection, only answers are sent.
       if (!needsLink || this.#network.isLinked(this.#selfId, id)) this.#onSent(message);

@@ -33,13 +33,14 @@ import {
 } from "../../replica/configuration/stored.ts";
 import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
-import type { Message } from "../../replica/core/envelope.ts";
+import type { Arrival, Message } from "../../replica/core/envelope.ts";
 import type { Event, HostNews, RequestId } from "../../replica/core/event.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { type Leaves, leavesOf } from "../../replica/merkle/leaves.ts";
 import type { Command } from "../../replica/messages/command.ts";
 import type { ReplicaOptions } from "../../replica/options.ts";
 import { Replica } from "../../replica/replica.ts";
+import { Ticker } from "../../replica/ticker.ts";
 import { Runner } from "../../replica/runner.ts";
 import { Engine } from "../../storage/engine.ts";
 import { openIdentity } from "../../storage/identity.ts";
@@ -420,10 +421,12 @@ export class SimReplica implements SimEndpoint {
     return true;
   }
 
-  onMessages(from: ReplicaId, messages: readonly Message[], line: string): void {
+  onMessages(from: ReplicaId, messages: readonly Arrival[], line: string): void {
     this.#world.trace(`${from}>${this.id} `, line);
     this.#isUnaware &&= this.#alsoOld.includes(from) ||
-      !messages.some(({ type }) => type === "heartbeat" || type === "heartbeat_ack");
+      !messages.some(({ type, heartbeat }) =>
+        heartbeat ?? (type === "heartbeat" || type === "heartbeat_ack")
+      );
     this.#feed({ kind: "link", peer: from, state: "heard" });
     this.#feed({ kind: "messages", from, messages });
   }
@@ -550,8 +553,23 @@ export class SimReplica implements SimEndpoint {
       onNews: (news) => queue.after(0, () => isAlive() && this.#onNews(news)),
     });
     const flush = (): void => {
-      if (isAlive()) runner.flush();
+      if (isAlive()) ticker.endTurn(() => runner.flush());
     };
+    const ticker = new Ticker({
+      tickMs: TICK_MS,
+      nowMs: () => queue.nowMs,
+      after: (delayMs, run) => {
+        let isCancelled = false;
+        queue.after(delayMs, () => !isCancelled && isAlive() && run());
+        return () => isCancelled = true;
+      },
+      tick: (count) => {
+        if (this.#isPaused) return;
+        runner.feed({ kind: "tick" });
+        for (let i = 0; i < count; i++) store.tick();
+      },
+      restMs: () => this.#isPaused || !isAlive() ? 0 : machine.restMs(),
+    });
     this.#engine = engine;
     this.#leaves = leaves;
     this.#machine = machine;
@@ -561,15 +579,7 @@ export class SimReplica implements SimEndpoint {
     this.#flags = {};
     this.#damage.onStarted();
     store.judgeAll();
-    const tick = (): void => {
-      if (!isAlive()) return;
-      if (!this.#isPaused) {
-        runner.feed({ kind: "tick" });
-        store.tick();
-      }
-      queue.after(TICK_MS, tick);
-    };
-    tick();
+    ticker.tick();
   }
 
   /** What the replica starts with; undefined if the directory says that it was removed. */

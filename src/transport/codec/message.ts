@@ -9,9 +9,9 @@ import { assert } from "../../base/assert.ts";
 import { encodeText } from "../../base/bytes.ts";
 import type { ConfigurationReport, Heartbeat, Lives, Start } from "../../membership/messages.ts";
 import { isErrorCode } from "../../protocol/error_codes.ts";
-import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
+import { PAGE_COUNT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import { TOKEN_ORIGINS_MAX } from "../../protocol/tokens.ts";
-import type { Message } from "../../replica/core/envelope.ts";
+import type { Arrival, Message } from "../../replica/core/envelope.ts";
 import { isKnown, isQuestion, isVoterAnswer } from "../../replica/messages/configuration.ts";
 import type { FilledMessage } from "../../replica/messages/copies.ts";
 import { isStamp } from "../../versions/stamp.ts";
@@ -44,7 +44,7 @@ const EPOCH_COUNT_MAX = 1024;
 
 /** The messages of one line, and the number of messages skipped because this version cannot parse them. */
 export interface ParsedMessages {
-  readonly messages: readonly Message[];
+  readonly messages: readonly Arrival[];
   readonly skippedCount: number;
 }
 
@@ -53,6 +53,13 @@ export function encodeMessage(message: Message): string {
   if (message.type === "write") return encodeWrite(message);
   if (message.type === "forwarded") return encodeForwarded(message);
   return JSON.stringify(message);
+}
+
+/** Encodes a message with its heartbeat. They are two messages if the first is long, so that each fits into a line. */
+export function encodeCarrying(message: Message, heartbeat: Heartbeat): string[] {
+  const [encoded, carried] = [encodeMessage(message), JSON.stringify(heartbeat)];
+  if (encoded.length + carried.length > SMALL_VALUE_BYTES) return [carried, encoded];
+  return [`${encoded.slice(0, -1)},"heartbeat":${carried}}`];
 }
 
 /** Whether a line with only this message is at most `lineBytesMax` bytes long. */
@@ -65,14 +72,15 @@ export function fitsLine(encoded: string, lineBytesMax: number): boolean {
 export function parseMessageLine(line: Line): ParsedMessages | undefined {
   const input = line === null ? undefined : parseJson(line);
   if (!Array.isArray(input)) return undefined;
-  const messages: Message[] = [];
+  const messages: Arrival[] = [];
   let skippedCount = 0;
   for (let i = 0; i < input.length; i++) {
     const item = input[i];
     if (!isFields(item)) return undefined;
     const message = parseMessage(item);
+    const heartbeat = isFields(item.heartbeat) ? parseHeartbeat("heartbeat_ack", item.heartbeat) : undefined;
     if (message === undefined) skippedCount++;
-    else messages.push(message);
+    else messages.push(heartbeat === undefined ? message : { ...message, heartbeat });
   }
   return { messages, skippedCount };
 }
