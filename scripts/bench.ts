@@ -81,7 +81,7 @@ async function measureStart(binary: string | undefined): Promise<Report> {
 }
 
 /** Without a peer, `--library` runs once for each. */
-async function main(args: string[]): Promise<number> {
+async function main(args: readonly string[]): Promise<number> {
   const options = parseBenchOptions(args);
   if (!options.isLibrary || options.peer !== undefined || options.mode === "help") {
     return await bench(options);
