@@ -259,6 +259,7 @@ export class Host {
       onShortage: () => this.#http?.onShortage(),
       onMessages: (from, messages) => this.#feed({ kind: "messages", from, messages }),
       onLink: (peer, state, version) => this.#feed({ kind: "link", peer, state, version }),
+      onSilent: (peer) => this.#feed({ kind: "link", peer, state: "silent" }),
       onRejected: (reason) => this.#feed({ kind: "rejected", reason }),
       onRequest: (id, request) => this.#onRequest(id, request),
     });

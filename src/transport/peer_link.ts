@@ -45,6 +45,8 @@ export interface LinkContext {
   onState(member: Member, state: "up" | "down", version?: number): void;
   /** Called when bytes arrive from the peer, or when the peer closes the connection. */
   onHeard(id: ReplicaId): void;
+  /** Called with each sweep while the link is in danger of being closed for its silence. */
+  onSilent(id: ReplicaId): void;
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   onSkipped(from: ReplicaId, count: number): void;
   /** Called when the peer rejects this process after accepting another process with the same id. */
@@ -61,6 +63,11 @@ export interface LinkContext {
 const REDIAL_MIN_MS = 20;
 /** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
 const SILENCE_MIN_MS = 500;
+/**
+ * After this part of the allowed silence the link needs a heartbeat. An answer may take long, as for a watch, and a
+ * replica that hears its peer on the other connection sends none by itself.
+ */
+const SILENT_PART = 1 / 3;
 /**
  * At most this much of the time between two sweeps counts as silence. Why: a suspended process cannot receive
  * anything from its peers.
@@ -172,12 +179,13 @@ export class PeerLink {
    * Queues an encoded message. Returns false if the message is dropped because the link is down or its queue
    * is full.
    */
-  send(encoded: string): boolean {
+  send(encoded: string, type: Message["type"]): boolean {
     const channel = this.#channel;
     if (!this.#isUp || channel === undefined || channel.isClosed) return false;
     if (channel.outbox.isTooFull(encoded)) return false;
     channel.outbox.pushMessage(encoded);
-    this.#isWaiting = true;
+    // The end of a comparison gets no answer.
+    this.#isWaiting ||= type !== "passed";
     return true;
   }
 
@@ -211,6 +219,7 @@ export class PeerLink {
     this.#silentMs = this.#isWaiting ? this.#silentMs + Math.min(nowMs - this.#sweptMs, SWEEP_MAX_MS) : 0;
     this.#sweptMs = nowMs;
     if (this.#silentMs >= silenceMs) this.#channel?.close("no answer in time");
+    else if (this.#isUp && this.#silentMs >= SILENT_PART * silenceMs) this.#context.onSilent(this.#member.id);
   }
 
   /** The newest protocol version of the replica that answered the last dial. */

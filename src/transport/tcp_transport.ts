@@ -190,7 +190,7 @@ export class TcpTransport {
         continue;
       }
       const target = targets.get(id);
-      if (target?.send(encoded)) {
+      if (target?.send(encoded, message.type)) {
         this.#unflushed.add(target);
         continue;
       }
@@ -373,6 +373,7 @@ export class TcpTransport {
         this.#options.onLink(member.id, state, version);
       },
       onHeard: (id) => this.#onHeard(id),
+      onSilent: (id) => this.#guard(() => this.#options.onSilent?.(id)),
       onMessages: (from, messages) => this.#options.onMessages(from, messages),
       onSkipped: (from, count) => {
         if (this.counters.skipped === 0) {

@@ -40,6 +40,8 @@ export interface TransportOptions {
    * `version` is the newest protocol version that the peer supports.
    */
   onLink(peer: ReplicaId, state: "up" | "down" | "heard", version?: number): void;
+  /** Called while the outgoing link has long had no answer. It is closed unless a heartbeat brings one. */
+  onSilent?(peer: ReplicaId): void;
   /**
    * Called once if a peer rejects this process in favour of another process with the same id. All peers are
    * disconnected before the call.

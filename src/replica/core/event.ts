@@ -38,12 +38,12 @@ export type Event =
   /**
    * The outgoing connection to `peer` went up or down, or data arrived on any connection with `peer`
    * (`heard`). With `up`, `version` is the newest protocol version that the peer supports. If `version` is
-   * absent, the peer has the same version as this replica.
+   * absent, the peer has the same version as this replica. `silent`: the outgoing connection needs an answer soon.
    */
   | {
     readonly kind: "link";
     readonly peer: ReplicaId;
-    readonly state: "up" | "down" | "heard";
+    readonly state: "up" | "down" | "heard" | "silent";
     readonly version?: number;
   };
 

@@ -274,9 +274,10 @@ export class Peers {
    * Handles a link that opened or broke, or a sign of life from a peer. A new link usually gets a heartbeat
    * at once. `version` is the newest protocol version of the peer.
    */
-  onLink(id: ReplicaId, state: "up" | "down" | "heard", version = REPLICA_PROTOCOL_VERSION): void {
+  onLink(id: ReplicaId, state: "up" | "down" | "heard" | "silent", version = REPLICA_PROTOCOL_VERSION): void {
     const nowMs = this.#queue.now.monotonicMs;
     if (state === "heard") return this.#detector.onHeard(id, nowMs);
+    if (state === "silent") return this.ping(id);
     this.#leadMs = undefined;
     this.#detector.onLink(id, { isUp: state === "up" }, nowMs);
     const peer = this.#peers.get(id);
