@@ -45,7 +45,7 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
     connections: connectionCount ?? `one per ${clients}`,
     coordinator: [...coordinators].join(", ").replace(
       "all",
-      options.isLibrary ? "the first" : "each in turn",
+      options.isLibrary ? "one at random" : "each in turn",
     ),
     ...options.isLibrary && { isLibrary: true as const },
     binary: basename(binary ?? "source"),
