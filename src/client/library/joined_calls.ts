@@ -176,11 +176,21 @@ export class JoinedCalls {
     });
   }
 
-  #getMany(lane: Lane, calls: readonly Call[]): void {
-    const [{ request: { keyspace }, limits, level }] = calls as [Call];
+  /**
+   * One key may delay the answer until the replica gives up on it. Calls that cannot wait so long are also sent alone
+   * after half of their time.
+   */
+  #getMany(lane: Lane, given: readonly Call[]): void {
+    const [{ request: { keyspace }, limits, level }] = given as [Call];
+    const isHurried = limits.timeoutMs < 2 * limits.attemptMs;
+    const calls = isHurried ? given.map(resolvedOnce) : given;
+    const sendAlone = (): void =>
+      calls.forEach((call) => this.#sendAlone(call, this.#calls.remainingOf(limits)));
+    const cancel = isHurried ? this.#calls.clock.after(limits.timeoutMs / 2, sendAlone) : undefined;
     const keys = calls.map(({ request }) => request.key);
     const versions = calls.some(({ need }) => need === "version") || undefined;
     this.#calls.start({ op: "get_many", keyspace, keys, level, versions }, limits, (result) => {
+      cancel?.();
       if (!result.ok) return this.#onBatchFailed(lane, calls, result.failure);
       const { values = [], versions } = result.value.kind === "values" ? result.value : {};
       const unfitCount = values.filter((value) => isFailure(value) && value.code === "too_large").length;
@@ -260,6 +270,16 @@ function learning(lanes: Lanes, { keyspace }: KeyRequest, resolve: Done): Done {
     }
     resolve(result);
   };
+}
+
+function resolvedOnce(call: Call): Call {
+  let isResolved = false;
+  const resolve: Done = (answer) => {
+    if (isResolved) return;
+    isResolved = true;
+    call.resolve(answer);
+  };
+  return { ...call, resolve };
 }
 
 function isFailure(value: GetAnswer): value is Failure {

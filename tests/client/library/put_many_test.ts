@@ -96,6 +96,14 @@ Deno.test("Concurrent gets share a request, and only those that may succeed alon
   assertEquals(replica.received.map(({ op }) => op), ["get_many", "get", "get"]);
 });
 
+Deno.test("Gets with a short time limit are also sent alone if their get_many takes long", async () => {
+  await using replica = new ScriptedReplica(({ op, key }) =>
+    op === "get" ? { ...RECEIPT, value: key } : "silence"
+  );
+  await using kv = await connect({ addresses: replica.address, level: "ONE" });
+  assertEquals(await Promise.all(["a", "b"].map((key) => kv.get(key, { timeout_ms: 2000 }))), ["a", "b"]);
+});
+
 Deno.test("A replica that does not know get_many gets each get on its own", async () => {
   await using replica = new ScriptedReplica(({ op, key }) =>
     op === "get" ? { ...RECEIPT, value: key } : errorOf("malformed_request")
