@@ -220,7 +220,8 @@ export class Raft<C> {
   }
 
   /** Handles an unreachable member. If that member is the leader, shortens the wait for an election. */
-  onUnreachable(name: MemberName): void {
+  onUnreachable(name: MemberName, nowMs: number = this.#nowMs): void {
+    this.#nowMs = nowMs;
     if (name !== this.#leader || this.#leading !== undefined) return;
     mark("raft: the connection to the leader broke");
     this.campaignSoon("broken_connection");

@@ -494,6 +494,7 @@ export class Peers {
   }
 
   #heartbeat(type: Heartbeat["type"], peer: Peer, reach: ReachFields = {}): Heartbeat {
+    peer.wasToldRecovering ||= this.#isRecovering();
     const collection = this.#account();
     const lives = this.#detector.lives(this.#queue.now.monotonicMs, this.#queue.now.wallMs);
     return {

@@ -355,7 +355,8 @@ export class Group {
 
   onDied(id: ReplicaId): void {
     const leader = this.#raft?.leader;
-    if (leader !== undefined && replicaOf(leader) === id) this.#act((raft) => raft.onUnreachable(leader));
+    if (leader === undefined || replicaOf(leader) !== id) return;
+    this.#act((raft) => raft.onUnreachable(leader, this.#core.queue.now.monotonicMs));
   }
 
   /** Proposes a command; `then` gets the decision. A new stamp exceeds `after` and all stamps in the log. */

@@ -91,7 +91,7 @@ Deno.test("A score lists its missed goals, and requests without a majority as un
   const goals = { messages_max: 10, put_ms_max: 0.1 };
   const score = await scoreScenario(scenario({ goals }));
   assertEquals(score.problems, [
-    `${messageCount(score)} messages without forwards; the goal is at most 10`,
+    `${messageCount(score)} messages; the goal is at most 10`,
     `${score.putMs} ms for the median put through the leader; the goal is at most 0.1`,
   ]);
   const fault = [{ kind: "partition", at_ms: 3000, replicas: ["r1"], peers: ["r2", "r3"] }, {
