@@ -66,7 +66,7 @@ export async function runTests(
   return results.sort((a, b) => a.file < b.file ? -1 : a.file > b.file ? 1 : 0);
 }
 
-/** The files that wait come first, and the shortest batches last, so that all cores have work until the end. */
+/** The files that wait come first, so that all cores have work until the end. */
 function batchesOf(
   { paths, name }: Selection,
   texts: ReadonlyMap<string, string>,
@@ -80,11 +80,14 @@ function batchesOf(
     [...waiting, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
   );
   const count = SHARED_PER_CORE * navigator.hardwareConcurrency;
-  // Neighbours test the same code.
+  // Neighbours test the same code. Slow files are dealt out in turn, since most are simulations, and neighbours too.
   const others = paths.filter((path) => !alone.has(path));
-  const shared = Map.groupBy(others, (_, index) => Math.floor(index * count / others.length));
-  const slowCount = (own: readonly string[]): number => own.filter((path) => slow.includes(path)).length;
-  const groups = [...shared.values()].sort((a, b) => slowCount(b) - slowCount(a));
+  const dealt = others.filter((path) => slow.includes(path));
+  const groups = Map.groupBy(
+    others,
+    (path, index) =>
+      dealt.includes(path) ? dealt.indexOf(path) % count : Math.floor(index * count / others.length),
+  ).values();
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
   return [...[...alone].map((path) => [path]), ...groups].map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
