@@ -29,7 +29,7 @@ Deno.test("Scores are saved, compared with later ones, and written as JUnit XML"
     assertEquals(worse.code, 1);
     const { ok, scores: [{ scenario, problems }] } = JSON.parse(worse.stdout);
     assertEquals([ok, scenario, problems.length], [false, "short", 1]);
-    assertMatch(problems[0], /^\d+ messages without forwards, saved score: \d+$/);
+    assertMatch(problems[0], /^\d+ messages, saved score: \d+$/);
     assertMatch(
       await Deno.readTextFile(xml),
       /tests="1" failures="1">\n {2}<testcase [^>]* name="short">\n {4}<failure message="\d+ messages /,
@@ -69,14 +69,14 @@ Deno.test("Only measures that are more than 5 % and a least difference worse are
   assertEquals(parseSavedScores(JSON.stringify({ before }))?.["before"], before);
   const near = {
     ...before,
-    messages: { ...messages, append: 1050, forwards: 100 },
+    messages: { ...messages, append: 960, forwards: 100 },
     medianMs: 21,
     unanswered: 3,
   };
   assertEquals(worsenedSince(before, near), []);
   const far = { ...before, messages: { ...messages, append: 1051 }, medianMs: 21.1, failed: 3 };
   assertEquals(worsenedSince(before, far), [
-    "1051 messages without forwards, saved score: 1000",
+    "1061 messages, saved score: 1010",
     "4 requests without success, saved score: 1",
     "21 ms median latency, saved score: 20",
   ]);
