@@ -32,7 +32,7 @@ Deno.test("Scores are saved, compared with later ones, and written as JUnit XML"
     assertMatch(problems[0], /^\d+ messages, saved score: \d+$/);
     assertMatch(
       await Deno.readTextFile(xml),
-      /tests="1" failures="1">\n {2}<testcase [^>]* name="short">\n {4}<failure message="\d+ messages /,
+      /tests="1" failures="1">\n {2}<testcase [^>]* name="short">\n {4}<failure message="\d+ messages, /,
     );
     await Deno.writeTextFile(path, "[1]");
     const strange = await score();
