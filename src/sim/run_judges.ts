@@ -141,9 +141,7 @@ export function judgeRun(
   }
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
-    // The clients go on using a keyspace whose creation another operator has overtaken.
-    const unknownCount = operations.filter(({ code }) => code === "unknown_keyspace").length;
-    if (operations.length < OPERATIONS_MIN || okCount * 2 < operations.length - unknownCount) {
+    if (operations.length < OPERATIONS_MIN || okCount * 2 < operations.length) {
       const sentence = `too few requests ended or succeeded: ${okCount} of ${operations.length} succeeded`;
       findings.push({ judge: "simulator", kind: PROVES_NOTHING, sentence, operations: [] });
     }
