@@ -125,7 +125,7 @@ export function afterReturn(agreed: Agreed, id: ReplicaId): Agreed {
   };
 }
 
-/** The configuration when a joint step is given up for now. */
+/** The configuration with which a move goes back from its joint step to copying. */
 export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
   return agreed;
 }
