@@ -50,8 +50,8 @@ const CLOSE_MS = 500;
 /** A running replica. */
 export class Host {
   /**
-   * Resolves when the replica has read its directory, is listening, and has tried to connect to each peer.
-   * Never resolves if a peer has rejected this replica by then.
+   * Resolves when the replica has read its directory, is listening, and has tried to connect to each peer; without
+   * peers, when it serves. Never resolves if a peer has rejected this replica by then.
    */
   readonly ready: Promise<void>;
   readonly #options: HostOptions;

@@ -351,11 +351,11 @@ export class Replica {
     this.#configuration?.invariants();
   }
 
-  /** Whether a replica without peers is still about to change its configuration, or to found its Raft groups. */
+  /** Whether a replica without peers is still about to count, to change its configuration, or to found its groups. */
   get isSettling(): boolean {
-    const isListening = this.#topology.peerIds.length === 0 && !this.#groups.isEmpty &&
-      !this.#lineage.hasListened;
-    return isListening || this.#configuration?.isChangingAlone === true;
+    if (this.#topology.peerIds.length > 0) return false;
+    return this.#filling.isStoring && !this.#queue.isDiskFull || this.#configuration?.isChanging === true ||
+      !this.#groups.isEmpty && !this.#lineage.hasListened;
   }
 
   /** Whether the state on disk has been read. */
@@ -424,7 +424,7 @@ export class Replica {
 
   /** How long the replica needs no tick, unless an event comes before. */
   restMs(): number {
-    const { queue, queue: { now }, peers, questions, config } = this.#core;
+    const { queue, queue: { now }, peers, questions } = this.#core;
     const isBusy = now.monotonicMs - this.#workedMs < WORK_MS || !this.#isReady ||
       this.#core.isRecovering() ||
       queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty || this.#strong.load.count > 0 ||
@@ -432,11 +432,14 @@ export class Replica {
       this.#configuration?.isAtRest === false;
     if (isBusy) return 0;
     const soonMs = peers.agreedWallMs() + REST_MS_MAX;
-    for (const name of config.keyspaces.keys()) {
-      if (this.#options.leaves.expiries.mayHave(name, soonMs)) return 0;
-    }
+    const expiresSoon = (name: string): boolean => this.#options.leaves.expiries.mayHave(name, soonMs);
+    if (this.#topology.eventual.keys().some(expiresSoon)) return 0;
     let deadlineMs = peers.deadlineMs;
-    for (const group of this.#groups.all()) deadlineMs = Math.min(deadlineMs, group.deadlineMs);
+    for (const group of this.#groups.all()) {
+      // Only the leader removes the expired values of a strong keyspace.
+      if (group.isServing && expiresSoon(group.keyspace.name)) return 0;
+      deadlineMs = Math.min(deadlineMs, group.deadlineMs);
+    }
     return deadlineMs - now.monotonicMs;
   }
 

@@ -239,6 +239,14 @@ export class ReplicaStage {
     return this.#replica.isReady;
   }
 
+  get isSettling(): boolean {
+    return this.#replica.isSettling;
+  }
+
+  restMs(): number {
+    return this.#replica.restMs();
+  }
+
   status(): Status {
     return this.#replica.status();
   }

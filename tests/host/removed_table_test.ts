@@ -27,23 +27,22 @@ Deno.test("A damaged table that was set aside may be removed while the replica r
     halt: (cause: unknown) => void lost.push(String(cause)),
     onLost: (text: string) => void lost.push(text),
   };
-  const client = new ClusterClient({ places });
+  await using ends = new AsyncDisposableStack();
+  ends.defer(() => Deno.remove(directory, { recursive: true }));
+  ends.defer(() => log.close());
+  const client = ends.use(new ClusterClient({ places }));
   const first = await Host.start(options);
   await first.ready;
-  await client.expect("r1", { op: "put", key: 7, value: "hello" });
-  await first.stop();
+  await client.expect("r1", { op: "put", key: 7, value: "hello" }).finally(() => first.stop());
   const table = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name).find((name) =>
     name.startsWith("table-")
   )!;
   // The start replaces the table, as after damage in one of its blocks.
   const second = await Host.start({ ...options, damaged: [table] });
+  ends.defer(() => second.stop());
   await second.ready;
   await Deno.remove(join(dataDirectory, table.replace("table", "damaged")));
   await pause(LOOKS_MS);
   const get = await client.ask("r1", { op: "get", key: 7 });
-  client[Symbol.dispose]();
-  await second.stop();
-  log.close();
-  await Deno.remove(directory, { recursive: true });
   assertEquals([get.ok ? "ok" : get.failure.message, lost], ["ok", []]);
 });

@@ -48,6 +48,19 @@ Deno.test("Five idle replicas send at most 50 messages a second together", async
   assert(sent.count / 20 <= 50, `${sent.count / 20} messages a second`);
 });
 
+Deno.test("An idle leader and its followers need no ticks for most of the time", async () => {
+  const { run: { world, replicas } } = await idleCluster(1);
+  const resting: string[] = [];
+  for (let i = 1; i <= 100; i++) {
+    await world.runUntil(5000 + 37 * i);
+    resting.push(...replicas.filter(({ restMs }) => restMs > 20).map(({ id }) => id));
+  }
+  for (const { id } of replicas) {
+    const count = resting.filter((each) => each === id).length;
+    assert(count >= 70, `${id} rests at ${count} of 100 moments`);
+  }
+});
+
 Deno.test("All idle replicas notice the death of a leader or a follower within 1.1 s, and no other", async () => {
   for (let seed = 0; seed < sized(4, 100); seed++) {
     const { run, run: { world, replicas } } = await idleCluster(seed);

@@ -148,10 +148,9 @@ export class Configuration {
       this.#core.peers.ids().some((id) => (this.#reportOf(id)?.number ?? 0) > this.#running.number);
   }
 
-  /** Whether the replica is about to take a change that needs nobody else, such as an edit in a cluster of one. */
-  get isChangingAlone(): boolean {
-    return this.#core.peers.ids().length === 0 &&
-      (this.#proposals.count > 0 || this.isBehind || !!this.#mover);
+  /** Whether the replica is storing its vote, or is about to take a change. */
+  get isChanging(): boolean {
+    return this.#voter.isWriting || this.#proposals.count > 0 || this.isBehind || !!this.#mover;
   }
 
   /** Whether no change is under way. */

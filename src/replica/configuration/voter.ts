@@ -38,6 +38,10 @@ export class Voter {
     return this.#latest.vote.chosen;
   }
 
+  get isWriting(): boolean {
+    return this.#isWriting;
+  }
+
   /** The configuration on disk, and the cluster file. */
   get durable(): ConfigurationStart {
     return { stored: this.#durable, file: this.#file };

@@ -354,6 +354,11 @@ export class Filling {
     return this.#state === "undecided";
   }
 
+  /** Whether this replica has all its keys, and is storing that it has. */
+  get isStoring(): boolean {
+    return this.#state === "storing";
+  }
+
   /** Whether a pass with a peer may be needed to fill a keyspace. */
   isPassWanted(peer: ReplicaId, keyspace: Keyspace): boolean {
     return this.#state === "filling" &&

@@ -193,6 +193,11 @@ export class SimReplica implements SimEndpoint {
     return this.#machine?.status();
   }
 
+  /** See `Replica.restMs`. */
+  get restMs(): number {
+    return this.#machine?.restMs() ?? 0;
+  }
+
   get startCount(): number {
     return this.#startCount;
   }
