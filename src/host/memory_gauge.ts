@@ -16,6 +16,9 @@ import { memoryLimit } from "./memory_limits.ts";
 /** Minimum interval between two reads of the memory limit, which other processes can change. */
 const LIMIT_MS = 500;
 
+/** The same interval for a process that has not grown, and has at most a quarter of its limit. */
+const STEADY_LIMIT_MS = 5000;
+
 const MIB = 2 ** 20;
 
 /** The young generation's part of V8's heap limit. V8 ends the process when the old generation is full. */
@@ -78,6 +81,7 @@ export class MemoryGauge {
   readonly #heapLimitBytes = Math.max(MIB, getHeapStatistics().heap_size_limit - YOUNG_BYTES);
   #limitBytes = Infinity;
   #limitMs = -Infinity;
+  #rssAtLimit = 0;
   /**
    * The lowest memory use since the last requested collection, as a fraction of the limit (0 before the first
    * request). `#collectedMs` is the time of that request.
@@ -117,8 +121,9 @@ export class MemoryGauge {
    */
   look(nowMs: number): MemoryUse {
     const { rss, heapUsed, external } = Deno.memoryUsage();
-    if (nowMs - this.#limitMs >= LIMIT_MS) {
-      this.#limitMs = nowMs;
+    const isSteady = rss < Math.min(this.#rssAtLimit + MIB, this.#limitBytes / 4);
+    if (nowMs - this.#limitMs >= (isSteady ? STEADY_LIMIT_MS : LIMIT_MS)) {
+      [this.#limitMs, this.#rssAtLimit] = [nowMs, rss];
       this.#limitBytes = Math.min(this.#bytesMax, memoryLimit(rss));
     }
     const living = BASE_BYTES + PER_HEAP_BYTE * heapUsed + PER_ARRAY_BYTE * external;
