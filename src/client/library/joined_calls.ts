@@ -37,7 +37,7 @@ const VALUE_CHARS_MAX = 4096;
 type GetRequest = KeyRequest & { readonly op: "get" };
 type PutRequest = Extract<KeyRequest, { op: "put" }>;
 
-/** What a `get_many` tells of one key. */
+/** What a shared request tells of one key. */
 export interface Found {
   readonly kind: "found";
   readonly value: string | undefined;
@@ -235,7 +235,7 @@ export class JoinedCalls {
       : await this.#writes.send(request, { ...limits, isJoined: true }, undefined);
     if (result.ok && result.value.kind === "transacted") {
       const { results, receipt } = result.value;
-      for (const [at, call] of calls.entries()) call.resolve(answerOf(call.request, results[at]!, receipt));
+      for (const [at, call] of calls.entries()) call.resolve(answerOf(call, results[at]!, receipt));
       return;
     }
     const isFinal = !result.ok && (!isDefinite(result.failure) || isTemporary(result.failure)) &&
@@ -320,13 +320,15 @@ function operationOf(request: Call["request"]): Operation {
 
 /** The answer to one call, made from its result in the transaction. */
 function answerOf(
-  { op, key }: KeyRequest,
+  { request: { op, key }, need }: Call,
   { value, version, created }: OperationResult,
-  { acked, owed, repaired, ...rest }: Receipt,
-): Result<Reply, Failure> {
-  // The lists are copied. Why: callers may change them.
-  const lists = { acked: [...acked], owed: [...owed], repaired: [...repaired] };
-  const receipt = { ...rest, ...lists, version, ...(created && { created }) };
+  shared: Receipt,
+): Answer {
+  if (need !== "answer") return ok({ kind: "found", value, version });
+  // Callers may change the lists, so each gets copies.
+  const { acked, owed, repaired } = shared;
+  const own = { ...shared, acked: acked.slice(), owed: owed.slice(), repaired: repaired.slice(), version };
+  const receipt = created ? { ...own, created } : own;
   if (op !== "get") return ok({ kind: "written", receipt });
   if (value !== undefined) return ok({ kind: "value", value, receipt });
   return fail({ code: "not_found", message: `key ${JSON.stringify(key)} does not exist` });
