@@ -149,7 +149,10 @@ clusterTest(
     await waitForVotes(cluster);
     // The replica writes this file first, and gets the error of a full disk.
     const blocked = join(cluster.directory, "data", "r2", "configuration.json.tmp");
-    await Deno.symlink("/dev/full", blocked);
+    await eventually(() => Deno.symlink("/dev/full", blocked).then(() => true), {
+      withinMs: 20_000,
+      what: "r2 has stored its first vote",
+    });
     const late = await cluster.client("--timeout", "2s", "setting", "hints_per_second", "100");
     assertEquals(late.code, 6, late.stderr);
     assert(cluster.isRunning("r2"));
