@@ -282,10 +282,12 @@ export class FailureDetector {
     if (nowMs - newsMs >= timeoutMs) return isPaused ? sentMs + rareMs : Infinity;
     if (nowMs - owesSinceMs >= timeoutMs) return sentMs + rareMs;
     const suspectMs = Math.min(owesSinceMs + intervalMs, newsMs + SUSPICION_SHARE * timeoutMs);
+    // The lower id asks first. Members that the same messages wake would otherwise both ask, and both answer.
+    const leadMs = this.#settings.selfId < id ? intervalMs / 2 : 0;
     const quietMs = isUninformed(id)
       ? rareMs
       : isPaused
-      ? quietMsMax(this.#peers.size, intervalMs)
+      ? quietMsMax(this.#peers.size, intervalMs) - leadMs
       : Infinity;
     return Math.min(
       Math.max(suspectMs, sentMs + timeoutMs / TRIES),

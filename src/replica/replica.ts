@@ -433,7 +433,7 @@ export class Replica {
     if (isBusy) return 0;
     const soonMs = peers.agreedWallMs() + REST_MS_MAX;
     const expiresSoon = (name: string): boolean => this.#options.leaves.expiries.mayHave(name, soonMs);
-    if (this.#topology.eventual.keys().some(expiresSoon)) return 0;
+    if ([...this.#topology.eventual.keys()].some(expiresSoon)) return 0;
     let deadlineMs = peers.deadlineMs;
     for (const group of this.#groups.all()) {
       // Only the leader removes the expired values of a strong keyspace.
