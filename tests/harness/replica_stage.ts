@@ -243,10 +243,6 @@ export class ReplicaStage {
     return this.#replica.isSettling;
   }
 
-  restMs(): number {
-    return this.#replica.restMs();
-  }
-
   status(): Status {
     return this.#replica.status();
   }
