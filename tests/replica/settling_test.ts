@@ -25,5 +25,8 @@ Deno.test("A full disk does not keep a replica without peers from settling", () 
   const stage = new ReplicaStage({ file: FILE });
   stage.disk.roomBytes = 0;
   stage.tick(100);
+  // A real disk answers after the tick, so the next attempt is always under way.
+  stage.disk.isHeld = true;
+  stage.tick();
   assertEquals([stage.status().recovering, stage.isSettling], [true, false]);
 });
