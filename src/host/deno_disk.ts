@@ -14,6 +14,9 @@ import { SyncPace } from "./sync_pace.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 
+const OPEN_ATTEMPTS_MAX = 500;
+const OPEN_PAUSE_MS = 20;
+
 /** The data directory was removed or replaced, or a file is missing: no write may be acknowledged. */
 export class DirectoryLostError extends Error {
   override readonly name = "DirectoryLostError";
@@ -47,7 +50,7 @@ export class DenoDisk implements Disk {
   open(name: string): Promise<DiskFile> {
     return this.#run(async () => {
       const options = { read: true, write: true, create: true, mode: 0o600 };
-      const file = await Deno.open(this.#path(name), options);
+      const file = await withDescriptor(() => Deno.open(this.#path(name), options));
       this.#names.add(name);
       return new DenoDiskFile(file, name, this);
     });
@@ -188,11 +191,8 @@ export class DenoDisk implements Disk {
   }
 
   async #list(): Promise<string[]> {
-    const names: string[] = [];
-    for await (const entry of Deno.readDir(this.directory)) {
-      if (entry.isFile) names.push(entry.name);
-    }
-    return names;
+    const entries = await withDescriptor(() => Array.fromAsync(Deno.readDir(this.directory)));
+    return entries.filter(({ isFile }) => isFile).map(({ name }) => name);
   }
 
   /**
@@ -329,8 +329,23 @@ async function isDirectory(path: string): Promise<boolean> {
 export async function syncDirectory(directory: string): Promise<void> {
   // Windows cannot sync a directory.
   if (Deno.build.os === "windows") return;
-  using handle = await Deno.open(directory, { read: true });
+  using handle = await withDescriptor(() => Deno.open(directory, { read: true }));
   await handle.sync();
+}
+
+/**
+ * Opens something, and waits for a free file descriptor if necessary. Why: the HTTP listener accepts all waiting
+ * connections before it can close those beyond its limit, so a flood takes all descriptors for a moment.
+ */
+async function withDescriptor<T>(open: () => Promise<T>): Promise<T> {
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await open();
+    } catch (cause) {
+      if (codeOf(cause) !== "EMFILE" || attempt === OPEN_ATTEMPTS_MAX) throw cause;
+      await new Promise((resolve) => setTimeout(resolve, OPEN_PAUSE_MS));
+    }
+  }
 }
 
 /** Device and inode of a file or directory. On systems that report neither, all files get the same result. */

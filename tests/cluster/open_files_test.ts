@@ -39,6 +39,8 @@ Deno.test({
 
   const replica = start(128);
   const said = new Response(replica.stderr).text();
+  let isRunning = true;
+  replica.status.then(() => isRunning = false);
   const flood: Promise<void>[] = [];
   const warnings = async (): Promise<string[]> => {
     const response = await fetch(`http://127.0.0.1:${http}/v1/status`, { signal: AbortSignal.timeout(1000) });
@@ -62,7 +64,8 @@ Deno.test({
       return (await client.line()).ok === true;
     }, { what: "a put is accepted", withinMs: WITHIN_MS });
   } finally {
-    replica.kill("SIGTERM");
+    if (isRunning) replica.kill("SIGTERM");
+    else console.error(await said);
     await Promise.all(flood);
   }
   const { code: endCode } = await replica.status;

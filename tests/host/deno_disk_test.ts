@@ -73,6 +73,26 @@ Deno.test("a reopened file still has its content", async () => {
   });
 });
 
+Deno.test("a disk waits while a flood of connections has taken all file descriptors", async () => {
+  await withDirectory(async (directory) => {
+    const disk = await DenoDisk.open(directory);
+    const { open, readDir } = Deno;
+    let callCount = 0;
+    const failingAtFirst = <A extends unknown[], R>(real: (...args: A) => R) => (...args: A): R => {
+      if (++callCount % 3 === 0) return real(...args);
+      throw Object.assign(new Error("Too many open files (os error 24)"), { code: "EMFILE" });
+    };
+    Object.assign(Deno, { open: failingAtFirst(open), readDir: failingAtFirst(readDir) });
+    try {
+      (await disk.open("a")).close();
+      await disk.syncDirectory();
+      assertEquals(await disk.list(), ["a"]);
+    } finally {
+      Object.assign(Deno, { open, readDir });
+    }
+  });
+});
+
 Deno.test("files are listed, renamed over others, and removed", async () => {
   await withDirectory(async (directory) => {
     const disk = await DenoDisk.open(directory);
