@@ -558,8 +558,9 @@ export class Replica {
         return configuration?.onHeartbeat(from, message) ?? isPeer;
       case "vote":
       case "voted":
-        // An old copy must not vote before it has heard what this peer knows of it.
-        if (!isPeer || this.#lineage.accepts(from, "group")) configuration?.onMessage(from, message);
+        configuration?.onMessage(from, message, {
+          isChecked: !isPeer || this.#lineage.accepts(from, "group"),
+        });
         return false;
       default:
         return isPeer && configuration?.accepts(from) !== false && this.#lineage.accepts(from, message.type);

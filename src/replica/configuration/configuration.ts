@@ -200,15 +200,24 @@ export class Configuration {
     return isMember && !isForeign;
   }
 
-  onMessage(from: ReplicaId, message: VoteMessage | VotedMessage): void {
+  /**
+   * An old copy must not vote before it has heard what the sender knows of it (`isChecked`). A removed replica never
+   * hears that, because the members send it no heartbeats.
+   */
+  onMessage(
+    from: ReplicaId,
+    message: VoteMessage | VotedMessage,
+    { isChecked }: { readonly isChecked: boolean },
+  ): void {
     const chosen = message.type === "vote" ? message.chosen : message.answer.chosen;
+    if (!isChecked && !isWithout(chosen.value, this.#core.selfId)) return;
     const isOwn = this.#learn(from, chosen);
     if (isOwn && this.#mayHandOver(this.#running.value, from)) this.#returned = from;
     if (message.type === "vote") {
-      const isVoter = isOwn && this.#core.peers.has(from) && !this.#hasGoneBack;
+      const isVoter = isOwn && isChecked && this.#core.peers.has(from) && !this.#hasGoneBack;
       return this.#answer(from, message.round, isVoter ? message.question : undefined);
     }
-    if (isOwn) this.#proposals.onVoted(from, message);
+    if (isOwn && isChecked) this.#proposals.onVoted(from, message);
     // The answer to a heartbeat, from a replica that may not know this one.
     if (message.round === 0 && (chosen.number < this.#voter.chosen.number || this.#isForeign(chosen.value))) {
       this.#core.queue.send([from], { type: "vote", round: 1, chosen: this.#voter.chosen });

@@ -322,7 +322,8 @@ function drawCluster(
         hints_per_second: random.pick([10, 50, 5000, 5000]),
         hint_count_max: random.pick([100_000, 100_000, 3]),
         hint_bytes_max: random.pick([10_000_000, 10_000_000, 2000]),
-        hint_age_max_ms: random.pick([3_600_000, 3_600_000, 3000]),
+        // Without a cluster file, this also limits the time in which a removed member can hand over its writes.
+        hint_age_max_ms: random.pick([3_600_000, 3_600_000, options.withoutFile ? 3_600_000 : 3000]),
         election_timeout_ms: logged.pick([500, 1000]),
         clock_skew_max_ms: random.pick([60_000, 60_000, CLOCK_SKEW_STRICT_MS]),
         ...pace,

@@ -127,6 +127,16 @@ Deno.test("A removed replica serves nobody, and stays until a member knows of th
   assert(["r1", "r2"].some((id) => changing.status(id).number > 0));
 });
 
+Deno.test("A replica that was removed while it was down learns of it from the members that it knows", () => {
+  const changing = new ChangingCluster(table());
+  const { cluster } = changing;
+  assertEquals(changing.begin(table(5000, 2), ["r3"], ["r3"]), undefined);
+  changing.end();
+  cluster.start("r3");
+  cluster.tick(3000);
+  assertEquals(cluster.isUp("r3"), false);
+});
+
 Deno.test("Edited members take effect when all replicas that stay have the edit", () => {
   const changing = new ChangingCluster(table());
   const { cluster } = changing;
