@@ -108,6 +108,8 @@ const IMPORTS: ImportTable = {
     "http",
     "client",
   ],
+  backup: ["base", "protocol", "config", "client/library"],
+  "backup/files": ["backup", "transport/codec", "host/deno_disk.ts", "host/disk_error.ts"],
   manual: [],
   http: [
     "base",
@@ -133,6 +135,7 @@ const EDGES = [
   "http",
   "cli",
   "config/file",
+  "backup/files",
   "client/connection.ts",
   "client/tcp_link.ts",
   "client/real_clock.ts",

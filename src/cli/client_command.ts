@@ -9,7 +9,7 @@ import { type Arguments, parseArguments, parseTimeoutMs, UsageError } from "./te
 import { reportUsage } from "./text/exit_codes.ts";
 import { showHelp } from "./text/help_text.ts";
 import { Output } from "./text/output.ts";
-import type { Action } from "./text/verb.ts";
+import type { Verb } from "./text/verb.ts";
 import { STATUS } from "./verbs/status.ts";
 import { findVerb, flagsOf, refuseForeignFlags, refuseHelpAsValue, verbOf, VERBS } from "./verb_table.ts";
 
@@ -37,7 +37,11 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
     refuseSwallowedVerb(given);
     const local = LOCAL_VERBS.find((verb) => verb.name === name);
     if (local !== undefined) return await local.run({ words, flags: given.flags }, output);
-    const action = name === undefined ? undefined : actionOf(name, { words, flags: given.flags });
+    const ofVerb = { words, flags: given.flags };
+    const verb = name === undefined ? undefined : checkedVerb(name, ofVerb);
+    const alone = verb?.runAlone?.(ofVerb, output);
+    if (alone !== undefined) return await alone;
+    const action = verb?.parse(ofVerb);
     if (action === undefined) refuseVerbFlags(given);
     const keyspace = given.flags.get("keyspace");
     const timeoutText = given.flags.get("timeout");
@@ -123,7 +127,7 @@ function refuseLevelFlag(args: readonly string[]): void {
   );
 }
 
-function actionOf(name: string, given: Arguments): Action {
+function checkedVerb(name: string, given: Arguments): Verb {
   const sessionVerb = findVerb(name) === undefined ? findSessionVerb(name) : undefined;
   if (sessionVerb !== undefined) {
     throw new UsageError(
@@ -132,7 +136,7 @@ function actionOf(name: string, given: Arguments): Action {
   }
   const verb = verbOf(name, LOCAL_NAMES);
   refuseForeignFlags(verb, given, { common: CLIENT_FLAGS, others: LOCAL_VERBS });
-  return verb.parse(given);
+  return verb;
 }
 
 /** Throws `UsageError` if a flag needs a verb, or if stdin is a terminal and stdout is not. */

@@ -4,6 +4,10 @@ import { nearestOf } from "../base/nearest.ts";
 import { cut } from "./text/table.ts";
 import type { CommandShape, Verb } from "./text/verb.ts";
 import { APPLY } from "./verbs/apply.ts";
+import { BACKUP } from "./verbs/backup/backup.ts";
+import { COUNT, DELETE } from "./verbs/backup/count.ts";
+import { EXPORT, IMPORT } from "./verbs/backup/exchange.ts";
+import { RESTORE } from "./verbs/backup/restore.ts";
 import { COMPACT } from "./verbs/compact.ts";
 import { CONFIG } from "./verbs/config.ts";
 import { KEYSPACE } from "./verbs/keyspace.ts";
@@ -14,7 +18,7 @@ import { EXPIRE } from "./verbs/data/expire.ts";
 import { FAULT } from "./verbs/fault.ts";
 import { INSPECT } from "./verbs/inspect.ts";
 import { INCREMENT } from "./verbs/data/increment.ts";
-import { DELETE, GET, PUT } from "./verbs/data/keys.ts";
+import { GET, PUT } from "./verbs/data/keys.ts";
 import { LOCK } from "./verbs/data/lock.ts";
 import { TRANSFER_LEADER, WATCH_LEADER } from "./verbs/leader.ts";
 import { LOCATE } from "./verbs/locate.ts";
@@ -41,8 +45,13 @@ export const VERBS: readonly Verb[] = [
   EXPIRE,
   KEYS,
   SCAN,
+  COUNT,
   WATCH,
   LOCK,
+  EXPORT,
+  IMPORT,
+  BACKUP,
+  RESTORE,
   STATUS,
   TOP,
   INSPECT,
@@ -87,6 +96,8 @@ const SUGGESTIONS: ReadonlyMap<string, string> = new Map([
   ...["exists", "ttl", "mget"].map((name) => [name, "get"] as const),
   ...["multi", "mset", "begin"].map((name) => [name, "txn"] as const),
   ...["defrag", "vacuum"].map((name) => [name, "compact"] as const),
+  ...["snapshot", "save", "dump"].map((name) => [name, "backup"] as const),
+  ["dbsize", "count"],
   ["decr", "increment"],
   ["persist", "expire"],
   ["subscribe", "watch"],

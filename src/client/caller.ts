@@ -118,8 +118,8 @@ export class Caller {
   }
 
   /** Returns a caller for the same cluster with its own connections and its own coordinator. */
-  another(): Caller {
-    return new Caller(this.#optionsFor(this.#link.another()));
+  another(timeoutMs: number = this.#timeoutMs): Caller {
+    return new Caller({ ...this.#optionsFor(this.#link.another()), timeoutMs });
   }
 
   /**

@@ -55,6 +55,8 @@ export interface Agreed {
   readonly forced?: { readonly number: number; readonly after: number; readonly by: string };
   /** Members that were removed while they were silent, and may come back with writes of their own. */
   readonly absent?: Readonly<Record<string, { readonly at_ms: number; readonly member: ClusterTable }>>;
+  /** The keyspaces with an incomplete restore, each with a name that the client has chosen for it. */
+  readonly restores?: Readonly<Record<string, string>>;
   /** Absent as long as replicas of the previous release can take part. */
   readonly format?: number;
   /** Random, and chosen together with `format`. */

@@ -4,6 +4,7 @@
  * @module
  */
 import applications from "./applications.md" with { type: "text" };
+import backup from "./backup.md" with { type: "text" };
 import client from "./client.md" with { type: "text" };
 import configuration from "./configuration.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
@@ -29,6 +30,7 @@ const PAGES: ReadonlyMap<string, string> = new Map(Object.entries({
   guarantees,
   configuration,
   operation,
+  backup,
   client,
   applications,
   http,

@@ -24,6 +24,8 @@ export interface Change {
   readonly gone?: readonly ReplicaId[] | undefined;
   /** Dropped keyspaces whose data is deleted. */
   readonly purge?: readonly string[] | undefined;
+  /** Restores that begin, or with null end. */
+  readonly restores?: Readonly<Record<string, string | null>> | undefined;
 }
 
 /** A configuration and its number. */
@@ -55,7 +57,8 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   const dropped = droppedAfter(agreed, next, purge);
   const isAgain = (name: string): boolean => Object.hasOwn(dropped, name) && next.keyspaces.has(name);
   const revived = [...new Set([...agreed.revived ?? [], ...Object.keys(dropped).filter(isAgain)])];
-  const lasting = { ...lastingOf(agreed), ...(revived.length > 0 && { revived }) };
+  const restores = restoresAfter(agreed, change, next);
+  const lasting = { ...lastingOf({ ...agreed, restores }), ...(revived.length > 0 && { revived }) };
   const moves = movesKeys(old, next) ||
     Object.keys(dropped).some((name) => isAgain(name) && dropped[name]!.stray);
   if (step === undefined && !moves && purge.length === 0) {
@@ -159,9 +162,17 @@ export function addressProblem(before: Agreed, after: Agreed): string | undefine
   return undefined;
 }
 
+function restoresAfter(agreed: Agreed, change: Change, { keyspaces }: ClusterConfig): Agreed["restores"] {
+  const open = Object.entries({ ...agreed.restores, ...change.restores })
+    .filter((entry): entry is [string, string] => entry[1] !== null && keyspaces.has(entry[0]));
+  return open.length === 0 ? undefined : Object.fromEntries(open);
+}
+
 /** The fields that outlast a move. */
-function lastingOf({ revived, settled, forced, absent, format, identity }: Agreed): Partial<Agreed> {
-  return JSON.parse(JSON.stringify({ revived, settled, forced, absent, format, identity }));
+function lastingOf(
+  { revived, settled, forced, absent, restores, format, identity }: Agreed,
+): Partial<Agreed> {
+  return JSON.parse(JSON.stringify({ revived, settled, forced, absent, restores, format, identity }));
 }
 
 function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agreed, "leaving"> {

@@ -201,6 +201,10 @@ export const SCANS_MAX = 8;
 /** Maximum number of queued scans. Further scans get `overloaded`. */
 export const SCANS_WAITING_MAX = 1024;
 
+/** Maximum number of snapshots that a replica keeps for scans, and the time after which an unread one ends. */
+export const SCAN_SNAPSHOTS_MAX = 16;
+export const SCAN_SNAPSHOT_IDLE_MS = 20_000;
+
 /**
  * Limit on the watches that wait for changes in a replica. At the limit, a new watch usually ends an old
  * watch that has waited for `WATCH_MS_DEFAULT`; otherwise the new watch gets `overloaded`. Watches from other

@@ -78,6 +78,9 @@ export interface Page {
   readonly more: boolean;
   /** With `more`: the page covers all keys up to this one, and the next page starts after it. */
   readonly last?: WireKey;
+  /** With `snapshot`: the last entry of the log that it reflects, and its number of keys, if known. */
+  readonly index?: number;
+  readonly total?: number;
 }
 
 /** A change of one key. */
@@ -381,6 +384,8 @@ export interface ConfigStatus {
   readonly moved?: readonly string[];
   /** The dropped keyspaces whose data is still on disk, by name. */
   readonly dropped?: Readonly<Record<string, Dropped>>;
+  /** The keyspaces with an incomplete restore, each with a name for what is being restored. */
+  readonly restores?: Readonly<Record<string, string>>;
   /** The reason why the current step of the move is not finished. */
   readonly waits_for?: string;
 }

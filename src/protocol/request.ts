@@ -123,6 +123,8 @@ export type Request =
     readonly keys_only?: true;
     /** The cursor of a watch. The page then includes all changes before the cursor, or the request fails. */
     readonly watch?: string;
+    /** In strong keyspaces: a new name, under which the first page takes a snapshot that the later pages read. */
+    readonly snapshot?: string;
   }
   | WatchRequest
   /** Registers a client in a strong keyspace, so that its writes may use `once`. Idempotent. */
@@ -216,6 +218,8 @@ export type ConfigRequest =
     readonly gone?: readonly string[];
     /** Dropped keyspaces whose data is deleted. */
     readonly purge?: readonly string[];
+    /** Changes of `ConfigStatus.restores`; null removes an entry. */
+    readonly restores?: Readonly<Record<string, string | null>>;
     /** Makes the change without a majority. */
     readonly force?: true;
   }

@@ -456,7 +456,8 @@ export class Requests {
 
 /** Whether the request needs a strong keyspace. Increments and transactions are checked separately. */
 function isForLogs(request: Request): boolean {
-  return FOR_LEADERS.includes(request.op) || "expect" in request || "once" in request;
+  return FOR_LEADERS.includes(request.op) || "expect" in request || "once" in request ||
+    "snapshot" in request;
 }
 
 /** The level of a request that specifies no level. In strong keyspaces the default applies only to reads. */

@@ -64,9 +64,10 @@ Deno.test({
       return (await client.line()).ok === true;
     }, { what: "a put is accepted", withinMs: WITHIN_MS });
   } finally {
-    if (isRunning) replica.kill("SIGTERM");
-    else console.error(await said);
+    const wasRunning = isRunning;
+    if (wasRunning) replica.kill("SIGTERM");
     await Promise.all(flood);
+    assert(wasRunning, `the replica has ended by itself: ${wasRunning || await said}`);
   }
   const { code: endCode } = await replica.status;
   assert(endCode === 0, await said);

@@ -131,6 +131,17 @@ export async function changeConfiguration(
   return 0;
 }
 
+/** Makes a change for another verb, which has checked it, and waits until it is in effect. */
+export async function changeQuietly(
+  call: Call,
+  base: ConfigStatus,
+  change: Pick<ConfigureRequest, "content" | "restores">,
+): Promise<Result<ConfigStatus, Failure>> {
+  const down = (await askAllStatuses(call)).filter(isDown).map(({ replica }) => replica.id);
+  const output = call.output.asJson();
+  return await carryOut({ ...call, output }, base, { op: "configure", number: base.number, ...change }, down);
+}
+
 /** A change as it is shown and as it is requested. */
 interface PlannedChange {
   readonly plan: {
@@ -323,7 +334,7 @@ async function propose(
     const known = answered(await askConfigurations(call));
     const newest = newestOf(known);
     if (newest !== undefined && newest.number > request.number) {
-      if (mayHaveHappened && isSameContent(newest.content, request.content)) return ok(newest.number);
+      if (mayHaveHappened && hasChange(newest, request)) return ok(newest.number);
       // A move goes back and forth within its step, which changes nothing that the person has agreed to.
       if (!isSameContent(newest.content, base.content) || newest.step !== base.step) return result;
       request = { ...request, number: newest.number };
@@ -331,6 +342,13 @@ async function propose(
     else if (isDefinite(result.failure)) return result;
     if (performance.now() > endMs) return result;
   }
+}
+
+function hasChange({ content, restores = {} }: ConfigStatus, request: ConfigureRequest): boolean {
+  return isSameContent(content, request.content) &&
+    Object.entries(request.restores ?? {}).every(([name, id]) =>
+      id === (Object.hasOwn(restores, name) ? restores[name] : null)
+    );
 }
 
 /** The first reason why the replicas are not up after a change; undefined if no reason is known. */

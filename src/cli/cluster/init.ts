@@ -5,6 +5,7 @@ import { type Arguments, UsageError, wordCountError } from "../text/arguments.ts
 import type { Output } from "../text/output.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { DEFAULT_FILE } from "./default_file.ts";
+import { fileFromBackup } from "./file_from_backup.ts";
 import { newClusterFile } from "./new_file.ts";
 
 const REPLICAS_DEFAULT = 3;
@@ -24,6 +25,7 @@ EXAMPLES
   quartet client init --stdout > other.toml`,
   flags: {
     replicas: { value: "COUNT", help: `number of replicas (default: ${REPLICAS_DEFAULT})` },
+    from: { value: "FILE", help: "take the keyspaces and settings of this backup" },
     stdout: { help: "print the file instead of writing it" },
   },
   run: initCommand,
@@ -34,7 +36,8 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   const foreign = [...flags.keys()].find((flag) => flag !== "json" && !Object.hasOwn(INIT.flags, flag));
   if (foreign !== undefined) throw new UsageError(`init takes no --${foreign}`);
   const count = parseReplicaCount(flags.get("replicas") ?? String(REPLICAS_DEFAULT), "replicas");
-  const text = newClusterFile(count, { hasFaults: false });
+  const [from, made] = [flags.get("from"), [count, { hasFaults: false }] as const];
+  const text = from === undefined ? newClusterFile(...made) : await fileFromBackup(from, ...made);
   if (flags.has("stdout")) {
     if (output.isJson) throw new UsageError("init takes --stdout or --json, not both");
     output.line(text.trimEnd());

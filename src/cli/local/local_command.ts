@@ -8,6 +8,7 @@ import { counted } from "../../base/counted.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
+import { fileFromBackup } from "../cluster/file_from_backup.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
 import { readStored } from "../replica/find_cluster.ts";
@@ -19,7 +20,7 @@ import { runningProgram, typedPath, typedProgram } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 
 /** The flags that may be used with `--local`. */
-const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow"];
+const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow", "from"];
 
 /**
  * Runs `--local N` or `--local VERB [ID…]`. Resolves when the verb has finished or the cluster has stopped.
@@ -37,12 +38,20 @@ export async function localCommand({ words, flags }: Arguments): Promise<void> {
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isOwn = path === LOCAL_FILE && given === undefined;
+  const from = flags.get("from");
+  if (from !== undefined && (!isOwn || await exists(path))) {
+    throw new UsageError(
+      `--from makes a new cluster, but ${path} describes one; leave out --from, or use an empty directory`,
+    );
+  }
   if (isOwn && !await exists(path)) {
     if (count === undefined) {
       throw new UsageError(`there is no cluster here; start one: ${typedProgram()} replica --local 3`);
     }
+    const made = [count, { hasFaults: true }] as const;
+    const text = from === undefined ? newClusterFile(...made) : await fileFromBackup(from, ...made);
     await createDirectory(dirname(path));
-    await Deno.writeTextFile(path, newClusterFile(count, { hasFaults: true }), { createNew: true });
+    await Deno.writeTextFile(path, text, { createNew: true });
   }
   const config = await configIn(path);
   if (count !== undefined && count !== config.members.length) {

@@ -49,7 +49,7 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
       return 0;
     }
     if (given.flags.has("local")) return await local(given);
-    const flag = ["detach", "follow"].find((name) => given.flags.has(name));
+    const flag = ["detach", "follow", "from"].find((name) => given.flags.has(name));
     if (flag !== undefined) throw new UsageError(`--${flag} needs --local`);
     if (given.words.length > 0) {
       throw new UsageError(wordProblem(given.words[0]!));

@@ -15,6 +15,10 @@ export const REPLICA_FLAGS: Flags = {
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
   detach: { help: "with --local: run in the background", short: "d" },
+  from: {
+    value: "FILE",
+    help: "with --local N: make a new cluster with the keyspaces and settings of this backup",
+  },
   follow: { help: "with --local logs: also show new lines", short: "f" },
   insecure: { help: "allow addresses that other machines can reach without a secret" },
   check: { help: "check whether the replica can start, without starting it" },

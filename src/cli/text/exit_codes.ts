@@ -62,7 +62,9 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
   {
     exit: 6,
     codes: ["timeout", "connection_lost", "session_expired"],
-    meaning: "no answer in time; a write may have been applied, or may still be applied",
+    meaning:
+      "no answer in time; a write may have been applied, or may still be applied. For restore, import and delete --prefix: " +
+      "any failure that leaves the work half done",
   },
   {
     exit: EXIT_STALE,
@@ -80,14 +82,15 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
     exit: EXIT_OUTPUT_LOST,
     codes: [],
     meaning:
-      "the answer could not be written to stdout (disk full?); for workload also: its history could not be written",
+      "the answer could not be written to stdout (disk full?); for backup, export and workload also: their file could not be written",
   },
   { exit: EXIT_LOCK_LOST, codes: [], meaning: "lock only: the lock was lost while the command ran" },
   { exit: EXIT_NO_COMMAND, codes: [], meaning: "lock only: the command could not be started" },
   {
     exit: EXIT_STOPPED,
     codes: [],
-    meaning: "keys, scan or the wait for a lock was stopped by Ctrl-C, or workload by a second Ctrl-C",
+    meaning:
+      "keys, scan, backup, export or the wait for a lock was stopped by Ctrl-C, or workload by a second Ctrl-C",
   },
 ];
 

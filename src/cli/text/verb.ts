@@ -56,6 +56,8 @@ export interface Verb extends DocumentedVerb {
   readonly isOfShell?: boolean;
   /** Parses the arguments, before the verb sends any request. Throws `UsageError`. */
   parse(given: Arguments): Action;
+  /** Runs a form of the verb that needs no cluster; undefined if the arguments are another form. */
+  runAlone?(given: Arguments, output: Output): Promise<number> | undefined;
 }
 
 /** A verb that needs no cluster. */

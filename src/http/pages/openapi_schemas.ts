@@ -143,7 +143,7 @@ const PAGE_ENTRY: SchemasOf<PageEntry> = {
   version: schemaOf("Version"),
 };
 
-const PAGE: SchemasOf<Page> = {
+const PAGE: SchemasOf<Omit<Page, "index" | "total">> = {
   coordinator: text,
   keyspace: text,
   level: LEVEL.schema,

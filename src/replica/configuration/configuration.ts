@@ -531,7 +531,14 @@ export class Configuration {
 
   #begin(): void {
     const { core: { selfId, warnings } } = this.#options;
-    const { value: { content, step } } = this.#running;
+    const { value: { content, step, restores } } = this.#running;
+    if (restores === undefined) warnings.clear("restore");
+    else {
+      const text =
+        `the restore of ${Object.keys(restores).join(", ")} is incomplete; unless it is still running, ` +
+        "repeat the command, or keep the keys as they are with quartet client restore --cancel";
+      warnings.set("restore", text);
+    }
     const reportOf = (id: ReplicaId): ConfigurationReport | undefined => this.#reportOf(id);
     this.#mover = step && new Mover({ ...this.#options, reportOf }, this.#running);
     const edits = openEdits(this.#voter.durable);

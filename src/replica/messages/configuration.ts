@@ -48,12 +48,12 @@ function isAgreed(value: unknown): value is Agreed {
   if (!isFields(value)) return false;
   const { former, step, gone = [], moved = [], revived = [], leaving = [], dropped = {}, identity = "" } =
     value;
-  const { format = 0, settled = 0, forced = { number: 0, after: 0 }, absent = {} } = value;
+  const { format = 0, settled = 0, forced = { number: 0, after: 0 }, absent = {}, restores = {} } = value;
   const isStep = step === undefined
     ? former === undefined
     : (step === "copy" || step === "hand over") && isFields(former);
   return isStep && [gone, moved, revived].every(isNames) && typeof identity === "string" &&
-    isFields(forced) && isFields(absent) &&
+    isFields(forced) && isFields(absent) && isFields(restores) && isNames(Object.values(restores)) &&
     [format, settled, forced.number, forced.after].every(Number.isSafeInteger) &&
     Object.values(absent).every((each) =>
       isFields(each) && Number.isSafeInteger(each.at_ms) && isFields(each.member)

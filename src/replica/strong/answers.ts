@@ -170,7 +170,7 @@ export function valueAnswer(
 /** The answer to a scan. */
 export function pageAnswer(
   { keyspace, level, selfId }: Pick<AnsweredRequest, "keyspace" | "level" | "selfId">,
-  { entries, ...rest }: Pick<Page, "entries" | "more" | "last">,
+  { entries, ...rest }: Pick<Page, "entries" | "more" | "last" | "index" | "total">,
 ): Result<Reply, Failure> {
   const page = {
     coordinator: selfId,

@@ -31,6 +31,7 @@ import { hasLevel, seenIndex, type StrongAsked, valueChars } from "./asked.ts";
 import type { Group } from "./group.ts";
 import { Expirations } from "./expirations.ts";
 import type { Groups } from "./groups.ts";
+import { PageSnapshots } from "./page_snapshots.ts";
 import { isSameLeader, onceOf, type Pending } from "./pending.ts";
 import { keysIn, proposalOf } from "./transactions.ts";
 import { WriteNames } from "./write_names.ts";
@@ -51,6 +52,7 @@ export class StrongRequests {
   readonly #core: Core;
   readonly #groups: Groups;
   readonly #expirations: Expirations;
+  readonly #snapshots: PageSnapshots;
   readonly #life: number;
   /** The pending requests by id. */
   readonly #pending = new PassingMap<RequestId, Pending>();
@@ -66,6 +68,7 @@ export class StrongRequests {
     this.#core = options.core;
     this.#groups = options.groups;
     this.#expirations = new Expirations(options);
+    this.#snapshots = new PageSnapshots(options.core);
     this.#life = this.#lastRound = options.core.nextRound() + ROUNDS_BEGIN;
     this.#names = new WriteNames({
       nameClient: () =>
@@ -106,6 +109,7 @@ export class StrongRequests {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     const timeoutMsMax = this.#core.config.settings.electionTimeoutMs;
     this.#expirations.tick();
+    this.#snapshots.tick();
     for (const pending of this.#pending.values()) {
       if (pending.deadlineMs <= nowMs) {
         this.#giveUp(pending);
@@ -141,6 +145,12 @@ export class StrongRequests {
   #attempt(pending: Pending): void {
     const { asked: { keyspace, level, request, mayForward } } = pending;
     const group = this.#groups.get(keyspace.name);
+    if (
+      request.op === "scan" && request.snapshot !== undefined &&
+      this.#snapshots.has(keyspace, request.snapshot)
+    ) {
+      return this.#snapshotPage(pending, undefined);
+    }
     const seen = level === "ONE" ? seenIndex(pending.asked) : undefined;
     // With a full disk, the read does not wait for unapplied entries. Why: the disk may have no room to apply
     // the entries that the client has seen.
@@ -425,6 +435,7 @@ export class StrongRequests {
     const { asked: { keyspace, request, level } } = pending;
     const { config, selfId, peers } = this.#core;
     if (request.op !== "scan") return;
+    if (request.snapshot !== undefined) return this.#snapshotPage(pending, group);
     const range = parseScanRange(keyspace, request);
     if (!range.ok) return this.#end(pending, range);
     const bounds = pageBounds(range.value, config.settings.valueBytesMax);
@@ -444,6 +455,22 @@ export class StrongRequests {
       const page = { entries, more, ...(last !== undefined && { last: keyOf(last) }) };
       this.#end(pending, pageAnswer({ keyspace, level, selfId }, page));
     });
+  }
+
+  /** Answers a scan from its snapshot. The first page takes it from `group`. */
+  #snapshotPage(pending: Pending, group: Group | undefined): void {
+    const { keyspace, request, level } = pending.asked;
+    if (request.op !== "scan" || request.snapshot === undefined) return;
+    const range = parseScanRange(keyspace, request);
+    if (!range.ok) return this.#end(pending, range);
+    const refusal = group && request.after === undefined
+      ? this.#snapshots.take(group, request.snapshot)
+      : undefined;
+    const page = refusal ? fail(refusal) : this.#snapshots.page(keyspace, request.snapshot, range.value);
+    this.#end(
+      pending,
+      page.ok ? pageAnswer({ keyspace, level, selfId: this.#core.selfId }, page.value) : page,
+    );
   }
 
   #answeredRequest({ asked: { keyspace, key, level, causal } }: Pending): Parameters<typeof valueAnswer>[0] {

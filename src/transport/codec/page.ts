@@ -29,7 +29,7 @@ import {
 
 /** Parses a client's scan request. A failure names the invalid field. */
 export function parseScanRequest(input: Fields): Result<Request, Failure> {
-  const { keyspace, prefix, after, limit, level: levelText, keys_only, watch } = input;
+  const { keyspace, prefix, after, limit, level: levelText, keys_only, watch, snapshot } = input;
   if (!isOptional(keyspace, isName)) {
     return refuseField("keyspace", keyspace, "a string of 1 to 64 characters");
   }
@@ -46,8 +46,21 @@ export function parseScanRequest(input: Fields): Result<Request, Failure> {
   }
   if (!isOptional(keys_only, isBoolean)) return refuseField("keys_only", keys_only, "true, false");
   if (!isOptional(watch, isText)) return refuseField("watch", watch, "a cursor that a watch returned");
+  if (!isOptional(snapshot, isName)) {
+    return refuseField("snapshot", snapshot, "a string of 1 to 64 characters");
+  }
   return ok(
-    present({ op: "scan", keyspace, prefix, after, limit, level, keys_only: flag(keys_only), watch }),
+    present({
+      op: "scan",
+      keyspace,
+      prefix,
+      after,
+      limit,
+      level,
+      keys_only: flag(keys_only),
+      watch,
+      snapshot,
+    }),
   );
 }
 
@@ -62,13 +75,15 @@ export function decodeChanges(
 
 /** Parses the page in a reply; undefined if the page is malformed. */
 export function decodePage(input: Fields): Page | undefined {
-  const { coordinator, keyspace, required, copies, entries, more, last } = input;
+  const { coordinator, keyspace, required, copies, entries, more, last, index, total } = input;
   const level = LEVELS.find((name) => name === input.level);
   if (!isName(coordinator) || !isName(keyspace) || level === undefined) return undefined;
   if (!isCount(required) || !isCount(copies) || typeof more !== "boolean") return undefined;
-  if (!isOptional(last, isWireKey)) return undefined;
+  if (!isOptional(last, isWireKey) || !isOptional(index, isCount) || !isOptional(total, isCount)) {
+    return undefined;
+  }
   if (!Array.isArray(entries) || !entries.every(isPageEntry)) return undefined;
-  return present({ coordinator, keyspace, level, required, copies, entries, more, last });
+  return present({ coordinator, keyspace, level, required, copies, entries, more, last, index, total });
 }
 
 /** Parses a peer's request for one page of a scan; undefined if the request is malformed. */

@@ -339,13 +339,20 @@ function parseRepair({ keyspace, dry_run, brief }: Fields): Result<Request, Fail
   return ok(present({ op: "repair", keyspace, dry_run: flag(dry_run), brief: flag(brief) }));
 }
 
-function parseConfigure({ number, content, gone, purge, force }: Fields): Result<Request, Failure> {
+function parseConfigure({ number, content, gone, purge, restores, force }: Fields): Result<Request, Failure> {
   if (!isCount(number)) return refuseField("number", number, "the number of the current configuration");
   if (!isFields(content)) return refuseField("content", content, "a cluster file as a JSON object");
   if (!isOptional(gone, isNameList)) return refuseField("gone", gone, "an array of replica ids");
   if (!isOptional(purge, isNameList)) return refuseField("purge", purge, "an array of keyspace names");
   if (!isOptional(force, isBoolean)) return refuseField("force", force, "true, false");
-  return ok(present({ op: "configure", number, content, gone, purge, force: force || undefined }));
+  if (!isOptional(restores, isRestores)) {
+    return refuseField("restores", restores, "an object with short strings or null");
+  }
+  return ok(present({ op: "configure", number, content, gone, purge, restores, force: force || undefined }));
+}
+
+function isRestores(value: unknown): value is Record<string, string | null> {
+  return isFields(value) && Object.values(value).every((each) => each === null || isName(each));
 }
 
 function parseFaultRequest({ action, fault, for_ms }: Fields): Result<Request, Failure> {

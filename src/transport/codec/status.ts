@@ -29,7 +29,8 @@ export function isConfigStatus(value: unknown): value is ConfigStatus {
     isFields(value.content) && isOptional(value.former, isFields) &&
     isOptional(value.step, (step) => step === "copy" || step === "hand over") &&
     isOptional(value.gone, isNameList) && isOptional(value.moved, isNameList) &&
-    isOptional(value.dropped, isFields) && isOptional(value.waits_for, isString);
+    isOptional(value.dropped, isFields) && isOptional(value.restores, isFields) &&
+    isOptional(value.waits_for, isString);
 }
 
 /** Whether `value` is the answer to `status`. */

@@ -134,7 +134,7 @@ Deno.test("A replica that was removed while it was down learns of it from the me
   changing.end();
   cluster.start("r3");
   cluster.tick(3000);
-  assertEquals(cluster.isUp("r3"), false);
+  assert(!cluster.isUp("r3"));
 });
 
 Deno.test("Edited members take effect when all replicas that stay have the edit", () => {

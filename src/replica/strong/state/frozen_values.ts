@@ -3,9 +3,10 @@ import type { ByteString } from "../../../base/bytes.ts";
 import type { Keyspace } from "../../../placement/keyspace.ts";
 import { keyOfDataKey } from "../../../placement/store_keys.ts";
 import { endOf } from "../../../placement/store_pages.ts";
-import type { KeyRange, StoreSnapshot } from "../../../ports.ts";
+import type { EntryPage, EntryRange, KeyRange, StoreSnapshot } from "../../../ports.ts";
 import type { HeldValue } from "../../messages/command.ts";
 import type { SnapshotValue } from "../../messages/group.ts";
+import { scanChanged } from "./changed_pages.ts";
 import { heldOf } from "./stored_values.ts";
 
 /** The limits of one page. A larger value gets its own page. */
@@ -19,7 +20,7 @@ const STORE_PAGE = { countMax: 512, passedMax: 2048 };
 
 type Entry = readonly [storeKey: ByteString, held: HeldValue | null];
 
-/** The values at one moment. Keys in the store come first, then keys that were only in memory. */
+/** The values at one moment. `read` returns the keys in the store first, then keys that were only in memory. */
 export class FrozenValues {
   readonly #keyspace: Keyspace;
   readonly #stored: StoreSnapshot;
@@ -72,6 +73,11 @@ export class FrozenValues {
     }
     this.#waiting = this.#waiting.slice(count);
     return values;
+  }
+
+  /** A page in key order. Requires: `read` has not been called. */
+  scan(range: EntryRange): EntryPage {
+    return scanChanged(this.#stored, [this.#unstored], range);
   }
 
   /** Releases the store snapshot. */

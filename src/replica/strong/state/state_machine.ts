@@ -147,6 +147,11 @@ export class StateMachine {
     return { values: this.#values.freeze(), clients: this.#clients.records() };
   }
 
+  /** Like `freeze`, without the records of clients. */
+  freezeValues(): FrozenValues {
+    return this.#values.freeze();
+  }
+
   #expire(key: WireKey, until: number): void {
     const slot = this.#values.find(key);
     const held = slot && this.#values.get(slot);

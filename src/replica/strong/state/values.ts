@@ -17,11 +17,11 @@ import { Cache } from "../../../base/cache.ts";
 import type { Keyspace } from "../../../placement/keyspace.ts";
 import { dataRange, keyOfDataKey } from "../../../placement/store_keys.ts";
 import { endOf } from "../../../placement/store_pages.ts";
-import type { EntryPage, EntryRange, KeyRange, StoreView, StoreWrite } from "../../../ports.ts";
+import type { EntryPage, EntryRange, KeyRange, StoreView } from "../../../ports.ts";
 import type { WireKey } from "../../../protocol/request.ts";
-import { encodeRecord } from "../../../versions/record.ts";
 import type { HeldValue } from "../../messages/command.ts";
 import type { ValuesRecord } from "../../messages/group.ts";
+import { scanChanged } from "./changed_pages.ts";
 import { FrozenValues } from "./frozen_values.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
 import { heldOf } from "./stored_values.ts";
@@ -42,15 +42,6 @@ export interface KeySlot {
   /** The value; undefined if the key does not exist. Requires: `isRead` is true. */
   held: HashedValue | undefined;
   isRead: boolean;
-}
-
-type Change = readonly [storeKey: ByteString, held: HashedValue | null];
-
-/** All changes of a range that are not on disk yet. */
-interface FirstChanges {
-  readonly found: readonly Change[];
-  /** The end of the range. */
-  readonly end: ByteString;
 }
 
 /** The maximum number of slots. */
@@ -170,40 +161,7 @@ export class StateValues {
 
   /** A page of the current values, in their stored form. */
   scan(range: EntryRange): EntryPage {
-    const { end } = range;
-    // The page size doubles with each step. Why: many stored keys may have been deleted, and each step looks
-    // at all changes.
-    for (let { begin, countMax } = range;; countMax *= 2) {
-      const page = this.#store.scan({ ...range, begin, countMax });
-      const changes = this.#firstChanges({ begin, end: endOf(page, end) }, countMax);
-      const entries = withChanges(page.entries, changes);
-      const more = changes.end < end;
-      // An empty page does not end the scan: all of its stored keys may have been deleted in memory.
-      if (entries.length > 0 || !more) return firstOf(entries, range, more);
-      begin = changes.end;
-    }
-  }
-
-  /**
-   * The changes in a range that are not on disk yet; the latest change of a key comes last. If there are many
-   * more than `countMax`, returns only the first changes, up to an earlier `end`. Why: sorting all changes
-   * for each page is slow.
-   */
-  #firstChanges({ begin, end }: KeyRange, countMax: number): FirstChanges {
-    let found: Change[] = [];
-    for (const changes of [this.#storing, this.#changed]) {
-      for (const change of changes) {
-        if (change[0] < begin || change[0] >= end) continue;
-        found.push(change);
-        if (found.length <= 4 * countMax) continue;
-        found.sort(([a], [b]) => a < b ? -1 : a > b ? 1 : 0);
-        // The range ends after twice `countMax` changes. Why: a key may have two changes, and the range must
-        // not become empty.
-        end = found[2 * countMax]![0];
-        found = found.filter(([key]) => key < end);
-      }
-    }
-    return { found, end };
+    return scanChanged(this.#store, [this.#storing, this.#changed], range);
   }
 
   /** Adds a value from a snapshot to the totals. The caller stores the value. */
@@ -244,30 +202,6 @@ export class StateValues {
   #hashOf(storeKey: ByteString): number {
     return hashOfKey(this.#keyspace.wireKey(keyOfDataKey(storeKey)));
   }
-}
-
-/** Applies the changes to the stored entries that come before `end`. */
-function withChanges(stored: readonly StoreWrite[], { found, end }: FirstChanges): readonly StoreWrite[] {
-  if (found.length === 0) return stored;
-  const entries = new Map(stored.filter(({ key }) => key < end).map((entry) => [entry.key, entry]));
-  for (const [key, held] of found) {
-    if (held === null) entries.delete(key);
-    else entries.set(key, { key, value: encodeRecord([held]) });
-  }
-  return [...entries.values()].sort((a, b) => a.key < b.key ? -1 : 1);
-}
-
-/** The first entries that fit into a page. `more` is true if the range may continue after `entries`. */
-function firstOf(
-  entries: readonly StoreWrite[],
-  { countMax, bytesMax }: EntryRange,
-  more: boolean,
-): EntryPage {
-  let bytes = 0;
-  const end = entries.findIndex(({ key, value }, at) =>
-    (bytes += key.length + value.length) > bytesMax && at > 0 || at >= countMax
-  );
-  return end < 0 ? { entries, more } : { entries: entries.slice(0, end), more: true };
 }
 
 /** Keeps a value in memory unless the value is large. */

@@ -1,0 +1,55 @@
+/** A cluster as long jobs use it: they wait for replicas that are away, instead of failing at once. @module */
+import type { Result } from "../base/failure.ts";
+import { isTemporary } from "../client/library/calls.ts";
+import type { KvClient } from "../client/library/kv_client.ts";
+import { QuartetError } from "../client/library/quartet_error.ts";
+import type { Failure } from "../protocol/failure.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+
+/** A real or a simulated cluster. */
+export interface Cluster {
+  /** One attempt. After a temporary failure, the next one goes to another replica. */
+  send(request: Request): Promise<Result<Reply, Failure>>;
+  readonly client: KvClient;
+  /** How long one request may keep failing. */
+  readonly patienceMs: number;
+  /** Monotonic. */
+  nowMs(): number;
+  /** The time of the replicas, which may differ from that of this machine. */
+  wallMs(): number;
+  pause(ms: number): Promise<void>;
+  uniqueName(): string;
+  /** Called before each repetition. */
+  onWait?(failure: Failure): void;
+}
+
+const PAUSE_MS = 100;
+
+/** Repeats an action while it throws temporary failures. Requires: doing it twice does no harm. */
+export async function persist<T>(
+  cluster: Cluster,
+  action: () => Promise<T>,
+  patienceMs = cluster.patienceMs,
+): Promise<T> {
+  const endMs = cluster.nowMs() + patienceMs;
+  for (;;) {
+    try {
+      return await action();
+    } catch (error) {
+      if (!isPassing(error) || cluster.nowMs() >= endMs) throw error;
+      cluster.onWait?.(error.failure);
+      await cluster.pause(PAUSE_MS);
+    }
+  }
+}
+
+/** The message of a failure without its last clause, which is advice for a single request. */
+export function causeOf({ message }: Failure): string {
+  return message.replace(/; [^;]*$/, "");
+}
+
+/** Whether an error is a failure that may pass. */
+export function isPassing(error: unknown): error is QuartetError {
+  return error instanceof QuartetError && isTemporary(error.failure);
+}

@@ -1,0 +1,161 @@
+/** Keys with their values, as they travel between a cluster and a file. @module */
+import { utf8Length } from "../base/bytes.ts";
+import { type Settings, siblingBytesMax } from "../config/cluster.ts";
+import type { KeyspaceConfig } from "../config/keyspace.ts";
+import type { PageEntry } from "../protocol/reply.ts";
+import type { WireKey } from "../protocol/request.ts";
+
+export interface Value {
+  readonly value: string;
+  readonly expires_ms?: number | undefined;
+}
+
+export interface Entry {
+  readonly key: WireKey;
+  /** One value, or the siblings with the newest first. */
+  readonly values: readonly Value[];
+}
+
+/** Entries in the order of their keys, each key once. They come in batches, because a promise costs more than an entry. */
+export type Entries<Item = Entry> = AsyncIterable<readonly Item[]>;
+
+/** Siblings that are deletes are left out. Without values, as in a scan of keys, the value is empty. */
+export function entryOf({ key, value = "", version, siblings }: PageEntry): Entry {
+  const values = siblings?.flatMap(({ value, expires_ms }) =>
+    value === undefined ? [] : [{ value, expires_ms }]
+  );
+  return { key, values: values ?? [{ value, expires_ms: version.expires_ms }] };
+}
+
+/** The fields of an entry as JSON, without the braces. Format of backups: fields may only be added. */
+export function encodeFields({ key, values }: Entry): string {
+  const head = `"key":${JSON.stringify(key)},`;
+  if (values.length > 1) return `${head}"siblings":${JSON.stringify(values)}`;
+  const [{ value, expires_ms }] = values as [Value];
+  return `${head}"value":${JSON.stringify(value)}${
+    expires_ms === undefined ? "" : `,"expires_ms":${expires_ms}`
+  }`;
+}
+
+/** The values among the fields of an entry; undefined if they are malformed. */
+export function parseValues(
+  { value, expires_ms, siblings }: Readonly<Record<string, unknown>>,
+): Value[] | undefined {
+  if (siblings !== undefined && (value !== undefined || expires_ms !== undefined)) return undefined;
+  const values = siblings ?? [{ value, expires_ms }];
+  return Array.isArray(values) && values.length > 0 && values.every(isValue) ? values : undefined;
+}
+
+function isValue(each: Partial<Value> | null): boolean {
+  return typeof each?.value === "string" &&
+    (each.expires_ms === undefined || Number.isSafeInteger(each.expires_ms));
+}
+
+/** The order of scans: byte keys by number, text keys by their bytes in UTF-8. */
+export function compareKeys(a: WireKey, b: WireKey): number {
+  if (typeof a === "number" || typeof b === "number") return Number(a) - Number(b);
+  for (let at = 0; at < a.length && at < b.length; at++) {
+    if (a.charCodeAt(at) !== b.charCodeAt(at)) return a.codePointAt(at)! - b.codePointAt(at)!;
+  }
+  return a.length - b.length;
+}
+
+/** The items that two sequences have for one key. */
+export type Pair<Item = Entry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
+
+/** Walks two sequences side by side. A key is yielded only when both have been read up to it. */
+export async function* paired<Item extends Entry>(
+  left: Entries<Item>,
+  right: Entries<Item>,
+): AsyncGenerator<Pair<Item>[]> {
+  await using a = new Cursor(left);
+  await using b = new Cursor(right);
+  for (;;) {
+    await a.fill();
+    await b.fill();
+    if (a.head === undefined && b.head === undefined) return;
+    const pairs: Pair<Item>[] = [];
+    const [hasLeft, hasRight] = [a.head !== undefined, b.head !== undefined];
+    while ((a.head !== undefined) === hasLeft && (b.head !== undefined) === hasRight) {
+      const order = !hasRight ? -1 : !hasLeft ? 1 : compareKeys(a.head!.key, b.head!.key);
+      pairs.push(order > 0 ? [undefined, b.take()] : [a.take(), order === 0 ? b.take() : undefined]);
+    }
+    yield pairs;
+  }
+}
+
+class Cursor<Item> {
+  readonly #batches: AsyncIterator<readonly Item[]>;
+  #batch: readonly Item[] = [];
+  #at = 0;
+
+  constructor(entries: Entries<Item>) {
+    this.#batches = entries[Symbol.asyncIterator]();
+  }
+
+  /** Undefined at the end of a batch; after `fill`, only at the end of all. */
+  get head(): Item | undefined {
+    return this.#batch[this.#at];
+  }
+
+  take(): Item {
+    return this.#batch[this.#at++]!;
+  }
+
+  async fill(): Promise<void> {
+    while (this.head === undefined) {
+      const next = await this.#batches.next();
+      if (next.done) return;
+      [this.#batch, this.#at] = [next.value, 0];
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#batches.return?.();
+  }
+}
+
+/** What an entry needs room for: its largest value and all values in bytes, and their number. */
+export interface Sizes {
+  readonly largest: number;
+  readonly total: number;
+  readonly count: number;
+}
+
+export function sizesOf({ values }: Entry): Sizes {
+  let [largest, total] = [0, 0];
+  for (const { value } of values) {
+    const bytes = utf8Length(value);
+    largest = Math.max(largest, bytes);
+    total += bytes;
+  }
+  return { largest, total, count: values.length };
+}
+
+/** Why a keyspace cannot store an entry of these sizes; undefined if it can. */
+export function sizeProblem(
+  { largest, total, count }: Sizes,
+  { name, siblings, siblingsMax, replication }: KeyspaceConfig,
+  settings: Settings,
+): string | undefined {
+  const raise = "raise it with quartet client setting";
+  if (largest > settings.valueBytesMax) {
+    return `has a value of ${largest} bytes, and value_bytes_max is ${settings.valueBytesMax}; ${raise}`;
+  }
+  if (!siblings) {
+    return count === 1
+      ? undefined
+      : `has ${count} siblings, and ${name} keeps none; use a keyspace with siblings = true`;
+  }
+  if (count > siblingsMax) {
+    return `has ${count} siblings, and ${name}.siblings_max is ${siblingsMax}; ${raise}`;
+  }
+  const room = siblingBytesMax(settings, replication);
+  if (total <= room) return undefined;
+  return `has ${total} bytes, and a key of ${name} has room for ${room}, which follows from value_bytes_max; ${raise}`;
+}
+
+/** A key for a message. */
+export function keyText(key: WireKey): string {
+  return JSON.stringify(typeof key === "string" && key.length > 60 ? `${key.slice(0, 60)}…` : key);
+}

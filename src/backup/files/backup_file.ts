@@ -1,0 +1,277 @@
+/** Writes and reads backups. [FORMAT.md](../FORMAT.md) describes them. Readers throw `InputError`. @module */
+import { createHash, type Hash } from "node:crypto";
+import { pipeline, Readable } from "node:stream";
+import { createGunzip, gzipSync } from "node:zlib";
+import { encodeText } from "../../base/bytes.ts";
+import { type ClusterTable, configOf } from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import { problemsText } from "../../config/table.ts";
+import { isFields, parseJson } from "../../transport/codec/fields.ts";
+import {
+  compareKeys,
+  encodeFields,
+  type Entries,
+  type Entry,
+  parseValues,
+  type Sizes,
+  sizesOf,
+} from "../entry.ts";
+import type { Reading, Sink } from "../read.ts";
+import type { Draft } from "./draft.ts";
+import { chunksOf, decoded, InputError, linesOf } from "./text.ts";
+
+/** The number of the format that this release writes. It reads all formats up to this one. */
+export const BACKUP_FORMAT = 1;
+
+const BLOCK_CHARS = 1024 * 1024;
+const GZIP_LEVEL = 3;
+
+/** The first line. */
+export interface Head {
+  readonly quartet_backup: number;
+  readonly created: string;
+  readonly version: string;
+  readonly configuration: ClusterTable;
+}
+
+/** What the last line says of a keyspace. */
+export interface Saved extends Reading {
+  readonly name: string;
+  readonly keys: number;
+}
+
+/** What a verified backup contains. */
+export interface Contents {
+  readonly head: Head;
+  readonly config: ClusterConfig;
+  /** In the order of the file. */
+  readonly keyspaces: readonly Saved[];
+  /** By keyspace: the bytes of all values, and the greatest sizes of any entry. Absent for an empty keyspace. */
+  readonly measured: ReadonlyMap<string, Sizes & { readonly bytes: number }>;
+  readonly sha256: string;
+}
+
+export class BackupWriter {
+  readonly #draft: Draft;
+  readonly #keyspaces: Saved[] = [];
+  #hash: Hash = createHash("sha256");
+  #block: string;
+
+  constructor(draft: Draft, head: Omit<Head, "quartet_backup">) {
+    this.#draft = draft;
+    this.#block = `${JSON.stringify({ quartet_backup: BACKUP_FORMAT, ...head })}\n`;
+  }
+
+  /** Adds a keyspace, which `copy` passes to its sink. */
+  async add(name: string, copy: (sink: Sink) => Promise<Reading>): Promise<void> {
+    this.#flush();
+    const [size, hash] = [this.#draft.size, this.#hash];
+    const head = `{"keyspace":${JSON.stringify(name)},`;
+    let keys = 0;
+    const reading = await copy({
+      begin: () => {
+        this.#draft.truncate(size);
+        [this.#hash, this.#block, keys] = [hash.copy(), "", 0];
+      },
+      add: (entries) => {
+        for (const entry of entries) this.#block += `${head}${encodeFields(entry)}}\n`;
+        keys += entries.length;
+        if (this.#block.length >= BLOCK_CHARS) this.#flush();
+      },
+    });
+    this.#keyspaces.push({ name, keys, ...reading });
+  }
+
+  end(): void {
+    this.#flush();
+    this.#block = `${
+      JSON.stringify({ keyspaces: this.#keyspaces, sha256: this.#hash.copy().digest("hex") })
+    }\n`;
+    this.#flush();
+  }
+
+  #flush(): void {
+    if (this.#block === "") return;
+    const bytes = encodeText(this.#block);
+    this.#block = "";
+    this.#hash.update(bytes);
+    this.#draft.append(gzipSync(bytes, { level: GZIP_LEVEL }));
+  }
+}
+
+/** Reads a whole backup, and checks it. `onRead` gets the number of bytes of the file that have been read. */
+export async function verifyBackup(file: Deno.FsFile, onRead?: (bytes: number) => void): Promise<Contents> {
+  const check = new BackupCheck();
+  for await (const lines of backupLines(file, onRead)) check.add(lines);
+  return check.end();
+}
+
+/** Reads the entries of a verified backup. */
+export class BackupReader implements AsyncDisposable {
+  readonly #keyspaces: readonly Saved[];
+  readonly #batches: AsyncGenerator<string[]>;
+  #lines: readonly string[] = [];
+  /** The index of the first of `#lines` in the file. */
+  #index = 0;
+
+  constructor(file: Deno.FsFile, { keyspaces }: Contents) {
+    this.#keyspaces = keyspaces;
+    this.#batches = backupLines(file);
+  }
+
+  /** Requires: the keyspaces are asked for in the order of the file. */
+  async *entries(name: string, prefix = ""): Entries {
+    const at = this.#keyspaces.findIndex((each) => each.name === name);
+    const begin = this.#keyspaces.slice(0, at).reduce((sum, { keys }) => sum + keys, 1);
+    const end = begin + this.#keyspaces[at]!.keys;
+    while (begin < end) {
+      const lines = this.#lines.slice(Math.max(0, begin - this.#index), Math.max(0, end - this.#index));
+      const entries = lines.map((line) => entryIn(parseJson(line), name));
+      if (!entries.every((entry) => entry !== undefined)) throw changed();
+      yield prefix === "" ? entries : entries.filter(({ key }) => String(key).startsWith(prefix));
+      if (this.#index + this.#lines.length >= end) return;
+      const next = await this.#batches.next();
+      if (next.done) throw changed();
+      this.#index += this.#lines.length;
+      this.#lines = next.value;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#batches.return(undefined);
+  }
+}
+
+/** Whether a file begins like a backup. */
+export async function looksLikeBackup(file: Deno.FsFile): Promise<boolean> {
+  try {
+    for await (const [first] of backupLines(file)) return first!.startsWith('{"quartet_backup":');
+  } catch (error) {
+    if (!(error instanceof InputError)) throw error;
+  }
+  return false;
+}
+
+class BackupCheck {
+  readonly #hash = createHash("sha256");
+  readonly #measured = new Map<string, { -readonly [Name in keyof Sizes | "bytes" | "keys"]: number }>();
+  #first: Pick<Contents, "head" | "config"> | undefined;
+  #last: Readonly<Record<string, unknown>> | undefined;
+  #previous: { readonly keyspace: string; readonly key: Entry["key"] } | undefined;
+  #line = 0;
+
+  add(lines: readonly string[]): void {
+    for (const line of lines) {
+      const fields = parseJson(line);
+      this.#line++;
+      if (this.#first === undefined) this.#first = headIn(fields);
+      else if (!isFields(fields) || this.#last !== undefined) throw damaged(`line ${this.#line} is no entry`);
+      else if (fields.sha256 !== undefined) this.#last = fields;
+      else this.#count(fields);
+    }
+    const covered = this.#last === undefined ? lines : lines.slice(0, -1);
+    if (covered.length > 0) this.#hash.update(`${covered.join("\n")}\n`);
+  }
+
+  end(): Contents {
+    if (this.#first === undefined) throw new InputError("this is no backup: it is empty");
+    if (this.#last === undefined) throw damaged("it ends before its last line");
+    const { keyspaces, sha256 } = this.#last;
+    if (sha256 !== this.#hash.digest("hex")) throw damaged("its checksum is wrong");
+    const { config } = this.#first;
+    const isSaved = (each: Saved | null): boolean =>
+      config.keyspaces.has(each?.name ?? "") && each!.keys === (this.#measured.get(each!.name)?.keys ?? 0);
+    const isRight = Array.isArray(keyspaces) && keyspaces.every(isSaved) &&
+      keyspaces.filter(({ keys }) => keys > 0).map(({ name }) => name).join() ===
+        [...this.#measured.keys()].join();
+    if (!isRight) throw damaged("the counts in its last line are wrong");
+    return { ...this.#first, keyspaces, measured: this.#measured, sha256: sha256 as string };
+  }
+
+  #count(fields: Readonly<Record<string, unknown>>): void {
+    const keyspace = this.#first!.config.keyspaces.get(fields.keyspace as string);
+    const entry = keyspace && entryIn(fields, keyspace.name);
+    if (!entry || typeof entry.key !== (keyspace.keys === "byte" ? "number" : "string")) {
+      throw damaged(`line ${this.#line} is no entry`);
+    }
+    const { name } = keyspace;
+    const isInOrder = this.#previous?.keyspace === name
+      ? compareKeys(this.#previous.key, entry.key) < 0
+      : !this.#measured.has(name);
+    if (!isInOrder) throw damaged(`line ${this.#line} is out of order`);
+    this.#previous = { keyspace: name, key: entry.key };
+    if (!this.#measured.has(name)) {
+      this.#measured.set(name, { keys: 0, bytes: 0, largest: 0, total: 0, count: 0 });
+    }
+    const [all, { largest, total, count }] = [this.#measured.get(name)!, sizesOf(entry)];
+    all.keys++;
+    all.bytes += total;
+    all.largest = Math.max(all.largest, largest);
+    all.total = Math.max(all.total, total);
+    all.count = Math.max(all.count, count);
+  }
+}
+
+function headIn(fields: unknown): Pick<Contents, "head" | "config"> {
+  if (!isFields(fields) || typeof fields.quartet_backup !== "number") {
+    throw new InputError(
+      "this is no backup, or its beginning is damaged; quartet client import reads other files",
+    );
+  }
+  const { quartet_backup, created, version, configuration } = fields;
+  if (quartet_backup > BACKUP_FORMAT) {
+    throw new InputError(
+      `this backup has format ${quartet_backup}, from a newer release; this one reads up to ${BACKUP_FORMAT}`,
+    );
+  }
+  if (typeof created !== "string" || typeof version !== "string" || !isFields(configuration)) {
+    throw damaged("its first line is incomplete");
+  }
+  const config = configOf({ content: configuration });
+  if (!config.ok) throw damaged(`its configuration is invalid (${problemsText(config.failure)})`);
+  return { head: { quartet_backup, created, version, configuration }, config: config.value };
+}
+
+function entryIn(fields: unknown, keyspace: string): Entry | undefined {
+  if (!isFields(fields) || fields.keyspace !== keyspace) return undefined;
+  const values = parseValues(fields);
+  return values && { key: fields.key as Entry["key"], values };
+}
+
+/** The lines of a backup, which may also have been unpacked. */
+async function* backupLines(file: Deno.FsFile, onRead?: (bytes: number) => void): AsyncGenerator<string[]> {
+  let bytes = 0;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunksOf(file)) {
+      onRead?.(bytes += chunk.length);
+      yield chunk;
+    }
+  }
+  const [first] = await Array.fromAsync(chunksOf(file, 0, 2));
+  const isPacked = first?.[0] === 0x1f && first[1] === 0x8b;
+  yield* linesOf(
+    decoded(isPacked ? unpacked(chunks()) : chunks(), "utf-8", "; this is no backup, or it is damaged"),
+  );
+}
+
+async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const source = Readable.from(chunks, { highWaterMark: 1 });
+  // An error of the pipeline also ends the loop below.
+  const gunzip = pipeline(source, createGunzip({ chunkSize: 64 * 1024 }), () => {});
+  try {
+    yield* gunzip;
+  } catch (cause) {
+    throw damaged(cause instanceof Error ? cause.message : String(cause));
+  } finally {
+    // Nothing may read the file after its owner has closed it.
+    if (!source.closed) await new Promise((resolve) => source.destroy().once("close", resolve));
+  }
+}
+
+function damaged(why: string): InputError {
+  return new InputError(`this backup is damaged or incomplete: ${why}; use another copy`);
+}
+
+function changed(): InputError {
+  return new InputError("the file has changed since it was verified");
+}

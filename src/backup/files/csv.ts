@@ -1,0 +1,241 @@
+/**
+ * Writes CSV that is safe to open in a spreadsheet, and reads CSV as spreadsheets and people save it.
+ *
+ * A spreadsheet runs a cell that begins with `=`, `+`, `-` or `@` as a formula, even in quotes. Such a cell is written
+ * with `'` before it. The header says so, and only files with that header are unescaped.
+ * @module
+ */
+import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
+import type { Entry } from "../entry.ts";
+import { namesText, type Row, type RowOptions } from "./rows.ts";
+import { breaksIn, type InputError, lineError, peek, tooLong } from "./text.ts";
+
+const MARK = " (escaped by quartet)";
+
+/** Without the byte-order mark, Excel does not read the file as UTF-8. */
+export const CSV_HEAD = `\ufeffkey${MARK},value${MARK}\r\n`;
+
+/** Also white space, behind which a formula can hide, and text that could be taken for the header. */
+const ESCAPED = /^(?:[\s'=+\-@＝＋－＠]|key \(escaped)/;
+
+const DELIMITERS = [",", ";", "\t", "|"];
+
+/** The header is looked for in this much text. */
+const HEAD_CHARS = 256 * 1024;
+
+export function csvLine({ key, values: [first] }: Entry): string {
+  return `${cellOf(String(key))},${cellOf(first!.value)}\r\n`;
+}
+
+function cellOf(text: string): string {
+  const safe = ESCAPED.test(text) ? `'${text}` : text;
+  return /[",;|\t\r\n]|\s$/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+}
+
+function unescaped(cell: string): string {
+  return cell.startsWith("'") && ESCAPED.test(cell.slice(1)) ? cell.slice(1) : cell;
+}
+
+/** Yields the rows of a file. Throws `InputError`. */
+export async function* csvRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
+  const [head, whole] = await peek(pieces, HEAD_CHARS);
+  const lines = head.join("").split(/\r\n?|\n/, 100);
+  const declared = /^"?sep=(.)"?$/i.exec(lines[0]!)?.[1];
+  if (declared !== undefined) lines[0] = "";
+  const delimiter = options.delimiter ?? declared ?? findDelimiter(lines, options);
+  let table: Table | undefined;
+  for await (const records of recordsOf(whole, { ...options, delimiter }, declared !== undefined)) {
+    const rows: Row[] = [];
+    for (const record of records) {
+      const isHeader = table === undefined && !options.hasNoHeader;
+      table ??= new Table(record, options, () => titleAdvice(lines, record.line, options));
+      if (!isHeader) rows.push(table.rowOf(record));
+    }
+    yield rows;
+  }
+}
+
+interface CsvRecord {
+  readonly cells: readonly string[];
+  readonly line: number;
+}
+
+const CSV_PROBLEMS: Readonly<Record<string, string>> = {
+  CSV_QUOTE_NOT_CLOSED: "a quote is opened and never closed",
+  INVALID_OPENING_QUOTE:
+    'a cell has a quote inside; put the whole cell in quotes, and write "" for each quote in it. ' +
+    "If spaces precede quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
+  CSV_INVALID_CLOSING_QUOTE: 'text follows a closing quote; write "" for a quote inside a cell. ' +
+    "If spaces follow quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
+};
+
+/** Yields the records that are not empty. */
+async function* recordsOf(
+  pieces: AsyncIterable<string>,
+  { delimiter, spaces, skipped }: RowOptions,
+  skipsFirst: boolean,
+): AsyncGenerator<CsvRecord[]> {
+  const { parse } = await import("csv-parse");
+  let line = skipped + 1;
+  const records: CsvRecord[] = [];
+  const parser = parse({
+    delimiter,
+    record_delimiter: ["\r\n", "\n", "\r"],
+    relax_column_count: true,
+    trim: spaces === "trim",
+    max_record_size: LINE_BYTES_CEILING,
+    on_record(cells: string[]): null {
+      const isSkipped = skipsFirst && line === skipped + 1;
+      if (!isSkipped && cells.some((cell) => cell.trim() !== "")) records.push({ cells, line });
+      line += 1 + breaksIn(cells.join(" "));
+      return null;
+    },
+  });
+  // The callbacks below get the same errors.
+  parser.on("error", () => {});
+  async function* step(start: (done: (error?: Error | null) => void) => void): AsyncGenerator<CsvRecord[]> {
+    const error = await new Promise<(Error & { code?: string }) | null | undefined>(start);
+    // An earlier line may have the real cause, such as a title.
+    yield records.splice(0);
+    if (error?.code === "CSV_MAX_RECORD_SIZE") throw tooLong(line);
+    if (error) {
+      throw lineError(line, CSV_PROBLEMS[error.code ?? ""] ?? CSV_PROBLEMS.CSV_INVALID_CLOSING_QUOTE!);
+    }
+  }
+  for await (const piece of pieces) yield* step((done) => parser.write(piece, done));
+  yield* step((done) => parser.end(done));
+}
+
+/** The delimiter of the first line. If it has several, the one that gives the wanted columns. */
+function findDelimiter(lines: readonly string[], options: RowOptions): string {
+  const at = lines.findIndex((line) => /[^\s,;|"]/.test(line));
+  const first = lines[at] ?? "";
+  const bare = first.replaceAll(/"[^"]*"/g, "");
+  const present = DELIMITERS.filter((each) => bare.includes(each));
+  const fitting = present.length > 1 ? present.filter((each) => isHeader(first, each, options)) : present;
+  if (present.length === 0 || fitting.length === 1) return fitting[0] ?? ",";
+  const line = options.skipped + at + 1;
+  throw lineError(
+    line,
+    titleAdvice(lines, line, options) ??
+      `the separator may be any of ${namesText(present)}; name it with --delimiter`,
+  );
+}
+
+/** Whether a line has the column of the key, and others. */
+function isHeader(line: string, delimiter: string, { keyColumn = "key" }: RowOptions): boolean {
+  const names = line.split(delimiter).map((cell) => plainName(cell.trim().replace(/^"(.*)"$/, "$1")));
+  return names.length > 1 && names.includes(plainName(keyColumn));
+}
+
+/** Advice if the header seems to be further down than `line`. */
+function titleAdvice(lines: readonly string[], line: number, options: RowOptions): string | undefined {
+  const { skipped, delimiter } = options;
+  const at = lines.findIndex((text, index) =>
+    skipped + index >= line &&
+    (delimiter ? [delimiter] : DELIMITERS).some((each) => isHeader(text, each, options))
+  );
+  if (at < 0) return undefined;
+  return `this is not the header, which seems to be on line ${skipped + at + 1}; add --skip-lines ${
+    skipped + at
+  }`;
+}
+
+function plainName(name: string): string {
+  return name.trim().toLowerCase().replace(MARK, "");
+}
+
+/** The columns of a file. */
+class Table {
+  readonly #options: RowOptions;
+  readonly #header: CsvRecord;
+  /** Without the empty ones at the end. */
+  readonly #names: readonly string[];
+  readonly #key: number;
+  /** Undefined if the value is the whole row. */
+  readonly #value: number | undefined;
+  readonly #isEscaped: readonly boolean[];
+
+  constructor(first: CsvRecord, options: RowOptions, titleAdvice: () => string | undefined) {
+    const { hasNoHeader, keyColumn, valueColumn, isRowValue } = options;
+    const cells = hasNoHeader ? first.cells.map((_, at) => String(at + 1)) : first.cells;
+    this.#options = options;
+    this.#header = first;
+    this.#names = cells.slice(0, cells.findLastIndex((cell) => cell.trim() !== "") + 1).map((cell) =>
+      cell.trim().replace(MARK, "")
+    );
+    this.#isEscaped = cells.map((cell) => cell.trim().endsWith(MARK));
+    const refuse = (problem: string): InputError => lineError(first.line, titleAdvice() ?? problem);
+    this.#key = this.#find(keyColumn ?? (hasNoHeader ? "1" : "key"), "--key-column", refuse);
+    this.#value = isRowValue
+      ? undefined
+      : this.#find(valueColumn ?? (hasNoHeader ? "2" : "value"), "--value-column", refuse);
+    const names = this.#names.filter((name) => name !== "");
+    if (isRowValue && new Set(names).size < names.length) {
+      throw refuse("two columns have the same name; rename one");
+    }
+    const others = this.#names.filter((name, at) => name !== "" && at !== this.#key && at !== this.#value);
+    if (!isRowValue && valueColumn === undefined && others.length > 0) {
+      throw refuse(
+        `the columns ${namesText(others)} would be lost; leave them out with --value-column ${
+          this.#names[this.#value!]
+        }, ` +
+          "or keep them with --row-as-json",
+      );
+    }
+    if (!hasNoHeader) { for (const cell of cells) this.#checkSpaces(cell, first.line); }
+  }
+
+  rowOf({ cells, line }: CsvRecord): Row {
+    const names = this.#names;
+    const { valueColumn, hasNoHeader } = this.#options;
+    const isLost = (cell: string, at: number): boolean =>
+      (at >= names.length || names[at] === "" && valueColumn === undefined && at !== this.#key) &&
+      cell.trim() !== "";
+    if (cells.length < names.length || cells.some(isLost)) {
+      const problem = cells.length < names.length
+        ? "complete the row, or remove it if it is a comment or a total"
+        : "put cells that contain the separator in quotes, and give each column a name";
+      throw lineError(
+        line,
+        `this row has ${cells.length} cells, and line ${this.#header.line} names ${
+          names.filter(Boolean).length
+        } columns; ${problem}`,
+      );
+    }
+    if (!hasNoHeader && names.every((_, at) => cells[at]!.trim() === this.#header.cells[at]!.trim())) {
+      throw lineError(line, "the header is repeated here; remove this line");
+    }
+    const cellAt = (at: number): string => this.#isEscaped[at] ? unescaped(cells[at]!) : cells[at]!;
+    if (!this.#isEscaped[this.#key]) this.#checkSpaces(cells[this.#key]!, line);
+    const value = this.#value !== undefined ? cellAt(this.#value) : JSON.stringify(
+      Object.fromEntries(names.flatMap((name, at) => name === "" ? [] : [[name, cellAt(at)]])),
+    );
+    return { key: cellAt(this.#key), values: [{ value }], line };
+  }
+
+  /** The index of a column that is given by its name or its number. */
+  #find(wanted: string, flag: string, refuse: (problem: string) => InputError): number {
+    const names = this.#names;
+    const found = names.flatMap((name, at) => plainName(name) === plainName(wanted) ? [at] : []);
+    if (found.length === 1) return found[0]!;
+    if (found.length > 1) {
+      throw refuse(`several columns are called "${wanted}"; give the number of one with ${flag}`);
+    }
+    if (/^[1-9]\d*$/.test(wanted) && Number(wanted) <= names.length) return Number(wanted) - 1;
+    const ways = [
+      `choose one with ${flag} NAME`,
+      ...flag === "--value-column" ? ["take the whole row with --row-as-json"] : [],
+      ...names.length === 1
+        ? ["name the separator with --delimiter", "pass over a title with --skip-lines"]
+        : [],
+      ...this.#options.hasNoHeader ? [] : ["add --no-header if this line is data"],
+    ];
+    throw refuse(`there is no column "${wanted}" among ${namesText(names)}; ${ways.join(", or ")}`);
+  }
+
+  #checkSpaces(cell: string, line: number): void {
+    if (this.#options.spaces !== undefined || cell === cell.trim() || cell.trim() === "") return;
+    throw lineError(line, `${namesText([cell])} has spaces around it; add --spaces trim or --spaces keep`);
+  }
+}

@@ -1,0 +1,120 @@
+/** A file that nobody sees before it is complete. @module */
+import { dirname } from "@std/path";
+import { syncDirectory } from "../../host/deno_disk.ts";
+import { reasonOf } from "../../host/disk_error.ts";
+import { InputError } from "./text.ts";
+
+const SUFFIX = ".partial";
+
+/** A draft cannot be written, for example because the disk is full. */
+export class DraftError extends Error {
+  override readonly name = "DraftError";
+}
+
+export class Draft implements Disposable {
+  readonly file: Deno.FsFile;
+  readonly #name: string;
+  /** Undefined once the file has lost this name. */
+  #path: string | undefined;
+  #size = 0;
+
+  private constructor(file: Deno.FsFile, path: string) {
+    this.file = file;
+    this.#name = this.#path = path;
+  }
+
+  /** A draft that will replace a file. It has a fixed name, so that one that a crash has left is used again. */
+  static for(target: string): Draft {
+    const path = resolved(target) + SUFFIX;
+    const file = attempt(
+      path,
+      () => Deno.openSync(path, { read: true, write: true, create: true, mode: 0o600 }),
+    );
+    // The lock may be that of a file that its previous owner has just renamed.
+    // deno-lint-ignore no-boolean-literal-for-arguments
+    if (!file.tryLockSync(true) || file.statSync().ino !== statOf(path)?.ino) {
+      file.close();
+      throw new InputError(`another process is writing ${path}`);
+    }
+    const draft = new Draft(file, path);
+    draft.truncate(0);
+    return draft;
+  }
+
+  /** A draft in the directory for temporary files. */
+  static temporary(): Draft {
+    const path = attempt("a temporary file (TMPDIR)", () => Deno.makeTempFileSync({ prefix: "quartet-" }));
+    const draft = new Draft(Deno.openSync(path, { read: true, write: true }), path);
+    if (Deno.build.os !== "windows") draft.#remove();
+    return draft;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  append(bytes: Uint8Array): void {
+    attempt(this.#name, () => {
+      this.file.seekSync(this.#size, Deno.SeekMode.Start);
+      for (let at = 0; at < bytes.length;) at += this.file.writeSync(bytes.subarray(at));
+    });
+    this.#size += bytes.length;
+  }
+
+  truncate(size: number): void {
+    attempt(this.#name, () => this.file.truncateSync(size));
+    this.#size = size;
+  }
+
+  /** Gives the file its final name, durably. Requires: it was made by `for`. */
+  async publish(): Promise<void> {
+    const target = this.#name.slice(0, -SUFFIX.length);
+    attempt(target, () => {
+      this.file.syncSync();
+      Deno.renameSync(this.#name, target);
+    });
+    this.#path = undefined;
+    await syncDirectory(dirname(target)).catch((cause) => fail(target, cause));
+  }
+
+  [Symbol.dispose](): void {
+    this.#remove();
+    this.file.close();
+  }
+
+  #remove(): void {
+    if (this.#path !== undefined && statOf(this.#path) !== undefined) Deno.removeSync(this.#path);
+    this.#path = undefined;
+  }
+}
+
+/** Follows links, so that the rename replaces no link. It must not replace a device or a pipe either. */
+function resolved(target: string): string {
+  const found = statOf(target);
+  if (found === undefined) return target;
+  if (found.isFile) return Deno.realPathSync(target);
+  throw new InputError(
+    found.isDirectory ? "this is a directory; name a file" : "this is no regular file; - writes to stdout",
+  );
+}
+
+function statOf(path: string): Deno.FileInfo | undefined {
+  try {
+    return Deno.statSync(path);
+  } catch {
+    // Whoever goes on to use the path reports the cause.
+    return undefined;
+  }
+}
+
+function attempt<T>(name: string, action: () => T): T {
+  try {
+    return action();
+  } catch (cause) {
+    fail(name, cause);
+  }
+}
+
+function fail(name: string, cause: unknown): never {
+  throw new DraftError(`${name} cannot be written: ${reasonOf(cause)}`, { cause });
+}

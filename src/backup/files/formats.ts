@@ -1,0 +1,154 @@
+/** The formats of `export` and `import`, and how a file shows which one it has. @module */
+import { Buffer } from "node:buffer";
+import { encodeText } from "../../base/bytes.ts";
+import { isFields, parseJson } from "../../transport/codec/fields.ts";
+import { encodeFields, type Entry, keyText } from "../entry.ts";
+import type { Sink } from "../read.ts";
+import { CSV_HEAD, csvLine, csvRows } from "./csv.ts";
+import type { Draft } from "./draft.ts";
+import { jsonRows, ndjsonRows } from "./json.ts";
+import type { Row, RowOptions } from "./rows.ts";
+import { decoded, InputError, lineError, peek } from "./text.ts";
+
+interface Syntax {
+  readonly head: string;
+  /** Between two entries. */
+  readonly comma: string;
+  readonly tail: string;
+  readonly text: (entry: Entry) => string;
+  readonly rows: (pieces: AsyncIterable<string>, options: RowOptions) => AsyncGenerator<Row[]>;
+}
+
+export const FORMATS = {
+  ndjson: { head: "", comma: "", tail: "", text: (entry) => `{${encodeFields(entry)}}\n`, rows: ndjsonRows },
+  csv: { head: CSV_HEAD, comma: "", tail: "", text: csvLine, rows: csvRows },
+  json: {
+    ...{ head: "{", comma: ",", tail: "\n}\n", rows: jsonRows },
+    text: ({ key, values }) => `\n  ${JSON.stringify(String(key))}: ${JSON.stringify(values[0]!.value)}`,
+  },
+} as const satisfies Record<string, Syntax>;
+
+export type Format = keyof typeof FORMATS;
+
+/** The format that the name of a file suggests. */
+export function formatOfName(path: string): Format | undefined {
+  if (/\.csv$/i.test(path)) return "csv";
+  return /\.(ndjson|jsonl)$/i.test(path) ? "ndjson" : /\.json$/i.test(path) ? "json" : undefined;
+}
+
+/** Writes entries to a draft. Throws `InputError` for siblings that the format has no place for. */
+export class ExportWriter implements Sink {
+  keys = 0;
+  /** The number of expiry times that the format has no place for. */
+  droppedExpiries = 0;
+  readonly #draft: Draft;
+  readonly #format: Format;
+
+  constructor(draft: Draft, format: Format) {
+    this.#draft = draft;
+    this.#format = format;
+  }
+
+  begin(): void {
+    this.keys = this.droppedExpiries = 0;
+    this.#draft.truncate(0);
+    this.#draft.append(encodeText(FORMATS[this.#format].head));
+  }
+
+  add(entries: readonly Entry[]): void {
+    if (entries.length === 0) return;
+    for (const { key, values } of this.#format === "ndjson" ? [] : entries) {
+      if (values[0]!.expires_ms !== undefined) this.droppedExpiries++;
+      if (values.length === 1) continue;
+      throw new InputError(
+        `key ${
+          keyText(key)
+        } has ${values.length} siblings, which ${this.#format.toUpperCase()} has no place for; ` +
+          "use --format ndjson, or quartet client resolve",
+      );
+    }
+    const { comma, text } = FORMATS[this.#format];
+    this.#draft.append(encodeText((this.keys > 0 ? comma : "") + entries.map(text).join(comma)));
+    this.keys += entries.length;
+  }
+
+  end(): void {
+    this.#draft.append(encodeText(FORMATS[this.#format].tail));
+  }
+}
+
+export interface ImportOptions extends RowOptions {
+  readonly format?: Format | undefined;
+  readonly encoding?: string | undefined;
+  /** The name of the file, which helps where the content does not tell. */
+  readonly path: string;
+}
+
+const NOT_TEXT: readonly (readonly [begin: RegExp, problem: string])[] = [
+  [/^1f8b/, "this is a gzip file; quartet client restore reads backups, and zcat unpacks other files"],
+  [/^(504b0304|d0cf11e0)/, "this is a workbook or an archive; save the sheet as CSV"],
+  [/^(fffe0000|0000)/, "this looks like UTF-32; save it as UTF-8"],
+];
+
+/** Yields the rows of a file. Throws `InputError`. */
+export async function* rowsOf(
+  chunks: AsyncIterable<Uint8Array>,
+  options: ImportOptions,
+): AsyncGenerator<Row[]> {
+  const [first, bytes] = await peek(chunks, 4);
+  const encoding = encodingOf(Buffer.concat(first).toString("hex", 0, 4), options.encoding);
+  const advice = "; save the file as UTF-8, or name its encoding, such as --encoding windows-1252";
+  const [head, text] = await peek(withoutLines(decoded(bytes, encoding, advice), options.skipped), 64 * 1024);
+  const format = options.format ?? formatOfText(head.join(""), options);
+  if (format !== "csv" && (options.delimiter ?? options.spaces ?? options.hasNoHeader)) {
+    throw new InputError(
+      `--delimiter, --spaces and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
+    );
+  }
+  yield* FORMATS[format].rows(text, options);
+}
+
+/** `begin` is the first bytes in hex. A byte-order mark counts more than what the user has said. */
+function encodingOf(begin: string, given: string | undefined): string {
+  const [, problem] = NOT_TEXT.find(([pattern]) => pattern.test(begin)) ?? [];
+  if (problem !== undefined) throw new InputError(problem);
+  if (/^(fffe|feff)/.test(begin)) return begin.startsWith("fffe") ? "utf-16le" : "utf-16be";
+  if (begin.startsWith("efbbbf")) return "utf-8";
+  if (given !== undefined || !/^(..)?00/.test(begin)) return given ?? "utf-8";
+  throw new InputError(
+    `this looks like UTF-16; add --encoding utf-16${begin.startsWith("00") ? "be" : "le"}`,
+  );
+}
+
+function formatOfText(head: string, { path, skipped, keyColumn = "key" }: ImportOptions): Format {
+  const named = formatOfName(path);
+  const text = head.trimStart();
+  if (named === "csv" || !/^[{[]/.test(text)) return named ?? "csv";
+  if (text.startsWith('{"quartet_backup":')) {
+    throw new InputError("this is a backup; quartet client restore reads it");
+  }
+  if (text.startsWith("[")) return "json";
+  const isOneLine = /^[^\r\n]*\}\s*$/.test(text);
+  // Objects that follow each other, or one that begins like an entry and is too long to see its end.
+  if (named === "ndjson" || /^[^\r\n]*\}[ \t]*[\r\n]\s*\{/.test(text)) return "ndjson";
+  const whole = parseJson(text);
+  const isEntry = isFields(whole) ? Object.hasOwn(whole, keyColumn) : /^\{\s*"key"\s*:/.test(text);
+  if (!isEntry) return "json";
+  if (named === undefined && (isOneLine || !/^\{\s*[\r\n]/.test(text))) return "ndjson";
+  throw lineError(
+    skipped + 1,
+    `"${keyColumn}" may be a key, or the field that has one; add --format json or --format ndjson`,
+  );
+}
+
+async function* withoutLines(pieces: AsyncIterable<string>, count: number): AsyncGenerator<string> {
+  let left = count;
+  for await (let piece of pieces) {
+    while (left > 0 && piece !== "") {
+      const end = /\r\n?|\n/.exec(piece);
+      piece = end === null ? "" : piece.slice(end.index + end[0].length);
+      if (end !== null) left--;
+    }
+    yield piece;
+  }
+}

@@ -1,0 +1,206 @@
+/** Reads NDJSON, and a JSON object or array of any size, for `import`. All functions throw `InputError`. @module */
+import { parseJsonInput } from "../../base/json_input.ts";
+import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
+import { type Fields, isFields } from "../../transport/codec/fields.ts";
+import { parseValues } from "../entry.ts";
+import { namesText, type Row, type RowOptions } from "./rows.ts";
+import { breaksIn, lineError, linesOf, tooLong } from "./text.ts";
+
+/** The fields of an entry, as `export` and `backup` write them. */
+const FIELDS = ["value", "expires_ms", "siblings", "keyspace"];
+
+/** Numbers keep their digits as written, which `JSON.parse` alone would round. */
+const { rawJSON, isRawJSON } = JSON as unknown as {
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): boolean;
+};
+
+/** Yields the rows of a file with one object on each line. */
+export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
+  const records = new Records(options);
+  let line = options.skipped;
+  for await (const lines of linesOf(pieces)) {
+    yield lines.flatMap((text) => {
+      line++;
+      const advice = "; each line must be one object, or else add --format json";
+      return text.trim() === "" ? [] : [records.rowOf(parsed(text, line, advice), line)];
+    });
+  }
+}
+
+/** Yields the rows of one object of keys and values, or of one array of entries. */
+export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
+  const records = new Records(options);
+  const items = new Items(options.skipped + 1);
+  for await (const piece of pieces) {
+    yield items.add(piece).map(({ text, line }) => {
+      if (items.isArray) return records.rowOf(parsed(text, line), line);
+      if (options.keyColumn ?? options.valueColumn ?? options.isRowValue) {
+        throw lineError(
+          line,
+          "an object of keys and values has no columns; for one entry on each line, add --format ndjson",
+        );
+      }
+      const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
+      return { key, values: [{ value: valueText(value, line) }], line };
+    });
+  }
+  items.end();
+}
+
+/** Turns objects into rows. */
+class Records {
+  readonly #options: RowOptions;
+  #keyspace: unknown;
+
+  constructor(options: RowOptions) {
+    this.#options = options;
+  }
+
+  rowOf(fields: unknown, line: number): Row {
+    const { keyColumn = "key", valueColumn, isRowValue } = this.#options;
+    if (!isFields(fields) || isRawJSON(fields)) {
+      throw lineError(line, 'expected an object such as {"key":"a","value":"b"}');
+    }
+    const field = (name: string, advice: string): unknown => {
+      if (Object.hasOwn(fields, name)) return fields[name];
+      throw lineError(line, `there is no field "${name}" among ${namesText(Object.keys(fields))}; ${advice}`);
+    };
+    const given = field(
+      keyColumn,
+      "choose one with --key-column NAME, or add --format json for one object of keys and values",
+    );
+    if (typeof given !== "string" && !isRawJSON(given)) {
+      throw lineError(line, `"${keyColumn}" is neither text nor a number`);
+    }
+    const key = valueText(given, line);
+    if (isRowValue) return { key, values: [{ value: JSON.stringify(fields) }], line };
+    const advice = "choose one with --value-column NAME, or take the whole object with --row-as-json";
+    const value = valueColumn === undefined && fields.siblings !== undefined && fields.value === undefined
+      ? undefined
+      : valueText(field(valueColumn ?? "value", advice), line);
+    if (valueColumn !== undefined) return { key, values: [{ value: value! }], line };
+    return { key, values: this.#valuesOf({ ...fields, value }, line), line };
+  }
+
+  #valuesOf(fields: Fields, line: number): Row["values"] {
+    const { keyColumn = "key" } = this.#options;
+    const others = Object.keys(fields).filter((name) => name !== keyColumn && !FIELDS.includes(name));
+    if (others.length > 0) {
+      throw lineError(
+        line,
+        `the fields ${
+          namesText(others)
+        } would be lost; leave them out with --value-column value, or keep them with --row-as-json`,
+      );
+    }
+    if ((fields.keyspace ?? this.#keyspace) !== (this.#keyspace ??= fields.keyspace)) {
+      throw lineError(line, "the lines name several keyspaces; import those of one at a time");
+    }
+    const isPlain = fields.expires_ms === undefined && fields.siblings === undefined;
+    const values = parseValues(isPlain ? fields : JSON.parse(JSON.stringify(fields)));
+    if (values !== undefined) return values;
+    throw lineError(
+      line,
+      '"expires_ms" must be a whole number of milliseconds since 1970, and "siblings" a list of such objects in place of "value"',
+    );
+  }
+}
+
+/** Text stays as it is, and any other value becomes its JSON. */
+function valueText(value: unknown, line: number): string {
+  if (value === null) throw lineError(line, 'the value is null; remove the entry, or write "" or "null"');
+  return typeof value === "string" ? value : JSON.stringify(value);
+}
+
+function parsed(text: string, line: number, advice = ""): unknown {
+  const checked = parseJsonInput(text);
+  if (!checked.ok) {
+    const { kind, reason, line: within } = checked.failure;
+    throw lineError(line + within - 1, reason + (kind === "syntax" ? advice : ""));
+  }
+  const { value } = checked;
+  if (isFields(value) && Object.values(value).every((each) => typeof each === "string")) return value;
+  return JSON.parse(
+    text,
+    (_name, each: unknown, context?: { source: string }) =>
+      typeof each === "number" ? rawJSON(context!.source) : each,
+  );
+}
+
+/** Cuts one object or array at its own commas. The parser checks the text between them. */
+class Items {
+  isArray = false;
+  #depth = 0;
+  #isInString = false;
+  #isAfterBackslash = false;
+  #isOver = false;
+  #count = 0;
+  /** The text since the last cut, and the line on which it begins. */
+  #text = "";
+  #line: number;
+
+  constructor(line: number) {
+    this.#line = line;
+  }
+
+  add(piece: string): { readonly text: string; readonly line: number }[] {
+    const items = [];
+    let begin = 0;
+    for (let at = 0; at < piece.length; at++) {
+      const character = piece[at]!;
+      if (!this.#isCut(character)) continue;
+      const item = this.#take(piece.slice(begin, at));
+      begin = at + 1;
+      if (this.#count++ === 0) {
+        if (!"{[".includes(character)) {
+          throw lineError(this.#line, 'expected "{" or "["; name another format with --format');
+        }
+        this.isArray = character === "[";
+      } else if (this.#isOver) {
+        throw lineError(
+          this.#line,
+          "text follows the end of the JSON; for one entry on each line, add --format ndjson",
+        );
+      } else {
+        this.#isOver = character !== ",";
+        if (this.#isOver && character !== (this.isArray ? "]" : "}")) {
+          throw lineError(this.#line, `unexpected "${character}"`);
+        }
+        if (item.text !== "") items.push(item);
+        else if (!this.#isOver || this.#count > 2) {
+          throw lineError(this.#line, `remove the comma before "${character}"`);
+        }
+      }
+    }
+    this.#text += piece.slice(begin);
+    if (this.#text.length > LINE_BYTES_CEILING) throw tooLong(this.#line);
+    return items;
+  }
+
+  end(): void {
+    if (!this.#isOver) throw lineError(this.#take("").line, "the file ends before the JSON does");
+  }
+
+  /** Whether this is a bracket or a comma of the outermost value, or anything outside of it. */
+  #isCut(character: string): boolean {
+    if (this.#isInString) {
+      this.#isInString = this.#isAfterBackslash || character !== '"';
+      this.#isAfterBackslash = !this.#isAfterBackslash && character === "\\";
+      return false;
+    }
+    if (character === "{" || character === "[") return this.#depth++ === 0;
+    if (this.#depth === 0) return !" \t\r\n".includes(character);
+    if (character === "}" || character === "]") return --this.#depth === 0;
+    this.#isInString = character === '"';
+    return character === "," && this.#depth === 1;
+  }
+
+  #take(end: string): { readonly text: string; readonly line: number } {
+    const whole = this.#text + end;
+    const text = whole.trimStart();
+    const line = this.#line + breaksIn(whole.slice(0, whole.length - text.length));
+    [this.#text, this.#line] = ["", line + breaksIn(text)];
+    return { text, line };
+  }
+}

@@ -1,0 +1,26 @@
+/** What the readers of files for `import` have in common. @module */
+import type { Entry } from "../entry.ts";
+
+/** An entry, and the line on which it begins. */
+export interface Row extends Entry {
+  readonly line: number;
+}
+
+/** How to read a file. What is undefined is found out, or asked for if the file is ambiguous. */
+export interface RowOptions {
+  readonly keyColumn?: string | undefined;
+  readonly valueColumn?: string | undefined;
+  /** Whether the value is the whole row as a JSON object. */
+  readonly isRowValue?: true | undefined;
+  readonly delimiter?: string | undefined;
+  readonly hasNoHeader?: true | undefined;
+  readonly spaces?: "keep" | "trim" | undefined;
+  /** The number of lines that were skipped before the text. */
+  readonly skipped: number;
+}
+
+/** The names of columns or fields, for a message. */
+export function namesText(names: readonly string[]): string {
+  const shown = names.slice(0, 12).map((name) => JSON.stringify(name.slice(0, 40)));
+  return shown.join(", ") + (names.length > shown.length ? ", …" : "");
+}

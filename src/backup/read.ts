@@ -1,0 +1,168 @@
+/**
+ * Reads keyspaces of a running cluster. All functions throw `QuartetError`.
+ *
+ * A write at `ONE` may be on a single replica, so only a scan at `ALL` is sure to see every acknowledged write. A scan
+ * of a strong keyspace could see one account before a transfer and another after it, so it reads a snapshot (HAZARD H22).
+ * @module
+ */
+import { QuartetError } from "../client/library/quartet_error.ts";
+import type { KeyspaceConfig } from "../config/keyspace.ts";
+import { EVENTUAL_LEVELS, type Level, requiredCount } from "../protocol/level.ts";
+import type { Page } from "../protocol/reply.ts";
+import type { Request, WireKey } from "../protocol/request.ts";
+import { causeOf, type Cluster, isPassing, persist } from "./cluster.ts";
+import { type Entry, entryOf } from "./entry.ts";
+
+type Scan = Omit<Extract<Request, { op: "scan" }>, "op">;
+
+/** The keys of one keyspace that start with a prefix. */
+export interface Part {
+  readonly keyspace: KeyspaceConfig;
+  readonly prefix?: string | undefined;
+  /** The level that the user has chosen. */
+  readonly level?: Level | undefined;
+  /** Set if the keyspace has not been created yet. */
+  readonly isMissing?: boolean;
+}
+
+/** Takes the entries of a keyspace. After `begin` it forgets those of an attempt that has failed. */
+export interface Sink {
+  begin(): void;
+  /** `total` is the number of keys in a strong keyspace. */
+  add(entries: readonly Entry[], total?: number): void;
+}
+
+/** How a keyspace was read. */
+export interface Reading {
+  /** In a strong keyspace: the last entry of the log that the copy reflects. */
+  readonly index?: number | undefined;
+  /** What the copy may lack, and why. */
+  readonly doubt?: string | undefined;
+}
+
+/** How often a strong keyspace is read before its snapshots count as too short-lived. */
+const READINGS_MAX = 20;
+
+/** The patience at each lower level, after the wait for the highest one. */
+const LOWER_MS = 3000;
+
+/** The level that sees every acknowledged write. */
+export function fullLevel({ mode }: KeyspaceConfig): Level {
+  return mode === "strong" ? "LINEARIZABLE" : "ALL";
+}
+
+/** Yields the entries of an ordinary scan. */
+export async function* scanned(cluster: Cluster, scan: Scan): AsyncGenerator<Entry[]> {
+  const ask = (after: WireKey | undefined): Promise<Page> =>
+    persist(cluster, () => pageOf(cluster, { ...scan, after }));
+  for await (const { entries } of pages(ask)) yield entries.map(entryOf);
+}
+
+/** Copies a part into a sink. With `acceptsDoubt`, goes on at lower levels when the patience has run out. */
+export async function copyPart(
+  cluster: Cluster,
+  part: Part & { readonly acceptsDoubt?: boolean },
+  sink: Sink,
+): Promise<Reading> {
+  const reader = new PartReader(cluster, part);
+  for (let count = 1;; count++) {
+    try {
+      return await reader.copy(sink);
+    } catch (error) {
+      if (!(error instanceof QuartetError) || error.code !== "compacted") throw error;
+      if (count < READINGS_MAX) continue;
+      const message =
+        `${part.keyspace.name} has changed its leader during each of ${count} attempts to read it`;
+      throw new QuartetError({ code: "no_leader", message });
+    }
+  }
+}
+
+class PartReader {
+  readonly #cluster: Cluster;
+  readonly #part: Part & { readonly acceptsDoubt?: boolean };
+  /** The level in use, and then those that may follow. */
+  readonly #levels: Level[];
+  #doubt: string | undefined;
+
+  constructor(cluster: Cluster, part: Part & { readonly acceptsDoubt?: boolean }) {
+    const { keyspace, level = fullLevel(keyspace), acceptsDoubt } = part;
+    this.#cluster = cluster;
+    this.#part = part;
+    this.#levels = [level, ...acceptsDoubt ? lowerLevels(keyspace) : []];
+  }
+
+  async copy(sink: Sink): Promise<Reading> {
+    const { keyspace: { name, mode }, prefix } = this.#part;
+    const snapshot = mode === "strong" ? this.#cluster.uniqueName() : undefined;
+    let first: Page | undefined;
+    sink.begin();
+    for await (const page of pages((after) => this.#page({ keyspace: name, prefix, after, snapshot }))) {
+      if (first !== undefined && snapshot !== undefined) this.#checkSame(first, page);
+      first ??= page;
+      sink.add(page.entries.map(entryOf), page.total);
+    }
+    return { index: first!.index, doubt: this.#doubt };
+  }
+
+  #checkSame(first: Page, page: Page): void {
+    if (first.index !== undefined && page.index !== undefined) {
+      if (first.index === page.index) return;
+      throw new QuartetError({ code: "compacted", message: "the pages are from two snapshots" });
+    }
+    const cause = `a replica of ${first.keyspace} runs an earlier release, which takes no snapshots`;
+    if (!this.#part.acceptsDoubt) {
+      throw new QuartetError({ code: "unavailable", message: `${cause}; upgrade it` });
+    }
+    this.#doubt ??= `may contain parts of transactions: ${cause}`;
+  }
+
+  async #page(scan: Scan): Promise<Page> {
+    const cluster = this.#cluster;
+    for (let { patienceMs } = cluster;; patienceMs = LOWER_MS) {
+      try {
+        return await persist(cluster, () => pageOf(cluster, { ...scan, level: this.#levels[0] }), patienceMs);
+      } catch (error) {
+        if (!isPassing(error) || this.#levels.length === 1) throw error;
+        this.#levels.shift();
+        this.#doubt = `${riskAt(this.#levels[0]!, this.#part.keyspace)}: ${causeOf(error.failure)}`;
+      }
+    }
+  }
+}
+
+/** The levels below the full one, with the highest first. */
+function lowerLevels({ mode, replication }: KeyspaceConfig): Level[] {
+  if (mode === "strong") return ["ONE"];
+  const byCount = new Map(
+    EVENTUAL_LEVELS.toReversed().map((level) => [requiredCount(level, replication), level]),
+  );
+  return [...byCount].filter(([count]) => count < replication).sort(([a], [b]) => b - a).map(([, level]) =>
+    level
+  );
+}
+
+function riskAt(level: Level, { mode, replication }: KeyspaceConfig): string {
+  if (mode === "strong") return "is the copy of one replica, and may lack the latest writes";
+  const unread = replication - requiredCount(level, replication);
+  return `was read at ${level}, and may lack writes that only ${unread} of ${replication} copies have`;
+}
+
+/** Yields all pages. The next one is under way while the caller works. */
+async function* pages(ask: (after: WireKey | undefined) => Promise<Page>): AsyncGenerator<Page> {
+  for (let next: Promise<Page> | undefined = ask(undefined); next !== undefined;) {
+    const page: Page = await next;
+    next = page.more ? ask(page.last) : undefined;
+    // A failure is thrown by the `await` above, unless the caller has stopped.
+    next?.catch(() => {});
+    yield page;
+  }
+}
+
+async function pageOf(cluster: Cluster, scan: Scan): Promise<Page> {
+  const result = await cluster.send({ op: "scan", ...scan });
+  if (!result.ok) throw new QuartetError(result.failure);
+  const page = result.value.kind === "page" ? result.value.page : undefined;
+  if (page !== undefined && !(page.more && (page.last ?? scan.after) === scan.after)) return page;
+  throw new QuartetError({ code: "internal", message: "the replica sent no page that advances the scan" });
+}

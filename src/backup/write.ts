@@ -1,0 +1,209 @@
+/**
+ * Writes entries to a keyspace as ordinary new versions. Doing so again gives the same result, so that a job can be
+ * repeated after any failure. All functions throw `QuartetError`.
+ * @module
+ */
+import type { KvClient } from "../client/library/kv_client.ts";
+import { QuartetError } from "../client/library/quartet_error.ts";
+import { type Level, requiredCount } from "../protocol/level.ts";
+import { TTL_MS_MAX } from "../protocol/limits.ts";
+import type { Receipt } from "../protocol/reply.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { encodeSession } from "../protocol/tokens.ts";
+import { type Cluster, persist } from "./cluster.ts";
+import { type Entries, type Entry, keyText, type Pair, paired, type Value } from "./entry.ts";
+import { fullLevel, type Part, scanned } from "./read.ts";
+
+/** The numbers of keys that were written, deleted, and left out because they had expired. */
+export interface Written {
+  written: number;
+  deleted: number;
+  expired: number;
+}
+
+/** The keys that only the entries have, that differ, that are equal, that only the keyspace has, and that have expired. */
+export interface Comparison {
+  new: number;
+  changed: number;
+  equal: number;
+  surplus: number;
+  expired: number;
+}
+
+/** The limits on keys, and on the length of their values, that are being written. */
+const KEYS_MAX = 2048;
+const CHARS_MAX = 8 * 1024 * 1024;
+
+/** An expiry time is written as the time that is left, so it moves by the delay of the put. */
+const EXPIRY_SLACK_MS = 10_000;
+
+/** Whether the part has a key that a majority of the replicas knows. */
+export async function hasKeys(cluster: Cluster, part: Part): Promise<boolean> {
+  const scan = { ...scanOf(part), level: writeLevel(part) ?? "LINEARIZABLE", keys_only: true } as const;
+  for await (const entries of scanned(cluster, scan)) if (entries.length > 0) return true;
+  return false;
+}
+
+/** Compares entries with a part, and yields the counts so far after each batch. */
+export async function* compared(cluster: Cluster, part: Part, entries: Entries): AsyncGenerator<Comparison> {
+  const counts = { new: 0, changed: 0, equal: 0, surplus: 0, expired: 0 };
+  const stored = part.isMissing ? noEntries() : scanned(cluster, scanOf(part));
+  for await (const pairs of paired(unexpired(cluster, entries, counts), stored)) {
+    for (const [wanted, found] of pairs) {
+      counts[
+        !wanted ? "surplus" : !found ? "new" : isEqual(wanted.values, found.values) ? "equal" : "changed"
+      ]++;
+    }
+    yield counts;
+  }
+  yield counts;
+}
+
+/** Writes entries to a part, and with `replaces` deletes its other keys. `counts` grows meanwhile. */
+export async function writePart(
+  cluster: Cluster,
+  part: Part & { readonly replaces: boolean },
+  { entries, counts }: { readonly entries: Entries; readonly counts: Written },
+): Promise<void> {
+  const writer = new KeyWriter(cluster, part);
+  const found = part.replaces ? scanned(cluster, { ...scanOf(part), keys_only: true }) : noEntries();
+  const running: { readonly keys: number; readonly chars: number; readonly ended: Promise<unknown> }[] = [];
+  const isFull = (): boolean =>
+    running.reduce((sum, { keys }) => sum + keys, 0) > KEYS_MAX ||
+    running.reduce((sum, { chars }) => sum + chars, 0) > CHARS_MAX;
+  const errors: unknown[] = [];
+  const carryOut = ([wanted, surplus]: Pair): Promise<unknown> =>
+    writer.write(wanted ?? { key: surplus.key, values: [] }).then(
+      () => wanted ? counts.written++ : counts.deleted++,
+      (error) => errors.push(withKey(error, (wanted ?? surplus).key)),
+    );
+  try {
+    for await (const pairs of paired(unexpired(cluster, entries, counts), found)) {
+      const chars = pairs.reduce((sum, [wanted]) => sum + (wanted ? charsOf(wanted) : 0), 0);
+      running.push({ keys: pairs.length, chars, ended: Promise.all(pairs.map(carryOut)) });
+      while (isFull()) await running.shift()!.ended;
+      if (errors.length > 0) break;
+    }
+  } finally {
+    for (const { ended } of running) await ended;
+  }
+  if (errors.length > 0) throw errors[0];
+}
+
+/** No entries. Replacing a part with them deletes it. */
+export async function* noEntries(): AsyncGenerator<Entry[]> {}
+
+/** Gives single keys their values, or deletes those without any. */
+class KeyWriter {
+  readonly #cluster: Cluster;
+  readonly #part: Part;
+  readonly #client: KvClient;
+
+  constructor(cluster: Cluster, part: Part) {
+    this.#cluster = cluster;
+    this.#part = part;
+    this.#client = cluster.client.keyspace(part.keyspace.name, { level: writeLevel(part) });
+  }
+
+  write(entry: Entry): Promise<unknown> {
+    let attempts = 0;
+    const { siblings } = this.#part.keyspace;
+    return persist(
+      this.#cluster,
+      () => siblings ? this.#replace(entry, ++attempts > 1) : this.#overwrite(entry),
+    );
+  }
+
+  async #overwrite({ key, values: [value] }: Entry): Promise<void> {
+    const { superseded_by: later } = await this.#send(this.#client, key, value, undefined);
+    if (later === undefined) return;
+    // The key has a version from a clock that is ahead. A session that has seen it writes a later one.
+    await this.#send(
+      this.#client.session(encodeSession({ stamp: later.stamp, vector: {} })),
+      key,
+      value,
+      undefined,
+    );
+  }
+
+  /**
+   * Replaces all siblings. Each put has the same context, so none of them replaces another. A put that had timed out
+   * may arrive after the read, so a repetition checks its result.
+   */
+  async #replace(entry: Entry, isRepeated: boolean): Promise<void> {
+    const { key, values } = entry;
+    const { keyspace, level = fullLevel(keyspace) } = this.#part;
+    const { context } = await this.#client.read(key, { level });
+    // The session keeps the order of the siblings, whichever replicas coordinate.
+    const client = values.length > 1 ? this.#client.session() : this.#client;
+    for (const value of values.length === 0 ? [undefined] : values.toReversed()) {
+      await this.#send(client, key, value, context);
+    }
+    if (!isRepeated) return;
+    const { siblings = [] } = await this.#client.read(key, { level });
+    const countIn = (list: readonly Partial<Value>[], text: string): number =>
+      list.filter(({ value }) => value === text).length;
+    if (values.some(({ value }) => countIn(siblings, value) > countIn(values, value))) {
+      await this.#replace(entry, isRepeated);
+    }
+  }
+
+  #send(
+    client: KvClient,
+    key: WireKey,
+    value: Value | undefined,
+    context: string | undefined,
+  ): Promise<Receipt> {
+    if (value === undefined) return client.delete(key, { context });
+    if (value.expires_ms === undefined) {
+      return client.put(key, value.value, context === undefined ? undefined : { context });
+    }
+    const ttl_ms = Math.min(TTL_MS_MAX, Math.max(1, Math.ceil(value.expires_ms - this.#cluster.wallMs())));
+    return client.put(key, value.value, { context, ttl_ms });
+  }
+}
+
+function scanOf(
+  { keyspace, prefix, level = fullLevel(keyspace) }: Part,
+): { keyspace: string; prefix?: string; level: Level } {
+  return { keyspace: keyspace.name, prefix, level };
+}
+
+/** The chosen level, else the keyspace's own but at least `QUORUM`. Strong keyspaces have no choice. */
+function writeLevel({ keyspace: { mode, defaultLevel, replication }, level }: Part): Level | undefined {
+  if (mode === "strong") return undefined;
+  const isLow = requiredCount(defaultLevel, replication) < requiredCount("QUORUM", replication);
+  return level ?? (isLow ? "QUORUM" : defaultLevel);
+}
+
+async function* unexpired(
+  cluster: Cluster,
+  all: Entries,
+  counts: { expired: number },
+): AsyncGenerator<Entry[]> {
+  for await (const entries of all) {
+    const nowMs = cluster.wallMs();
+    const isLive = ({ expires_ms = Infinity }: Value): boolean => expires_ms > nowMs;
+    const live = entries
+      .map((entry) => entry.values.every(isLive) ? entry : { ...entry, values: entry.values.filter(isLive) })
+      .filter(({ values }) => values.length > 0);
+    counts.expired += entries.length - live.length;
+    yield live;
+  }
+}
+
+function charsOf({ values }: Entry): number {
+  return values.reduce((sum, { value }) => sum + value.length, 0);
+}
+
+function isEqual(wanted: readonly Value[], found: readonly Value[]): boolean {
+  return wanted.length === found.length &&
+    wanted.every(({ value, expires_ms = 0 }, at) =>
+      value === found[at]!.value && Math.abs(expires_ms - (found[at]!.expires_ms ?? 0)) <= EXPIRY_SLACK_MS
+    );
+}
+
+function withKey(error: unknown, key: WireKey): unknown {
+  if (!(error instanceof QuartetError)) return error;
+  return new QuartetError({ ...error.failure, message: `key ${keyText(key)}: ${error.failure.message}` });
+}

@@ -1,0 +1,195 @@
+/** `backup`: copies a running cluster into a file, and verifies such files. @module */
+import {
+  BackupWriter,
+  type Contents,
+  looksLikeBackup,
+  verifyBackup,
+} from "../../../backup/files/backup_file.ts";
+import { Draft } from "../../../backup/files/draft.ts";
+import { InputError } from "../../../backup/files/text.ts";
+import { causeOf, isPassing } from "../../../backup/cluster.ts";
+import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
+import { QuartetError } from "../../../client/library/quartet_error.ts";
+import { kindOf } from "../../../placement/key_kinds.ts";
+import { exists } from "../../cluster/default_file.ts";
+import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
+import { type Output, printable } from "../../text/output.ts";
+import type { Progress } from "../../text/progress.ts";
+import { formatTable } from "../../text/table.ts";
+import type { Action, Verb } from "../../text/verb.ts";
+import { bytesText } from "../../view/machines.ts";
+import { inputChunks, type Job, keysText, openInput, reportingErrors, runJob, writeOutput } from "./job.ts";
+
+export const BACKUP: Verb = {
+  name: "backup",
+  words: "[verify] FILE",
+  summary: "copies the running cluster into a file, or verifies one",
+  details:
+    `Saves all keyspaces, or those in --keyspace A,B, and the configuration without the secret. A strong keyspace is read at
+one point of its log. An eventual one has every write that was acknowledged before the backup began, which takes all its
+replicas. If one is away, the command waits for --timeout (30s) and fails; with --allow-doubt it then goes on, and records
+in the file what may be missing.
+
+FILE is replaced only by a backup that is complete, verified and synced. A FILE of - is stdout. backup verify reads a
+whole file and shows what it contains; it needs no cluster, and exits with 2 if the file is damaged.
+quartet help backup has more.
+
+EXAMPLES
+  quartet client backup lab.ndjson.gz
+  quartet client backup lab.ndjson.gz --timeout 10m --allow-doubt
+  quartet client backup verify lab.ndjson.gz
+  zcat lab.ndjson.gz | grep '"key":"user:7"'`,
+  flags: {
+    "allow-doubt": { help: "after --timeout, go on without replicas that are away, and record that" },
+  },
+  isOfShell: true,
+  parse({ words, flags }): Action {
+    const [path, ...rest] = words;
+    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
+    const acceptsDoubt = flags.has("allow-doubt");
+    return (call) => {
+      if (path === "-" && (call.output.isJson || Deno.stdout.isTerminal())) {
+        throw new UsageError("a backup to - needs stdout for itself: use a pipe, and leave out --json");
+      }
+      return runJob(call, path, (job) => backUp(job, path, { acceptsDoubt }));
+    };
+  },
+  runAlone({ words, flags }: Arguments, output: Output): Promise<number> | undefined {
+    const [word, path, ...rest] = words;
+    if (word !== "verify") return undefined;
+    if (path === undefined || rest.length > 0) {
+      throw wordCountError({ name: "backup verify", words: "FILE" }, words.slice(1));
+    }
+    const foreign = ["allow-doubt", "keyspace"].find((flag) => flags.has(flag));
+    if (foreign !== undefined) {
+      throw new UsageError(`backup verify checks the whole file, and takes no --${foreign}`);
+    }
+    return reportingErrors(output, path, async (progress) => {
+      using backup = await openBackup(path, progress);
+      const { head } = backup.contents;
+      progress.clear();
+      if (output.isJson) return output.json({ ok: true, ...contentsObject(backup.contents) });
+      for (const line of contentsLines(backup.contents)) output.line(printable(line));
+      const about =
+        `cluster ${backup.contents.config.cluster}, made ${head.created} by quartet ${head.version}`;
+      output.note(`${output.paintErr.green("ok")}  the backup is intact: ${printable(about)}`);
+    });
+  },
+};
+
+async function backUp(
+  job: Job,
+  path: string,
+  { acceptsDoubt }: { readonly acceptsDoubt: boolean },
+): Promise<void> {
+  const keyspaces = (namesIn(job.call.keyspace) ?? [...job.config.keyspaces.keys()]).map((name) =>
+    job.keyspace(name)
+  );
+  if (path !== "-") await refuseOtherFile(path);
+  const [contents, bytes] = await writeOutput(path, async (draft) => {
+    const created = new Date(job.cluster.wallMs()).toISOString();
+    const writer = new BackupWriter(draft, {
+      created,
+      version: QUARTET_VERSION,
+      configuration: job.agreed.content,
+    });
+    for (const keyspace of keyspaces) {
+      await writer.add(keyspace.name, async (sink) => {
+        const { index, doubt } = await job.copy("backup", { keyspace, acceptsDoubt }, sink).catch((error) => {
+          if (!isPassing(error)) throw error;
+          const advice = acceptsDoubt
+            ? ""
+            : "; bring the replicas back, wait longer with --timeout, or add --allow-doubt";
+          const message = `no backup was made: ${keyspace.name}: ${causeOf(error.failure)}${advice}`;
+          throw new QuartetError({ code: error.code, message, definite: true });
+        });
+        // The user's patience is spent once, not once for each keyspace.
+        if (doubt !== undefined) {
+          job.cluster = { ...job.cluster, patienceMs: Math.min(job.cluster.patienceMs, 3000) };
+        }
+        const isHalf = Object.hasOwn(job.agreed.restores ?? {}, keyspace.name);
+        return { index, doubt: doubt ?? (isHalf ? "was read while its restore was incomplete" : undefined) };
+      });
+    }
+    writer.end();
+    return [await verified(draft.file, job.progress), draft.size] as const;
+  });
+  const lines = contentsLines(contents);
+  if (path === "-") { for (const line of lines) job.note(line); }
+  const count = contents.keyspaces.reduce((sum, { keys }) => sum + keys, 0);
+  const receipt = `${keysText(count)} in ${path === "-" ? "the backup" : path}, ${bytesText(bytes)}`;
+  job.report(
+    { file: path, file_bytes: bytes, ...contentsObject(contents) },
+    path === "-" ? [] : lines,
+    receipt,
+  );
+}
+
+/** The names in `--keyspace A,B`. */
+export function namesIn(flag: string | undefined): string[] | undefined {
+  return flag === undefined ? undefined : [...new Set(flag.split(",").map((name) => name.trim()))];
+}
+
+/** A slip such as `backup cluster.toml` must not destroy a file. A damaged backup may be replaced. */
+async function refuseOtherFile(path: string): Promise<void> {
+  if (!await exists(path) || path.endsWith(".gz")) return;
+  const { isFile, size } = await Deno.stat(path);
+  if (!isFile || size === 0) return;
+  using file = openInput(path);
+  if (!await looksLikeBackup(file)) {
+    throw new InputError("this file exists, and is no backup; remove it, or choose another name");
+  }
+}
+
+/** A backup that has been verified. */
+export interface OpenBackup extends Disposable {
+  readonly file: Deno.FsFile;
+  readonly contents: Contents;
+}
+
+/** Opens and verifies a backup. Stdin and other pipes are copied first. Throws `InputError`. */
+export async function openBackup(path: string, progress: Progress): Promise<OpenBackup> {
+  const isFile = path !== "-" && await Deno.stat(path).then(({ isFile }) => isFile, () => true);
+  const owner = isFile ? openInput(path) : Draft.temporary();
+  const close = (): void => owner[Symbol.dispose]();
+  try {
+    if (owner instanceof Draft) { for await (const chunk of inputChunks(path)) owner.append(chunk); }
+    const file = owner instanceof Draft ? owner.file : owner;
+    return { file, contents: await verified(file, progress), [Symbol.dispose]: close };
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+function verified(file: Deno.FsFile, progress: Progress): Promise<Contents> {
+  return verifyBackup(file, progress.begin({ title: "verify", unit: "bytes", total: file.statSync().size }));
+}
+
+function keyspaceRows(
+  { keyspaces, config, measured }: Contents,
+): (Contents["keyspaces"][0] & { kind: string; bytes: number })[] {
+  return keyspaces.map((saved) => ({
+    ...saved,
+    kind: kindOf(config.keyspaces.get(saved.name)!),
+    bytes: measured.get(saved.name)?.bytes ?? 0,
+  }));
+}
+
+function contentsObject(contents: Contents): Record<string, unknown> {
+  const { head: { quartet_backup: format, created, version }, config: { cluster }, sha256 } = contents;
+  return { format, created, version, cluster, keyspaces: keyspaceRows(contents), sha256 };
+}
+
+function contentsLines(contents: Contents): string[] {
+  const rows = keyspaceRows(contents);
+  return [
+    ...formatTable([
+      ["keyspace", "kind", "keys", "values", "log index"],
+      ...rows.map((
+        { name, kind, keys, bytes, index },
+      ) => [name, kind, String(keys), bytesText(bytes), String(index ?? "")]),
+    ]),
+    ...rows.flatMap(({ name, doubt }) => doubt === undefined ? [] : [`doubt: ${name} ${doubt}`]),
+  ];
+}

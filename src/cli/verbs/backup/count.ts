@@ -1,0 +1,130 @@
+/** `count` and `delete --prefix`. @module */
+import { type Part, scanned } from "../../../backup/read.ts";
+import { noEntries } from "../../../backup/write.ts";
+import type { Level } from "../../../protocol/level.ts";
+import { UsageError, wordCountError } from "../../text/arguments.ts";
+import type { Action, Call, Verb } from "../../text/verb.ts";
+import { quoteWord } from "../../console/words.ts";
+import { DELETE as DELETE_KEY, levelFlag, levelOf } from "../data/keys.ts";
+import { type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
+
+export const COUNT: Verb = {
+  name: "count",
+  words: "[PREFIX]",
+  summary: "counts all keys, or those that start with PREFIX",
+  details:
+    `Reads all these keys, as the verb keys does. It may or may not count keys that are written meanwhile.
+
+EXAMPLES
+  quartet client count
+  quartet client count user: --keyspace items --level ALL`,
+  flags: {
+    level: {
+      value: "LEVEL",
+      help: "how many replicas of each key must answer; default: the keyspace's default_level",
+    },
+  },
+  parse({ words, flags }): Action {
+    const [prefix, ...rest] = words;
+    if (rest.length > 0) throw wordCountError(this, words);
+    const level = levelFlag(flags, "level");
+    return (call) =>
+      runJob(call, "-", async (job) => {
+        const part = askedPart(job, prefix || undefined, level);
+        const count = await countKeys(job, part);
+        job.report(
+          { keyspace: part.keyspace.name, count },
+          [String(count)],
+          `${partText(count, part)}${patternText(count, part)}`,
+        );
+      });
+  },
+};
+
+/** The verb that deletes one key, with `--prefix` added. */
+export const DELETE: Verb = {
+  ...DELETE_KEY,
+  details: `${DELETE_KEY.details}
+  quartet client delete --prefix session: --keyspace items --yes`,
+  flags: {
+    ...DELETE_KEY.flags,
+    prefix: {
+      ...PREFIX_FLAG.prefix!,
+      help: "instead of KEY: delete all keys that start with this text, one by one",
+    },
+    yes: { help: "with --prefix: do not ask for confirmation" },
+  },
+  parse(given): Action {
+    const { words, flags } = given;
+    const prefix = flags.get("prefix");
+    if (prefix === undefined && flags.has("yes")) throw new UsageError("--yes needs --prefix");
+    if (prefix === undefined) return DELETE_KEY.parse(given);
+    const foreign = Object.keys(DELETE_KEY.flags).find((flag) => flags.has(flag));
+    if (foreign !== undefined) {
+      throw new UsageError(`--${foreign} is for one key, and cannot be used with --prefix`);
+    }
+    if (words.length > 1) throw wordCountError({ name: "delete --prefix", words: "only a LEVEL" }, words);
+    const { level } = levelOf(words[0], "; with --prefix there is no KEY");
+    return (call) => deletePrefix(call, { prefix, level, isAgreed: flags.has("yes") });
+  },
+};
+
+/** Unless `isAgreed`, counts the keys and asks first. */
+function deletePrefix(
+  call: Call,
+  { prefix, level, isAgreed }: {
+    readonly prefix: string;
+    readonly level: Level | undefined;
+    readonly isAgreed: boolean;
+  },
+): Promise<number> {
+  return runJob(call, "-", async (job) => {
+    const part = askedPart(job, prefix, level);
+    const total = isAgreed ? undefined : await countKeys(job, part);
+    job.progress.clear();
+    if (total !== undefined && total > 0) {
+      if (call.isStdinTaken === true || !Deno.stdin.isTerminal()) {
+        throw new UsageError(
+          `nothing was deleted: there is no terminal to confirm ${partText(total, part)}; add --yes`,
+        );
+      }
+      if (!/^y(es)?$/i.test(prompt(`delete ${partText(total, part)}? [y/N]`) ?? "")) {
+        throw new UsageError("nothing was deleted");
+      }
+    }
+    const { deleted } = total === 0
+      ? { deleted: 0 }
+      : await job.write("delete", { ...part, replaces: true }, { entries: noEntries(), total });
+    job.report(
+      { keyspace: part.keyspace.name, deleted },
+      [],
+      `deleted ${partText(deleted, part)}${patternText(deleted, part)}`,
+    );
+  });
+}
+
+function askedPart(job: Job, prefix: string | undefined, level: Level | undefined): Part {
+  const keyspace = job.keyspace();
+  return partOf(keyspace, prefix, level ?? job.call.level ?? keyspace.defaultLevel);
+}
+
+async function countKeys(job: Job, part: Part): Promise<number> {
+  const { keyspace: { name: keyspace }, prefix, level } = part;
+  const show = job.progress.begin(job.phaseOf("count", part));
+  let count = 0;
+  for await (const entries of scanned(job.cluster, { keyspace, prefix, level, keys_only: true })) {
+    if (job.call.output.isUnread) break;
+    show(count += entries.length);
+  }
+  return count;
+}
+
+function partText(count: number, { keyspace, prefix }: Part): string {
+  return `${keysText(count)} of ${keyspace.name}${
+    prefix === undefined ? "" : ` with the prefix ${quoteWord(prefix)}`
+  }`;
+}
+
+function patternText(count: number, { prefix }: Part): string {
+  return count === 0 && prefix?.endsWith("*") ? "; a prefix is no pattern: leave out the *" : "";
+}

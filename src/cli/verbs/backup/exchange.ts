@@ -1,0 +1,261 @@
+/** `export` and `import`: one keyspace as NDJSON, CSV or JSON. @module */
+import { keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
+import { Draft } from "../../../backup/files/draft.ts";
+import {
+  ExportWriter,
+  type Format,
+  formatOfName,
+  FORMATS,
+  type ImportOptions,
+  rowsOf,
+} from "../../../backup/files/formats.ts";
+import type { Row } from "../../../backup/files/rows.ts";
+import { SortedRows } from "../../../backup/files/sorted_rows.ts";
+import { InputError, lineError } from "../../../backup/files/text.ts";
+import type { Part } from "../../../backup/read.ts";
+import { counted } from "../../../base/counted.ts";
+import { keyspacesOf } from "../../../placement/keyspace.ts";
+import { TTL_MS_MAX } from "../../../protocol/limits.ts";
+import {
+  type Arguments,
+  type Flags,
+  parseCommand,
+  UsageError,
+  wordCountError,
+} from "../../text/arguments.ts";
+import type { Action, Verb } from "../../text/verb.ts";
+import { levelFlag } from "../data/keys.ts";
+import {
+  countsText,
+  inputChunks,
+  type Job,
+  keysText,
+  partOf,
+  PREFIX_FLAG,
+  runJob,
+  type Source,
+  writeOutput,
+} from "./job.ts";
+import { RESTORE } from "./restore.ts";
+
+const FORMAT_FLAG: Flags = {
+  format: { value: "FORMAT", help: "ndjson, csv or json; default: as the file suggests" },
+};
+
+export const EXPORT: Verb = {
+  name: "export",
+  words: "[FILE]",
+  summary: "writes the keys of a keyspace as NDJSON, CSV or JSON",
+  details:
+    `Writes to FILE, or to stdout, once all keys have been read. A strong keyspace is read at one point of its log. The format
+follows from the end of FILE, and is otherwise ndjson:
+
+  ndjson  one object on each line, with key and value, and any expires_ms or siblings
+  csv     two columns. A cell that a spreadsheet could run as a formula gets ' before it, which import removes
+  json    one object of keys and values
+
+csv and json refuse keys with siblings, and drop expiry times with a warning.
+
+EXAMPLES
+  quartet client export items.csv --keyspace items
+  quartet client export --keyspace items --prefix user: | jq .value
+  quartet client export --format json --level ALL`,
+  flags: {
+    ...PREFIX_FLAG,
+    ...FORMAT_FLAG,
+    level: {
+      value: "LEVEL",
+      help: "how many replicas of each key must answer; default: the keyspace's default_level",
+    },
+  },
+  isOfShell: true,
+  parse({ words, flags }): Action {
+    const [path = "-", ...rest] = words;
+    if (rest.length > 0) throw wordCountError(this, words);
+    if (path === "-" && flags.has("json")) {
+      throw new UsageError("--json reports on an export to a FILE; for JSON on stdout, write --format json");
+    }
+    const format = formatIn(flags) ?? formatOfName(path) ?? "ndjson";
+    const level = levelFlag(flags, "level");
+    return (call) =>
+      runJob(call, path, (job) => {
+        const keyspace = job.keyspace();
+        return exportPart(job, partOf(keyspace, flags.get("prefix"), level ?? keyspace.defaultLevel), {
+          path,
+          format,
+        });
+      });
+  },
+};
+
+async function exportPart(
+  job: Job,
+  part: Part,
+  { path, format }: { readonly path: string; readonly format: Format },
+): Promise<void> {
+  const { keys, droppedExpiries } = await writeOutput(path, async (draft) => {
+    const writer = new ExportWriter(draft, format);
+    await job.copy("export", part, writer);
+    writer.end();
+    job.progress.clear();
+    return writer;
+  });
+  if (droppedExpiries > 0) {
+    job.note(`warning: ${counted(droppedExpiries, "expiry time")} dropped; --format ndjson keeps them`);
+  }
+  const { name: keyspace } = part.keyspace;
+  job.report(
+    { file: path, keyspace, keys, dropped_expiries: droppedExpiries },
+    [],
+    `${keysText(keys)} of ${keyspace}`,
+  );
+}
+
+export const IMPORT: Verb = {
+  name: "import",
+  words: "FILE",
+  summary: "puts the keys of an NDJSON, CSV or JSON file",
+  details:
+    `Reads and checks the whole file before it writes anything; a FILE of - is stdin. What is wrong or ambiguous is named
+with its line. Keys of the file overwrite those of the keyspace. After a failure (exit code 6), run the same command again.
+
+CSV needs a header with the columns key and value, or flags that choose others. The separator may be , ; | or a tab. Objects
+in NDJSON or in a JSON array have the same fields, and may have expires_ms or siblings. A JSON object maps keys to values.
+A value that is not a string is stored as its JSON.
+
+EXAMPLES
+  quartet client import items.csv --keyspace items
+  quartet client import people.csv --key-column email --row-as-json --dry-run
+  quartet client import prices.csv --skip-lines 2 --key-column 1 --value-column 4
+  quartet client export --keyspace items | quartet client import - --keyspace ledger`,
+  flags: {
+    ...PREFIX_FLAG,
+    ...FORMAT_FLAG,
+    replace: RESTORE.flags.replace!,
+    "dry-run": RESTORE.flags["dry-run"]!,
+    level: RESTORE.flags.level!,
+    "key-column": {
+      value: "NAME",
+      help: "the column or field with the key; in CSV also its number (default: key)",
+    },
+    "value-column": {
+      value: "NAME",
+      help: "the column or field with the value (default: value); others are left out",
+    },
+    "row-as-json": { help: "store the whole row as a JSON object" },
+    "keep-last": { help: "if a key is repeated with another value, take the last one" },
+    "skip-lines": { value: "COUNT", help: "pass over this many lines first, such as a title" },
+    "no-header": { help: "the first row of the CSV is data: the key, then the value" },
+    delimiter: { value: "CHARACTER", help: "the separator of the CSV, such as ; or tab" },
+    spaces: { value: "keep|trim", help: "what to do with spaces around the cells of the CSV" },
+    encoding: {
+      value: "NAME",
+      help: "of a file without a byte-order mark, such as windows-1252 (default: utf-8)",
+    },
+  },
+  isOfShell: true,
+  isWrite: true,
+  parse({ words, flags }): Action {
+    const [path, ...rest] = words;
+    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
+    const [options, level] = [importOptions(path, flags), levelFlag(flags, "level")];
+    return (call) =>
+      runJob(call, path, async (job) => {
+        const part = {
+          ...partOf(job.keyspace(), flags.get("prefix"), level),
+          replaces: flags.has("replace"),
+        };
+        using draft = Draft.temporary();
+        const source = await spool(job, part, {
+          options,
+          sorted: new SortedRows(draft, { keepsLast: flags.has("keep-last") }),
+        });
+        if (part.replaces && source.total === 0) {
+          throw new InputError(
+            "there are no keys to import, so --replace would only delete; use quartet client delete --prefix",
+          );
+        }
+        const dry_run = flags.has("dry-run");
+        const counts = await (dry_run ? job.compare(part, source) : job.write("import", part, source));
+        const { name: keyspace } = part.keyspace;
+        const receipt = dry_run ? "nothing was written" : `${keysText(source.total!)} in the file`;
+        job.report({ dry_run, keyspace, ...counts }, [`${keyspace}: ${countsText(counts)}`], receipt);
+      });
+  },
+};
+
+function formatIn(flags: Arguments["flags"]): Format | undefined {
+  const word = flags.get("format");
+  return word === undefined ? undefined : parseCommand("--format", word, Object.keys(FORMATS) as Format[]);
+}
+
+function importOptions(path: string, flags: Arguments["flags"]): ImportOptions {
+  const [skipped = "0", encoding, spaces] = ["skip-lines", "encoding", "spaces"].map((name) =>
+    flags.get(name)
+  );
+  const delimiter = flags.get("delimiter")?.replace(/^(tab|\\t)$/i, "\t");
+  if (!/^\d{1,9}$/.test(skipped)) throw new UsageError(`--skip-lines ${skipped}: not a number of lines`);
+  if (delimiter !== undefined && !/^[^"\r\n]$/u.test(delimiter)) {
+    throw new UsageError(`--delimiter ${delimiter}: allowed is tab, or one character other than a quote`);
+  }
+  if (flags.has("row-as-json") && flags.has("value-column")) {
+    throw new UsageError("--row-as-json and --value-column cannot be used together");
+  }
+  try {
+    new TextDecoder(encoding);
+  } catch {
+    throw new UsageError(
+      `--encoding ${encoding}: unknown; examples: utf-8, utf-16le, windows-1252, shift_jis`,
+    );
+  }
+  return {
+    ...{ path, format: formatIn(flags), encoding, skipped: Number(skipped), delimiter },
+    keyColumn: flags.get("key-column"),
+    valueColumn: flags.get("value-column"),
+    isRowValue: flags.has("row-as-json") || undefined,
+    hasNoHeader: flags.has("no-header") || undefined,
+    spaces: spaces === undefined ? undefined : parseCommand("--spaces", spaces, ["keep", "trim"] as const),
+  };
+}
+
+/** Reads, checks and sorts all rows of the file. Throws `InputError`. */
+async function spool(
+  job: Job,
+  part: Part,
+  { options, sorted }: { readonly options: ImportOptions; readonly sorted: SortedRows },
+): Promise<Source> {
+  const { path } = options;
+  const size = path === "-" ? undefined : await Deno.stat(path).then(({ size }) => size, () => undefined);
+  const show = job.progress.begin({ title: "read", unit: "bytes", total: size });
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of inputChunks(path)) {
+      show(bytes += chunk.length);
+      yield chunk;
+    }
+  }
+  for await (const rows of rowsOf(chunks(), options)) {
+    for (const row of rows) {
+      if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
+    }
+  }
+  let total = 0;
+  const showChecked = job.progress.begin({ title: "sort", unit: "keys" });
+  for await (const rows of sorted.read()) showChecked(total += rows.length);
+  return { entries: sorted.read(), total };
+}
+
+/** The row with its key as the keyspace has it. Throws `InputError` if a replica would refuse it. */
+function checked({ config, cluster }: Job, { keyspace }: Part, row: Row): Row {
+  const { line, values } = row;
+  const placed = keyspacesOf(config).get(keyspace.name)!;
+  const key = placed.parseKey(row.key);
+  if (!key.ok) throw lineError(line, `${key.failure.message} (keyspace ${keyspace.name})`);
+  const problem = values.some(({ value }) => !value.isWellFormed())
+    ? "has a lone surrogate in its value"
+    : values.some(({ expires_ms = 0 }) => expires_ms > cluster.wallMs() + TTL_MS_MAX)
+    ? "expires in more than ten years; expires_ms counts milliseconds since 1970"
+    : sizeProblem(sizesOf(row), keyspace, config.settings);
+  if (problem !== undefined) throw lineError(line, `key ${keyText(row.key)} ${problem}`);
+  return keyspace.keys === "byte" ? { ...row, key: placed.wireKey(key.value) } : row;
+}

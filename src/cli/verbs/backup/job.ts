@@ -1,0 +1,308 @@
+/** What the verbs that read or write whole keyspaces share: the cluster, progress, files and errors. @module */
+import { causeOf, type Cluster } from "../../../backup/cluster.ts";
+import type { Entry } from "../../../backup/entry.ts";
+import { Draft, DraftError } from "../../../backup/files/draft.ts";
+import { chunksOf, InputError } from "../../../backup/files/text.ts";
+import { copyPart, type Part, type Reading, type Sink } from "../../../backup/read.ts";
+import { compared, type Comparison, writePart, type Written } from "../../../backup/write.ts";
+import { counted } from "../../../base/counted.ts";
+import type { Caller } from "../../../client/caller.ts";
+import { isTemporary } from "../../../client/library/calls.ts";
+import type { KvClient } from "../../../client/library/kv_client.ts";
+import { ATTEMPT_MS, openClient } from "../../../client/library/open_client.ts";
+import { QuartetError } from "../../../client/library/quartet_error.ts";
+import { configOf } from "../../../config/agreed.ts";
+import type { ClusterConfig } from "../../../config/cluster.ts";
+import type { KeyspaceConfig } from "../../../config/keyspace.ts";
+import { problemsText } from "../../../config/table.ts";
+import { reasonOf } from "../../../host/disk_error.ts";
+import { heldCounters } from "../../../placement/copies.ts";
+import { ERRORS } from "../../../protocol/error_codes.ts";
+import type { Failure } from "../../../protocol/failure.ts";
+import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../../../protocol/level.ts";
+import type { ConfigStatus, Status } from "../../../protocol/reply.ts";
+import { newestConfiguration } from "../../cluster/newest.ts";
+import { type Flags, UsageError } from "../../text/arguments.ts";
+import { EXIT_OUTPUT_LOST } from "../../text/exit_codes.ts";
+import { type Output, printable, writeWhole } from "../../text/output.ts";
+import { type Phase, Progress } from "../../text/progress.ts";
+import { reportFailure } from "../../text/receipt.ts";
+import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
+import { durationText } from "../../text/time.ts";
+import type { Call } from "../../text/verb.ts";
+import { askStatuses, statusesIn } from "../../view/cluster.ts";
+
+/** Without `--timeout`, a job waits this long for replicas that are away. */
+const PATIENCE_MS = 30_000;
+
+/** A wait is reported when it has lasted this long. */
+const SILENT_MS = 1000;
+
+export const PREFIX_FLAG: Flags = {
+  prefix: { value: "PREFIX", help: "only keys that start with this text" },
+};
+
+/** The entries of a file for one part, which can be read once, and their number. */
+export interface Source {
+  readonly entries: AsyncIterable<readonly Entry[]>;
+  readonly total: number | undefined;
+}
+
+/** Runs work on a cluster, and returns the exit code. Errors of the input name `path`. */
+export function runJob(call: Call, path: string, work: (job: Job) => Promise<void>): Promise<number> {
+  return reportingErrors(call.output, path, async (progress) => {
+    const timeoutMs = call.config ? call.config.settings.requestTimeoutMs + 500 : ATTEMPT_MS;
+    // The job has connections of its own, which its client closes.
+    const caller = call.caller.another(timeoutMs);
+    if (caller.isGiven(call.caller.coordinator)) caller.turnTo(call.caller.coordinator, { stays: false });
+    const agreed = await newestConfiguration(call);
+    if (!agreed.ok) throw new QuartetError(agreed.failure);
+    const members = await call.caller.members();
+    const statuses = statusesIn(await askStatuses(call.caller, members.ok ? members.value : [], SILENT_MS));
+    await using client = await openClient(caller, {});
+    await work(new Job({ call, caller, client, progress, statuses }, agreed.value));
+  });
+}
+
+/** Runs work, and prints the errors of clusters and drafts. Throws `UsageError` for those of the input `path`. */
+export async function reportingErrors(
+  output: Output,
+  path: string,
+  work: (progress: Progress) => Promise<void>,
+): Promise<number> {
+  const progress = new Progress(output);
+  try {
+    await work(progress).finally(() => progress.clear());
+    return 0;
+  } catch (error) {
+    if (error instanceof InputError) {
+      throw new UsageError(`${path === "-" ? "" : `${path}: `}${error.message}`);
+    }
+    if (error instanceof HalfDoneError) {
+      reportFailure(error.failure, output);
+      return ERRORS.timeout.exit;
+    }
+    if (error instanceof QuartetError) return reportFailure(error.failure, output, { isRead: true });
+    if (!(error instanceof DraftError)) throw error;
+    reportFailure({ code: "disk_full", message: error.message }, output);
+    return EXIT_OUTPUT_LOST;
+  }
+}
+
+/** A job has failed after it had begun to write. */
+export class HalfDoneError extends QuartetError {
+  constructor(failure: Failure) {
+    const message =
+      `${failure.message}. The work is incomplete; remove the cause, and run the same command again`;
+    super({ code: failure.code, message, definite: false });
+  }
+}
+
+interface JobParts {
+  readonly call: Call;
+  readonly caller: Caller;
+  readonly client: KvClient;
+  readonly progress: Progress;
+  readonly statuses: readonly Status[];
+}
+
+export class Job {
+  readonly call: Call;
+  readonly progress: Progress;
+  /** The configuration when the job began. */
+  readonly agreed: ConfigStatus;
+  readonly config: ClusterConfig;
+  cluster: Cluster;
+  readonly #statuses: readonly Status[];
+  readonly #beganMs = performance.now();
+  /** The first and the last failure of the present wait. */
+  #wait = { beganMs: -Infinity, lastMs: -Infinity, isReported: false };
+
+  constructor({ call, caller, client, progress, statuses }: JobParts, agreed: ConfigStatus) {
+    const config = configOf({ content: agreed.content });
+    if (!config.ok) {
+      throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
+    }
+    [this.call, this.progress, this.agreed, this.config] = [call, progress, agreed, config.value];
+    this.#statuses = statuses;
+    const clocks = statuses.flatMap(({ wall_ms }) => wall_ms ?? []).sort((a, b) => a - b);
+    const offsetMs = (clocks[clocks.length >> 1] ?? Date.now()) - Date.now();
+    // A smaller offset is the time that the answers took.
+    const aheadMs = Math.abs(offsetMs) > 2 * SILENT_MS ? offsetMs : 0;
+    this.cluster = {
+      client,
+      patienceMs: call.timeoutMs ?? PATIENCE_MS,
+      async send(request): ReturnType<Cluster["send"]> {
+        const { result, replica } = await caller.request(request);
+        if (!result.ok && isTemporary(result.failure)) caller.turnAway(replica);
+        return result;
+      },
+      nowMs: () => performance.now(),
+      wallMs: () => Date.now() + aheadMs,
+      pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+      uniqueName: () => crypto.randomUUID(),
+      onWait: (failure) => this.#onWait(failure),
+    };
+  }
+
+  /** The keyspace with this name, by default that of the call. Throws if there is none. */
+  keyspace(name = this.call.keyspace ?? this.config.defaultKeyspace): KeyspaceConfig {
+    const found = this.config.keyspaces.get(name);
+    if (found !== undefined) return found;
+    const message = `there is no keyspace "${name}"; known: ${[...this.config.keyspaces.keys()].join(" ")}`;
+    throw new QuartetError({ code: "unknown_keyspace", message });
+  }
+
+  /** Copies a part into a sink. */
+  copy(verb: string, part: Parameters<typeof copyPart>[1], sink: Sink): Promise<Reading> {
+    const phase = this.phaseOf(verb, part);
+    const show = this.progress.begin(phase);
+    let done = 0;
+    return copyPart(this.cluster, part, {
+      begin(): void {
+        done = 0;
+        sink.begin();
+      },
+      add(entries, total): void {
+        if (part.prefix === undefined) phase.total ??= total;
+        sink.add(entries);
+        show(done += entries.length);
+      },
+    });
+  }
+
+  /** The phase in which a part is read. Replicas estimate the size of whole eventual keyspaces. */
+  phaseOf(verb: string, { keyspace: { name, replication }, prefix }: Part): Phase {
+    const held = this.#statuses.reduce(
+      (sum, { counters }) => sum + (counters[heldCounters(name).keys] ?? 0),
+      0,
+    );
+    return {
+      title: `${verb} ${name}`,
+      unit: "keys",
+      total: prefix === undefined && held > 0 ? held / replication : undefined,
+    };
+  }
+
+  /** Writes entries to a part. Throws `HalfDoneError`. */
+  async write(
+    verb: string,
+    part: Parameters<typeof writePart>[1],
+    { entries, total }: Source,
+  ): Promise<Written> {
+    const counts = { written: 0, deleted: 0, expired: 0 };
+    const show = this.progress.begin({ title: `${verb} ${part.keyspace.name}`, unit: "keys", total });
+    const timer = setInterval(() => show(counts.written + counts.expired || counts.deleted), 250);
+    try {
+      await writePart(this.cluster, part, { entries, counts });
+      return counts;
+    } catch (error) {
+      throw error instanceof QuartetError ? new HalfDoneError(error.failure) : error;
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** Compares entries with a part. With `isBrief`, stops at the first difference. */
+  async compare(part: Part, { entries, total }: Source, { isBrief = false } = {}): Promise<Comparison> {
+    const show = this.progress.begin({ title: `compare ${part.keyspace.name}`, unit: "keys", total });
+    let counts: Comparison | undefined;
+    for await (counts of compared(this.cluster, part, entries)) {
+      show(counts.new + counts.changed + counts.equal + counts.expired);
+      if (isBrief && differs(counts)) break;
+    }
+    return counts!;
+  }
+
+  note(text: string): void {
+    this.progress.clear();
+    this.call.output.note(printable(text));
+  }
+
+  /** Prints the result: `fields` with `--json`, else the lines and a receipt. */
+  report(fields: Record<string, unknown>, lines: readonly string[], receipt: string): void {
+    const { output } = this.call;
+    const took_ms = Math.round(performance.now() - this.#beganMs);
+    this.progress.clear();
+    if (output.isJson) return output.json({ ok: true, ...fields, took_ms });
+    for (const line of lines) output.line(printable(line));
+    output.note(`${output.paintErr.green("ok")}  ${printable(receipt)}  ${durationText(took_ms)}`);
+  }
+
+  #onWait(failure: Failure): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#wait.lastMs > 3 * ATTEMPT_MS) {
+      this.#wait = { beganMs: nowMs, lastMs: nowMs, isReported: false };
+    }
+    this.#wait.lastMs = nowMs;
+    if (this.#wait.isReported || nowMs - this.#wait.beganMs < SILENT_MS) return;
+    this.#wait.isReported = true;
+    this.note(
+      `waiting for up to ${durationText(this.cluster.patienceMs)} (--timeout): ${causeOf(failure)}`,
+    );
+  }
+}
+
+/** Throws `UsageError` if the keyspace can have no such prefix or level. */
+export function partOf(keyspace: KeyspaceConfig, prefix: string | undefined, level: Level | undefined): Part {
+  const { name, keys, mode, replication } = keyspace;
+  if (prefix !== undefined && keys === "byte") {
+    throw new UsageError(`the keys of ${name} are numbers, which have no prefix`);
+  }
+  const levels = (mode === "strong" ? STRONG_LEVELS : EVENTUAL_LEVELS)
+    .filter((each) => requiredCount(each, replication) <= replication);
+  if (level === undefined || levels.includes(level)) return { keyspace, prefix, level };
+  throw new UsageError(`${name} has no level ${level}; allowed: ${levels.join(", ")}`);
+}
+
+export function differs(counts: Comparison): boolean {
+  return counts.new + counts.changed + counts.surplus > 0;
+}
+
+/** Such as `3 written, 1 deleted`. The first count is always shown. */
+export function countsText(counts: Written | Comparison): string {
+  const isShown = ([name, count]: [string, number]): boolean =>
+    count > 0 || !["deleted", "expired"].includes(name);
+  return Object.entries(counts).filter(isShown).map(([name, count]) => `${count} ${name}`).join(", ");
+}
+
+export function keysText(count: number): string {
+  return counted(count, "key");
+}
+
+/** Throws `InputError`. */
+export function openInput(path: string): Deno.FsFile {
+  try {
+    if (Deno.statSync(path).isDirectory) throw new Error("it is a directory");
+    return Deno.openSync(path, { read: true });
+  } catch (cause) {
+    throw new InputError(`cannot be read: ${reasonOf(cause)}`);
+  }
+}
+
+/** The bytes of a file or pipe from first to last; `-` is stdin. Throws `InputError`. */
+export async function* inputChunks(path: string): AsyncGenerator<Uint8Array> {
+  if (path === "-" && Deno.stdin.isTerminal()) {
+    throw new InputError("stdin is a terminal; name a file, or use a pipe");
+  }
+  using file = path === "-" ? undefined : openInput(path);
+  for (;;) {
+    const buffer = new Uint8Array(64 * 1024);
+    const count = await (file ?? Deno.stdin).read(buffer);
+    if (count === null) return;
+    yield buffer.subarray(0, count);
+  }
+}
+
+/** Has a draft written, and then makes it the file `path`, or copies it to stdout for `-`. */
+export async function writeOutput<T>(path: string, write: (draft: Draft) => Promise<T>): Promise<T> {
+  using draft = path === "-" ? Draft.temporary() : Draft.for(path);
+  using _signal = new StopSignal(() => {
+    draft[Symbol.dispose]();
+    Deno.exit(EXIT_STOPPED);
+  });
+  const result = await write(draft);
+  if (path !== "-") await draft.publish();
+  else for await (const chunk of chunksOf(draft.file)) writeWhole(Deno.stdout, chunk);
+  return result;
+}

@@ -1,0 +1,337 @@
+/** `restore`: writes the keys of a backup to a running cluster. @module */
+import { keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
+import { BackupReader, type Contents } from "../../../backup/files/backup_file.ts";
+import { InputError } from "../../../backup/files/text.ts";
+import { fittedTable } from "../../../backup/keyspaces.ts";
+import type { Part } from "../../../backup/read.ts";
+import { type Comparison, hasKeys, type Written } from "../../../backup/write.ts";
+import { QuartetError } from "../../../client/library/quartet_error.ts";
+import { type ClusterTable, configOf, contentHash } from "../../../config/agreed.ts";
+import type { KeyspaceConfig } from "../../../config/keyspace.ts";
+import { problemsText } from "../../../config/table.ts";
+import { kindOf } from "../../../placement/key_kinds.ts";
+import type { Level } from "../../../protocol/level.ts";
+import { changeQuietly } from "../../cluster/change.ts";
+import { newestConfiguration } from "../../cluster/newest.ts";
+import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
+import type { Action, Verb } from "../../text/verb.ts";
+import { levelFlag } from "../data/keys.ts";
+import { namesIn, type OpenBackup, openBackup } from "./backup.ts";
+import {
+  countsText,
+  differs,
+  HalfDoneError,
+  type Job,
+  partOf,
+  PREFIX_FLAG,
+  runJob,
+  type Source,
+} from "./job.ts";
+
+export const RESTORE: Verb = {
+  name: "restore",
+  words: "FILE",
+  summary: "writes the keys of a backup to the running cluster",
+  details:
+    `Verifies FILE, creates the keyspaces that are missing, and writes its keys as new versions, so watches see them. Values
+that have expired stay out. The cluster may have any size, and keeps its own members and settings. A FILE of - is stdin.
+--keyspace A,B and --prefix choose parts of the backup.
+
+A keyspace that has keys needs --merge or --replace. After a failure (exit code 6) or Ctrl-C, run the same command again;
+until then status warns that the restore is incomplete. quartet help backup has more.
+
+EXAMPLES
+  quartet client restore lab.ndjson.gz
+  quartet client restore lab.ndjson.gz --keyspace items --prefix user: --dry-run
+  quartet client restore lab.ndjson.gz --keyspace ledger --into ledger-monday
+  quartet client restore lab.ndjson.gz --replace`,
+  flags: {
+    ...PREFIX_FLAG,
+    into: { value: "KEYSPACE", help: "write one keyspace of the backup to a keyspace with this name" },
+    merge: { help: "overwrite the keys that the backup has, and keep the others" },
+    replace: { help: "overwrite the keys that the file has, and delete the others" },
+    "dry-run": { help: "count new, changed, equal and surplus keys, and write nothing" },
+    level: {
+      value: "LEVEL",
+      help: "level in eventual keyspaces; default: writes at QUORUM or above, comparisons at ALL",
+    },
+    cancel: { help: "without FILE: give up an incomplete restore, and keep the keys as they are" },
+  },
+  isOfShell: true,
+  isWrite: true,
+  parse({ words, flags }): Action {
+    if (flags.has("cancel")) {
+      if (words.length > 0 || Object.keys(this.flags).some((flag) => flag !== "cancel" && flags.has(flag))) {
+        throw new UsageError("restore --cancel takes no FILE, and no other flag of restore");
+      }
+      return (call) => runJob(call, "-", cancel);
+    }
+    const [path, ...rest] = words;
+    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
+    const options = optionsOf(flags);
+    return (call) =>
+      runJob(call, path, async (job) => {
+        using backup = await openBackup(path, job.progress);
+        await new Restore(job, backup, options).run();
+      });
+  },
+};
+
+interface Options {
+  readonly prefix: string | undefined;
+  readonly into: string | undefined;
+  readonly level: Level | undefined;
+  readonly mode: "merge" | "replace" | undefined;
+  readonly isDryRun: boolean;
+}
+
+function optionsOf(flags: Arguments["flags"]): Options {
+  if (flags.has("merge") && flags.has("replace")) {
+    throw new UsageError("--merge and --replace cannot be used together");
+  }
+  const mode = (["merge", "replace"] as const).find((flag) => flags.has(flag));
+  const [prefix, into] = [flags.get("prefix"), flags.get("into")];
+  return { prefix, into, level: levelFlag(flags, "level"), mode, isDryRun: flags.has("dry-run") };
+}
+
+/** A keyspace of the backup, and the part of the cluster that gets its keys. */
+interface Target {
+  readonly saved: Contents["keyspaces"][0];
+  readonly part: Part;
+  /** The table of a keyspace that must be created. */
+  readonly table: ClusterTable | undefined;
+  /** The name of this restore in the configuration. */
+  readonly id: string;
+}
+
+class Restore {
+  readonly #job: Job;
+  readonly #backup: OpenBackup;
+  readonly #options: Options;
+  readonly #notes: string[] = [];
+  readonly #targets: readonly Target[];
+
+  constructor(job: Job, backup: OpenBackup, options: Options) {
+    [this.#job, this.#backup, this.#options] = [job, backup, options];
+    this.#targets = this.#chosen().map((saved) => this.#targetOf(saved));
+  }
+
+  async run(): Promise<void> {
+    const { mode, isDryRun } = this.#options;
+    for (const note of this.#notes) this.#job.note(note);
+    await this.#each(this.#targets, (target, source) => this.#checkSizes(target, source));
+    if (isDryRun) {
+      return this.#report(await this.#each(this.#targets, (target, source) => this.#compare(target, source)));
+    }
+    const open = mode === undefined ? await this.#withoutRestored() : this.#targets;
+    if (open.length > 0 && this.#job.agreed.format === undefined) {
+      this.#job.note(
+        "this is the first change of the cluster: its replicas cannot go back to an earlier release afterwards",
+      );
+    }
+    await recordRestores(this.#job, open.map(({ part, id }) => [part.keyspace.name, id]), tablesOf(open));
+    const counts = await this.#each(
+      open,
+      ({ part }, source) => this.#job.write("restore", { ...part, replaces: mode === "replace" }, source),
+    );
+    await recordRestores(this.#job, open.map(({ part }) => [part.keyspace.name, null])).catch((error) => {
+      throw error instanceof QuartetError ? new HalfDoneError(error.failure) : error;
+    });
+    this.#report(
+      this.#targets.map((target) => counts[open.indexOf(target)] ?? { written: 0, deleted: 0, expired: 0 }),
+    );
+  }
+
+  /** The keyspaces of the backup that the flags choose. */
+  #chosen(): Contents["keyspaces"] {
+    const { keyspaces, config } = this.#backup.contents;
+    const { prefix, into } = this.#options;
+    const names = namesIn(this.#job.call.keyspace);
+    const known = keyspaces.map(({ name }) => name);
+    const unknown = names?.find((name) => !known.includes(name));
+    if (unknown !== undefined) {
+      throw new InputError(`the backup has no keyspace "${unknown}"; it has: ${known.join(" ")}`);
+    }
+    const chosen = keyspaces.filter(({ name }) =>
+      names?.includes(name) ?? (prefix === undefined || config.keyspaces.get(name)!.keys === "text")
+    );
+    if (chosen.length === 0) {
+      throw new InputError("all keys of this backup are numbers, which have no prefix");
+    }
+    if (into === undefined || chosen.length === 1) return chosen;
+    throw new UsageError(
+      `--into takes one keyspace of the backup; choose it with --keyspace: ${known.join(" ")}`,
+    );
+  }
+
+  #targetOf(saved: Target["saved"]): Target {
+    const { config, head, sha256 } = this.#backup.contents;
+    const { prefix, into: name = saved.name, level, mode } = this.#options;
+    const source = config.keyspaces.get(saved.name)!;
+    const fitted = this.#job.config.keyspaces.has(name)
+      ? undefined
+      : fittedTable(head.configuration, source, this.#job.config.members.length);
+    const keyspace = fitted === undefined ? this.#job.keyspace(name) : this.#created(name, fitted);
+    const found = fitted === undefined ? kindOf(keyspace) : this.#dropped(name)?.kind ?? kindOf(source);
+    if (found !== kindOf(source)) {
+      throw new UsageError(
+        `${saved.name} in the backup is ${
+          kindOf(source)
+        }, and ${name} in the cluster is ${found}; choose a new name with ` +
+          `--keyspace ${saved.name} --into NAME, or first run quartet client keyspace drop ${name} --purge`,
+      );
+    }
+    if (fitted !== undefined) this.#notes.push(`${name} is a new keyspace${fewerText(source, keyspace)}`);
+    if (saved.doubt !== undefined) this.#notes.push(`doubt: ${saved.name} ${saved.doubt}`);
+    const part = partOf(keyspace, prefix, keyspace.mode === "strong" ? undefined : level);
+    return { saved, part, table: fitted, id: contentHash({ sha256, keyspace: saved.name, prefix, mode }) };
+  }
+
+  #created(name: string, table: ClusterTable): KeyspaceConfig {
+    const config = configOf({ content: withKeyspaces(this.#job.agreed.content, { [name]: table }) });
+    if (!config.ok) throw new UsageError(problemsText(config.failure));
+    return config.value.keyspaces.get(name)!;
+  }
+
+  /** The data that a dropped keyspace of this name has left. */
+  #dropped(name: string): { readonly kind: string } | undefined {
+    const { dropped = {} } = this.#job.agreed;
+    return Object.hasOwn(dropped, name) ? dropped[name] : undefined;
+  }
+
+  /** Reads the backup once, and does something with the entries of each target. */
+  async #each<T>(
+    targets: readonly Target[],
+    use: (target: Target, source: Source) => Promise<T>,
+  ): Promise<T[]> {
+    const { prefix } = this.#options;
+    await using reader = new BackupReader(this.#backup.file, this.#backup.contents);
+    const results: T[] = [];
+    for (const target of targets) {
+      const { name, keys } = target.saved;
+      results.push(
+        await use(target, {
+          entries: reader.entries(name, prefix),
+          total: prefix === undefined ? keys : undefined,
+        }),
+      );
+    }
+    return results;
+  }
+
+  async #checkSizes({ saved, part: { keyspace } }: Target, { entries }: Source): Promise<void> {
+    const { settings } = this.#job.config;
+    const greatest = this.#backup.contents.measured.get(saved.name);
+    if (greatest === undefined || sizeProblem(greatest, keyspace, settings) === undefined) return;
+    for await (const batch of entries) {
+      for (const entry of batch) {
+        const problem = sizeProblem(sizesOf(entry), keyspace, settings);
+        if (problem !== undefined) {
+          throw new InputError(`key ${keyText(entry.key)} of ${saved.name} ${problem}`);
+        }
+      }
+    }
+  }
+
+  #compare({ part, table }: Target, source: Source): Promise<Comparison> {
+    const { name } = part.keyspace;
+    if (table !== undefined && this.#dropped(name)) {
+      this.#job.note(`${name} would get its dropped keys back, which are not counted`);
+    }
+    return this.#job.compare(table === undefined ? part : { ...part, isMissing: true }, source);
+  }
+
+  /** The targets that are empty, or whose restore is incomplete. Throws unless the others equal the backup. */
+  async #withoutRestored(): Promise<Target[]> {
+    const { cluster, agreed: { restores = {} } } = this.#job;
+    const open = await this.#each(this.#targets, async (target, source) => {
+      const { part, part: { keyspace: { name }, prefix }, table, id } = target;
+      if (restores[name] === id) return [target];
+      if (table === undefined ? !await hasKeys(cluster, part) : !this.#dropped(name)) return [target];
+      const isEqual = table === undefined && !Object.hasOwn(restores, name) &&
+        !differs(
+          await this.#job.compare(
+            { ...part, level: part.level ?? (part.keyspace.mode === "strong" ? undefined : "QUORUM") },
+            source,
+            { isBrief: true },
+          ),
+        );
+      if (isEqual) return [];
+      const keys = table !== undefined
+        ? "was dropped, and gets its keys back"
+        : `has keys${prefix ? " with this prefix" : ""}`;
+      throw new UsageError(
+        `nothing was written: ${name} ${keys}; add --merge to keep those that the backup lacks, or --replace to delete ` +
+          "them; --dry-run counts them",
+      );
+    });
+    return open.flat();
+  }
+
+  #report(counts: readonly (Written | Comparison)[]): void {
+    const { isDryRun } = this.#options;
+    const keyspaces = this.#targets.map(({ saved, part, table }, at) => ({
+      ...{
+        name: part.keyspace.name,
+        from: saved.name,
+        created: table !== undefined,
+        copies: part.keyspace.replication,
+      },
+      ...{ doubt: saved.doubt, ...counts[at]! },
+    }));
+    const lines = keyspaces.map(({ name }, at) => `${name}: ${countsText(counts[at]!)}`);
+    const receipt = isDryRun
+      ? "nothing was written"
+      : `the backup of ${this.#backup.contents.head.created} is restored`;
+    this.#job.report({ dry_run: isDryRun, keyspaces }, lines, receipt);
+  }
+}
+
+function fewerText(source: KeyspaceConfig, { replication, defaultLevel }: KeyspaceConfig): string {
+  return (replication < source.replication
+    ? `, with replication = ${replication} instead of ${source.replication}`
+    : "") +
+    (defaultLevel !== source.defaultLevel
+      ? `, and default_level = ${defaultLevel} instead of ${source.defaultLevel}`
+      : "");
+}
+
+function tablesOf(targets: readonly Target[]): ClusterTable {
+  return Object.fromEntries(
+    targets.flatMap(({ part, table }) => table === undefined ? [] : [[part.keyspace.name, table]]),
+  );
+}
+
+function withKeyspaces(content: ClusterTable, tables: ClusterTable): ClusterTable {
+  if (Object.keys(tables).length === 0) return content;
+  const keyspace = content.keyspace as ClusterTable;
+  return { default_keyspace: Object.keys(keyspace)[0], ...content, keyspace: { ...tables, ...keyspace } };
+}
+
+/** Records in the configuration that restores begin, or with null end, and creates keyspaces in the same change. */
+async function recordRestores(
+  job: Job,
+  restores: readonly [string, string | null][],
+  tables: ClusterTable = {},
+): Promise<void> {
+  if (restores.length === 0) return;
+  const base = await newestConfiguration(job.call);
+  const changed = !base.ok
+    ? base
+    : await changeQuietly({ ...job.call, timeoutMs: job.cluster.patienceMs }, base.value, {
+      content: withKeyspaces(base.value.content, tables),
+      restores: Object.fromEntries(restores),
+    });
+  if (!changed.ok) throw new QuartetError(changed.failure);
+}
+
+async function cancel(job: Job): Promise<void> {
+  const open = Object.keys(job.agreed.restores ?? {});
+  const names = open.filter((name) => namesIn(job.call.keyspace)?.includes(name) ?? true);
+  await recordRestores(job, names.map((name) => [name, null]));
+  job.report(
+    { cancelled: names },
+    [],
+    names.length === 0 ? "no restore is incomplete" : `the keys of ${names.join(" ")} stay as they are`,
+  );
+}
