@@ -133,13 +133,19 @@ export function beforeJoint({ joint: _joint, ...agreed }: Agreed): Agreed {
   return agreed;
 }
 
-/** A change that one replica makes alone. */
+/** More numbers than a branch uses before it meets another one. */
+const BRANCH_NUMBERS = 32;
+
+/**
+ * A change that one replica makes alone. Its number is the time. If the clock is behind the last number, each member
+ * skips another distance, because two configurations with one number would never replace each other.
+ */
 export function afterForce(
   after: number,
   value: Agreed,
   { by, wallMs }: { readonly by: ReplicaId; readonly wallMs: number },
 ): Numbered {
-  const number = Math.max(after + 1, Math.floor(wallMs));
+  const number = Math.max(after + BRANCH_NUMBERS * (membersOf(value).indexOf(by) + 2), Math.floor(wallMs));
   return { number, value: { ...value, forced: { number, after, by } } };
 }
 

@@ -1,7 +1,7 @@
 /** Tests of `src/placement/changes.ts`: the steps from one agreed configuration to the next. @module */
 import { assert, assertEquals } from "@std/assert";
 import { type Agreed, type ClusterTable, configOf, membersOf, votersOf } from "../../src/config/agreed.ts";
-import { afterChange, type Change } from "../../src/placement/changes.ts";
+import { afterChange, afterForce, type Change } from "../../src/placement/changes.ts";
 import { layoutNameOf } from "../../src/replica/tombstones/collected_space.ts";
 import { handingOver, settled } from "../harness/changing_cluster.ts";
 
@@ -47,6 +47,15 @@ Deno.test("A replica that never returns stays forgotten after later changes, and
   assertEquals(last.gone, ["r3"], "r2 is in the new content, so it is not gone");
   const config = configOf(last);
   assertEquals(config.ok && config.value.members.map(({ id }) => id), ["r1", "r2", "r4"]);
+});
+
+Deno.test("Changes that are forced by clocks that are behind get numbers that no other branch has", () => {
+  const value = { content: table("r1 r2 r3") };
+  const [after, wallMs] = [1_750_000_020_000, 1_750_000_000_000];
+  const forced = ["r1", "r2", "r3"].map((by) => afterForce(after, value, { by, wallMs }).number);
+  // Each branch goes on with the steps of a move.
+  const numbers = [after, ...forced].flatMap((number) => [0, 1, 2, 3, 4].map((step) => number + step));
+  assertEquals(new Set(numbers).size, numbers.length);
 });
 
 Deno.test("H28: a new replica has no vote until it runs, even if no keys move, so that it or a lost one can be removed", () => {
