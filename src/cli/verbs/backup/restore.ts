@@ -28,6 +28,9 @@ import {
   type Source,
 } from "./job.ts";
 
+/** A short `--timeout` does not cut a change of the configuration short. */
+const CHANGE_MS = 30_000;
+
 export const RESTORE: Verb = {
   name: "restore",
   words: "FILE",
@@ -316,12 +319,14 @@ async function recordRestores(
 ): Promise<void> {
   if (restores.length === 0) return;
   const base = await newestConfiguration(job.call);
-  const changed = !base.ok
-    ? base
-    : await changeQuietly({ ...job.call, timeoutMs: job.cluster.patienceMs }, base.value, {
+  const changed = !base.ok ? base : await changeQuietly(
+    { ...job.call, timeoutMs: Math.max(CHANGE_MS, job.cluster.patienceMs) },
+    base.value,
+    {
       content: withKeyspaces(base.value.content, tables),
       restores: Object.fromEntries(restores),
-    });
+    },
+  );
   if (!changed.ok) throw new QuartetError(changed.failure);
 }
 

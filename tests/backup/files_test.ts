@@ -1,0 +1,265 @@
+/** Backups, exports and imports as files: `src/backup/files/`. @module */
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { gunzipSync } from "node:zlib";
+import fc from "fast-check";
+import { compareKeys, type Entry } from "../../src/backup/entry.ts";
+import { BackupReader, BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
+import { Draft } from "../../src/backup/files/draft.ts";
+import { ExportWriter, type ImportOptions, rowsOf } from "../../src/backup/files/formats.ts";
+import { SortedRows } from "../../src/backup/files/sorted_rows.ts";
+import { chunksOf, InputError } from "../../src/backup/files/text.ts";
+import { compareBytes, decodeText, encodeText } from "../../src/base/bytes.ts";
+import { Random } from "../../src/base/random.ts";
+import { progressText } from "../../src/cli/text/progress.ts";
+import { sized } from "../harness/sized.ts";
+
+const FORMAT_1 = await Deno.readFile(new URL("testdata/format_1.ndjson.gz", import.meta.url));
+
+/** The entries of a backup, by keyspace. */
+async function readBackup(bytes: Uint8Array): Promise<Record<string, Entry[]>> {
+  using draft = Draft.temporary();
+  draft.append(bytes);
+  const contents = await verifyBackup(draft.file);
+  await using reader = new BackupReader(draft.file, contents);
+  const all: Record<string, Entry[]> = {};
+  for (const { name } of contents.keyspaces) all[name] = (await Array.fromAsync(reader.entries(name))).flat();
+  return JSON.parse(JSON.stringify(all));
+}
+
+async function bytesOf(draft: Draft): Promise<Uint8Array> {
+  return new Uint8Array(
+    await new Blob(await Array.fromAsync(chunksOf(draft.file)) as BlobPart[]).arrayBuffer(),
+  );
+}
+
+/** A backup whose keyspaces are each begun twice, as after the failure of a leader. */
+async function backupOf(keyspaces: Record<string, Entry[]>): Promise<Uint8Array> {
+  using draft = Draft.temporary();
+  const keyspace = Object.fromEntries(Object.keys(keyspaces).map((name) => [name, { keys: "text" }]));
+  const replica = [{ id: "r1", address: "127.0.0.1:1" }];
+  const configuration = { cluster: "lab", default_keyspace: Object.keys(keyspace)[0], replica, keyspace };
+  const writer = new BackupWriter(draft, { created: "today", version: "0", configuration });
+  for (const [name, entries] of Object.entries(keyspaces)) {
+    await writer.add(name, (sink) => {
+      for (const attempt of [entries.slice(1), entries]) {
+        sink.begin();
+        for (const entry of attempt) sink.add([entry]);
+      }
+      return Promise.resolve({});
+    });
+  }
+  writer.end();
+  return await bytesOf(draft);
+}
+
+function numbered(count: number, valueOf: (at: number) => string): Entry[] {
+  return Array.from(
+    { length: count },
+    (_, at) => ({ key: `k${10_000 + at}`, values: [{ value: valueOf(at) }] }),
+  );
+}
+
+Deno.test("A backup of format 1 is read whole, also when it was unpacked", async () => {
+  const users = [["user:1", "=a;b"], ["user:2", "é😀"], ["z", "-1"]].map(([key, value]) => ({
+    key,
+    values: [{ value }],
+  }));
+  for (const bytes of [FORMAT_1, gunzipSync(FORMAT_1)]) {
+    assertEquals<unknown>(await readBackup(bytes), {
+      main: [{ key: "t", values: [{ value: "x", expires_ms: 1798373908746 }] }, ...users],
+      ledger: users,
+      carts: [{ key: "c", values: [{ value: "2" }, { value: "1" }] }],
+      bytes: [{ key: 7, values: [{ value: "x" }] }],
+    });
+  }
+});
+
+Deno.test("A keyspace that is read again appears once, however many blocks it had", async () => {
+  const keyspaces = {
+    a: numbered(3, String),
+    empty: [],
+    b: numbered(30, () => "é".repeat(50_000)),
+    c: numbered(2, String),
+  };
+  assertEquals(await readBackup(await backupOf(keyspaces)), keyspaces);
+});
+
+Deno.test("A backup that is cut or has a flipped bit is refused, or has the same data", async () => {
+  const random = new Random(1);
+  const keyspaces = {
+    a: numbered(400, () => String(random.uint32())),
+    b: numbered(400, () => String(random.uint32())),
+  };
+  const packed = await backupOf(keyspaces);
+  for (const whole of [packed, new Uint8Array(gunzipSync(packed))]) {
+    for (let length = 0; length < whole.length; length += whole === packed ? 512 : 4096) {
+      await assertRejects(() => readBackup(whole.subarray(0, length)), InputError);
+    }
+    for (let count = 0; count < sized(30, whole === packed ? 500 : 100); count++) {
+      const flipped = whole.slice();
+      flipped[random.below(whole.length)]! ^= 1 << random.below(8);
+      const read = await readBackup(flipped).catch((error) => error);
+      if (!(read instanceof InputError)) assertEquals(read, keyspaces);
+    }
+  }
+  await assertRejects(() => readBackup(new Uint8Array([...packed, ...packed])), InputError, "is no entry");
+  await assertRejects(
+    () => readBackup(encodeText('{"quartet_backup":2}\n')),
+    InputError,
+    "format 2, from a newer release",
+  );
+});
+
+Deno.test("A draft replaces its file only when it is published, and has one writer", async () => {
+  const directory = await Deno.makeTempDir();
+  const path = `${directory}/backup`;
+  await Deno.writeTextFile(path, "old");
+  await Deno.writeTextFile(`${path}.partial`, "left by a crash");
+  for (const text of ["old", "new"]) {
+    {
+      using draft = Draft.for(path);
+      draft.append(encodeText("new"));
+      await assertRejects(() => Promise.resolve().then(() => Draft.for(path)), InputError, "another process");
+      if (text === "new") await draft.publish();
+    }
+    assertEquals([await Deno.readTextFile(path), [...Deno.readDirSync(directory)].length], [text, 1]);
+  }
+  await Deno.remove(directory, { recursive: true });
+});
+
+/** The keys and values of a file, which arrives in pieces of this size. */
+async function imported(
+  file: string | Uint8Array,
+  options: Partial<ImportOptions> = {},
+  size = 3,
+): Promise<unknown[][]> {
+  const bytes = typeof file === "string" ? encodeText(file) : file;
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+  }
+  const rows = (await Array.fromAsync(rowsOf(chunks(), { path: "-", skipped: 0, ...options }))).flat();
+  return rows.map(({ key, values }) => [key, ...values.map(({ value }) => value)]);
+}
+
+const TEXT = fc.array(
+  fc.constantFrom(..."=+-@'\",;|\t\r\n \\{}[]:a\0é😀\ufeff\uff1d", "key", "value", " (escaped by quartet)"),
+  { maxLength: 5 },
+)
+  .map((parts) => parts.join(""));
+
+Deno.test("Importing an export gives the same values, and no exported cell begins like a formula", async () => {
+  const pairs = fc.uniqueArray(fc.tuple(TEXT.filter((key) => key !== ""), TEXT), {
+    selector: ([key]) => key,
+    maxLength: 4,
+  });
+  await fc.assert(
+    fc.asyncProperty(pairs, fc.constantFrom("csv", "json", "ndjson" as const), async (wanted, format) => {
+      using draft = Draft.temporary();
+      const writer = new ExportWriter(draft, format);
+      writer.begin();
+      for (const [key, value] of wanted) writer.add([{ key, values: [{ value }] }]);
+      writer.end();
+      const bytes = await bytesOf(draft);
+      assertEquals(await imported(bytes, { format }), wanted);
+      if (format !== "csv") return;
+      const cells = await imported(decodeText(bytes).replace(/^.*/, "key,value"), { spaces: "keep" });
+      assert(cells.flat().every((cell) => !/^\s*[=+\-@]|^[\t\r]/.test(String(cell))), JSON.stringify(cells));
+    }),
+    { numRuns: sized(150, 1000) },
+  );
+});
+
+const PLAIN = [["a", "1"], ["b", "x y"]];
+
+const UNDERSTOOD: readonly [
+  file: string | Uint8Array,
+  options: Partial<ImportOptions>,
+  rows?: unknown[][],
+][] = [
+  ["\ufeffKey;Value\r\n\r\na;1\r\n;\r\nb;x y", {}],
+  ['sep=|\rvalue|key|\r1|a|\r"x y"|b|\r', {}],
+  [
+    new Uint8Array(
+      new Uint16Array([..."\ufeffkey\tvalue\na\t1\nb\tx y\n"].map((each) => each.charCodeAt(0))).buffer,
+    ),
+    {},
+  ],
+  ['Prices\n\nkey, value\na, 1\nb, "x y"\n', { skipped: 2, spaces: "trim" }],
+  ["a,1\nb,x y\n", { hasNoHeader: true }],
+  ["n,id,note\n1,a,z\nx y,b,\n", { keyColumn: "ID", valueColumn: "1" }],
+  ["id;price, net\na;1,5\n", { keyColumn: "id", isRowValue: true }, [["a", '{"id":"a","price, net":"1,5"}']]],
+  ["key,value\n'=a,'-1\nb,\"1\r\n2\"\n", {}, [["'=a", "'-1"], ["b", "1\r\n2"]]],
+  [new Uint8Array([...encodeText("key,value\na,"), 0x80]), { encoding: "windows-1252" }, [["a", "€"]]],
+  ['{"key":"a","value":1}\r\n\r\n{"value":"x y","key":"b"}', { path: "a.json" }],
+  ['[\n{"key":"a","value":"1"},\n{"key":"b",\n"value":"x y"}]', {}],
+  ['{"a":1,"b":"x y"}', {}],
+  ['{"key":7,"value":{"n":12345678901234567890,"f":1.0}}', {}, [["7", '{"n":12345678901234567890,"f":1.0}']]],
+  ['{"key":"a","siblings":[{"value":"1"},{"value":"2","expires_ms":5}]}', {}, [["a", "1", "2"]]],
+];
+
+Deno.test("Files are imported as spreadsheets and people save them", async () => {
+  for (const [file, options, rows = PLAIN] of UNDERSTOOD) {
+    assertEquals(await imported(file, options), rows, String(file));
+  }
+});
+
+const REFUSED: readonly [file: string | Uint8Array, begin: string, advice: string][] = [
+  ["Prices\n\nkey,value\na,1\n", "line 1", "--skip-lines 2"],
+  ["name,email\na,1\n", "line 1", "--key-column NAME, or add --no-header"],
+  ["a;b,c\n1;2,3\n", "line 1", "--delimiter"],
+  ["key,value,note\na,1,z\n", "line 1", "--value-column value"],
+  ['key,value\na,"1\r\n2"\nb,1,5\n', "line 4", "3 cells"],
+  ["key,value\na,1\nTotal\n", "line 3", "remove it"],
+  ["key,value\na,1\nkey,value\n", "line 3", "header is repeated"],
+  ["key,value\na ,1\n", "line 2", "--spaces trim"],
+  ['key,value\na,1\nb,"2\nc,3\n', "line 3", "never closed"],
+  ['key,value\na,5" disk\n', "line 2", "quote inside"],
+  [new Uint8Array([...encodeText("key,value\na,1\nb,caf"), 0xe9, 0x0a]), "line 3", "--encoding windows-1252"],
+  ['{"key":"a","value":"1"}\n{"key":"b","value":"1\n', "line 2", "not closed"],
+  ['{"key":"a","value":"1"}\n{"key":"b","value":"1","ttl":5}', "line 2", '"ttl" would be lost'],
+  ['{"key":"a","value":"1","value":"2"}', "line 1", "given twice"],
+  ['{\n"a":1,\n"b":null}', "line 3", "is null"],
+  ['{\n"a":1,\n"b":2', "line 3", "ends before"],
+  ['{\n"a":1,\n}', "line 3", "remove the comma"],
+  ['{\n"key":"a",\n"value":"1"\n}', "line 1", "--format json or --format ndjson"],
+  [FORMAT_1, "this is a gzip file", "restore"],
+];
+
+Deno.test("What is ambiguous or bad in a file is named with its line and the way out", async () => {
+  for (const [file, begin, advice] of REFUSED) {
+    const { message } = await assertRejects(() => imported(file, {}, 1000), InputError);
+    assert(message.startsWith(begin), `${file}: ${message}`);
+    assertStringIncludes(message, advice);
+  }
+});
+
+Deno.test("Rows are sorted as scans sort keys, and a key with two values is found in any two runs", async () => {
+  const rows = fc.array(
+    fc.tuple(fc.constantFrom("a", "ab", "b", "\uff21", "😀", "😁", "é"), fc.constantFrom("1", "2")),
+  );
+  await fc.assert(fc.asyncProperty(rows, fc.boolean(), async (pairs, keepsLast) => {
+    using draft = Draft.temporary();
+    const read = async (): Promise<unknown> => {
+      const sorted = new SortedRows(draft, { keepsLast, runChars: 600 });
+      pairs.forEach(([key, value], line) => sorted.add({ key, values: [{ value }], line }));
+      return (await Array.fromAsync(sorted.read())).flat().map(({ key, values }) => [key, values[0]!.value]);
+    };
+    const last = new Map(pairs);
+    if (!keepsLast && pairs.some(([key, value]) => last.get(key) !== value)) {
+      await assertRejects(read, InputError, "--keep-last");
+    } else {assertEquals(
+        await read(),
+        [...last].sort(([a], [b]) => compareBytes(encodeText(a), encodeText(b))),
+      );}
+  }));
+  assert(compareKeys(9, 10) < 0);
+});
+
+Deno.test("Progress has a rate, and the time that is left if the total is known", () => {
+  const phase = { title: "restore main", unit: "keys", total: 1_000_000 } as const;
+  assertEquals(
+    progressText(phase, 120_000, 3000),
+    "restore main: 120,000 keys of 1,000,000, 40,000/s, 22 s left",
+  );
+  assertEquals(progressText({ title: "read", unit: "bytes" }, 3e6, 2000), "read: 3.0 MB, 1.5 MB/s");
+});
