@@ -98,7 +98,7 @@ export const MOVE_BUGS = {
     seed: 2,
     changes: [{
       file: "placement/changes.ts",
-      find: "Math.max(after + 1, Math.floor(wallMs));",
+      find: "Math.max(after + BRANCH_NUMBERS * (membersOf(value).indexOf(by) + 2), Math.floor(wallMs));",
       put: "after + 1;",
     }],
     draw: { moves: true, withoutFile: true, faults: ["partition"] },

@@ -9,8 +9,10 @@ import type { Request } from "../protocol/request.ts";
 
 /** A real or a simulated cluster. */
 export interface Cluster {
-  /** One attempt. After a temporary failure, the next one goes to another replica. */
-  send(request: Request): Promise<Result<Reply, Failure>>;
+  /** One attempt. After a temporary failure, the next one goes to another replica, unless `replica` names one. */
+  send(request: Request, replica?: string): Promise<Result<Reply, Failure>>;
+  /** The replicas that answered when the job began. */
+  readonly live: readonly string[];
   readonly client: KvClient;
   /** How long one request may keep failing. */
   readonly patienceMs: number;

@@ -64,7 +64,7 @@ export function compareKeys(a: WireKey, b: WireKey): number {
 export type Pair<Item = Entry> = readonly [Item, Item | undefined] | readonly [undefined, Item];
 
 /** Walks two sequences side by side. A key is yielded only when both have been read up to it. */
-export async function* paired<Item extends Entry>(
+export async function* paired<Item extends Pick<Entry, "key">>(
   left: Entries<Item>,
   right: Entries<Item>,
 ): AsyncGenerator<Pair<Item>[]> {

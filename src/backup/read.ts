@@ -12,6 +12,7 @@ import type { Page } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
 import { causeOf, type Cluster, isPassing, persist } from "./cluster.ts";
 import { type Entry, entryOf } from "./entry.ts";
+import { remainsOf } from "./remains.ts";
 
 type Scan = Omit<Extract<Request, { op: "scan" }>, "op">;
 
@@ -58,7 +59,7 @@ export async function* scanned(cluster: Cluster, scan: Scan): AsyncGenerator<Ent
   for await (const { entries } of pages(ask)) yield entries.map(entryOf);
 }
 
-/** Copies a part into a sink. With `acceptsDoubt`, goes on at lower levels when the patience has run out. */
+/** Copies a part into a sink. With `acceptsDoubt`, which takes no prefix, goes on with fewer replicas when the patience has run out. */
 export async function copyPart(
   cluster: Cluster,
   part: Part & { readonly acceptsDoubt?: boolean },
@@ -69,6 +70,11 @@ export async function copyPart(
     try {
       return await reader.copy(sink);
     } catch (error) {
+      if (isPassing(error) && part.acceptsDoubt && cluster.live.length > 0) {
+        sink.begin();
+        for await (const entries of remainsOf(cluster, part.keyspace)) sink.add(entries);
+        return { doubt: `has only what ${cluster.live.join(" ")} had on disk: ${causeOf(error.failure)}` };
+      }
       if (!(error instanceof QuartetError) || error.code !== "compacted") throw error;
       if (count < READINGS_MAX) continue;
       const message =

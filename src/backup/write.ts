@@ -106,11 +106,10 @@ class KeyWriter {
   }
 
   write(entry: Entry): Promise<unknown> {
-    let attempts = 0;
     const { siblings } = this.#part.keyspace;
     return persist(
       this.#cluster,
-      () => siblings ? this.#replace(entry, ++attempts > 1) : this.#overwrite(entry),
+      () => siblings ? this.#replace(entry) : this.#overwrite(entry),
     );
   }
 
@@ -127,10 +126,10 @@ class KeyWriter {
   }
 
   /**
-   * Replaces all siblings. Each put has the same context, so none of them replaces another. A put that had timed out
-   * may arrive after the read, so a repetition checks its result.
+   * Replaces all siblings. Each put has the same context, so none of them replaces another. A put that had timed out,
+   * or one of a second job, may arrive after the read, so the result is checked.
    */
-  async #replace(entry: Entry, isRepeated: boolean): Promise<void> {
+  async #replace(entry: Entry): Promise<void> {
     const { key, values } = entry;
     const { keyspace, level = fullLevel(keyspace) } = this.#part;
     const { context } = await this.#client.read(key, { level });
@@ -139,12 +138,11 @@ class KeyWriter {
     for (const value of values.length === 0 ? [undefined] : values.toReversed()) {
       await this.#send(client, key, value, context);
     }
-    if (!isRepeated) return;
     const { siblings = [] } = await this.#client.read(key, { level });
     const countIn = (list: readonly Partial<Value>[], text: string): number =>
       list.filter(({ value }) => value === text).length;
     if (values.some(({ value }) => countIn(siblings, value) > countIn(values, value))) {
-      await this.#replace(entry, isRepeated);
+      await this.#replace(entry);
     }
   }
 
@@ -170,7 +168,9 @@ function scanOf(
 }
 
 /** The chosen level, else the keyspace's own but at least `QUORUM`. Strong keyspaces have no choice. */
-function writeLevel({ keyspace: { mode, defaultLevel, replication }, level }: Part): Level | undefined {
+export function writeLevel(
+  { keyspace: { mode, defaultLevel, replication }, level }: Part,
+): Level | undefined {
   if (mode === "strong") return undefined;
   const isLow = requiredCount(defaultLevel, replication) < requiredCount("QUORUM", replication);
   return level ?? (isLow ? "QUORUM" : defaultLevel);

@@ -186,6 +186,7 @@ const UNDERSTOOD: readonly [
   ],
   ['Prices\n\nkey, value\na, 1\nb, "x y"\n', { skipped: 2, spaces: "trim" }],
   ["a,1\nb,x y\n", { hasNoHeader: true }],
+  ["2,1\na,1\nb,x y\n", { keyColumn: "1", valueColumn: "2", hasHeader: true }],
   ["n,id,note\n1,a,z\nx y,b,\n", { keyColumn: "ID", valueColumn: "1" }],
   ["id;price, net\na;1,5\n", { keyColumn: "id", isRowValue: true }, [["a", '{"id":"a","price, net":"1,5"}']]],
   ["key,value\n'=a,'-1\nb,\"1\r\n2\"\n", {}, [["'=a", "'-1"], ["b", "1\r\n2"]]],
@@ -231,6 +232,11 @@ Deno.test("What is ambiguous or bad in a file is named with its line and the way
     assert(message.startsWith(begin), `${file}: ${message}`);
     assertStringIncludes(message, advice);
   }
+  await assertRejects(
+    () => imported("a,1\nb,2\n", { keyColumn: "1", valueColumn: "2" }),
+    InputError,
+    "--header or --no-header",
+  );
 });
 
 Deno.test("Rows are sorted as scans sort keys, and a key with two values is found in any two runs", async () => {

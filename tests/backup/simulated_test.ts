@@ -72,6 +72,26 @@ Deno.test("A backup fails while a replica is away, or else says what it may lack
   assertEquals([main.entries, ledger.entries], [[entry("a", "1")], [entry("a", "1")]]);
 });
 
+Deno.test("With doubt, a backup has the newest copies of the live replicas, although some keys have none", async () => {
+  const [ids, table] = [[...IDS, "r4"], { ...TABLES.main, partitioner: "consistent-hash", replication: 2 }];
+  await using cluster = await SimCluster.start({ replicas: ids.length, keyspace: { main: table } });
+  const keys = Array.from({ length: 60 }, (_, at) => `k${100 + at}`);
+  const job = { ...await jobCluster(cluster, ids, 1000), live: ["r1", "r2"] };
+  await job.client.batch(keys.map((key) => ({ op: "put", key, value: "old" })), { level: "ALL" });
+  const [changed, deleted] = keys.filter((key) => job.live.every((id) => cluster.held(id).has(key)));
+  const left = keys.filter((key) => key !== deleted && job.live.some((id) => cluster.held(id).has(key)));
+  cluster.partition(["r1"], ["r2"]);
+  await cluster.put(changed!, "new", { level: "ONE", through: "r2" });
+  await cluster.delete(deleted!, { level: "ONE", through: "r1" });
+  cluster.fault({ kind: "kill", replicas: ["r3", "r4"] });
+  const { entries, doubt } = await copyOf(job, {
+    keyspace: keyspaceOf("main", table, ids),
+    acceptsDoubt: true,
+  });
+  assertMatch(doubt!, /^has only what r1 r2 had on disk/);
+  assertEquals(entries, left.map((key) => entry(key, key === changed ? "new" : "old")));
+});
+
 Deno.test("A replica keeps few snapshots, and only while they are read", async () => {
   await using cluster = await start();
   const ledger = await cluster.connect({ keyspace: "ledger" });

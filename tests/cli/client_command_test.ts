@@ -58,7 +58,10 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
       ["put", "7", "x", "--level", "two"],
       "--level: the level is an argument, not a flag; write get KEY LEVEL, put KEY VALUE LEVEL, delete KEY LEVEL",
     ],
-    [["get", "keys", "--level", "two"], "get takes no --level; it belongs to keys, scan"],
+    [
+      ["get", "keys", "--level", "two"],
+      "get takes no --level; it belongs to keys, scan, count, export, import, restore",
+    ],
     [
       ["keys", "--level", "most"],
       "--level most: unknown level; allowed: ONE, TWO, THREE, QUORUM, ALL, LINEARIZABLE",

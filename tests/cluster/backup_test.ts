@@ -40,6 +40,15 @@ clusterTest(
       ) await run(cluster, line);
       assertStringIncludes(await run(cluster, `backup ${csv}`, 2), "is no backup");
       await run(cluster, `backup ${file}`);
+      await Deno.copyFile(file, `${directory}/b`);
+      assertStringIncludes(await run(cluster, `export ${directory}/b`, 2), "this file is a backup");
+      for (
+        const [expires_ms, problem] of [[1_900_000_000, "milliseconds"], [1e12, "all have expired"]] as const
+      ) {
+        await Deno.writeTextFile(`${directory}/old`, JSON.stringify({ key: "a", value: "1", expires_ms }));
+        assertStringIncludes(await run(cluster, `import ${directory}/old --replace`, 2), problem);
+      }
+      assertStringIncludes(await run(cluster, `restore ${file} --prefix user* --replace`, 2), "no pattern");
       assertStringIncludes(
         decodeText(gunzipSync(await Deno.readFile(file))),
         '{"keyspace":"ledger","key":"z","value":"last"}\n',
@@ -50,7 +59,7 @@ clusterTest(
 
       assertStringIncludes(
         await run(cluster, "delete --prefix user:", 2),
-        "2 keys of main with the prefix user:; add --yes",
+        "2 keys of main with the prefix user: without a question",
       );
       for (const line of ["delete --prefix user: --yes", "put z changed", "put extra 1"]) {
         await run(cluster, line);
@@ -113,6 +122,12 @@ clusterTest(
       assertStringIncludes(await run(cluster, "status"), "the restore of main, carts, ledger is incomplete");
       await cluster.start("r3");
       await cluster.waitUp();
+      await run(cluster, `restore ${file} --keyspace main --prefix a --merge`);
+      assertStringIncludes(
+        await run(cluster, `backup ${file}.2`),
+        "doubt: main was read while its restore was incomplete",
+      );
+      assertStringIncludes(await run(cluster, `restore ${file}.2 --replace`, 2), "add --allow-doubt");
       assertStringIncludes(await run(cluster, `restore ${file}`), "main: 1 written\ncarts: 1 written");
       assert(!(await run(cluster, "status")).includes("incomplete"));
     }),

@@ -21,8 +21,9 @@ export async function jobCluster(
   return {
     client,
     patienceMs,
-    async send(request): ReturnType<Cluster["send"]> {
-      const result = await cluster.request(request, { through: ids[at % ids.length] });
+    live: ids,
+    async send(request, only): ReturnType<Cluster["send"]> {
+      const result = await cluster.request(request, { through: only ?? ids[at % ids.length] });
       if (!result.ok) at++;
       return result;
     },

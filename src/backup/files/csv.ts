@@ -170,6 +170,16 @@ class Table {
     this.#value = isRowValue
       ? undefined
       : this.#find(valueColumn ?? (hasNoHeader ? "2" : "value"), "--value-column", refuse);
+    const isNamed = (at: number | undefined, name: string): boolean =>
+      at !== undefined && !/^\d+$/.test(name) && plainName(this.#names[at]!) === plainName(name);
+    const hasHeader = options.hasHeader || isNamed(this.#key, keyColumn ?? "key") ||
+      isNamed(this.#value, valueColumn ?? "value");
+    if (!hasHeader && !hasNoHeader) {
+      throw refuse("this line may be a header, or data; add --header or --no-header");
+    }
+    if (this.#key === this.#value) {
+      throw refuse("the key and the value are the same column; choose another one for one of them");
+    }
     const names = this.#names.filter((name) => name !== "");
     if (isRowValue && new Set(names).size < names.length) {
       throw refuse("two columns have the same name; rename one");
@@ -214,15 +224,15 @@ class Table {
     return { key: cellAt(this.#key), values: [{ value }], line };
   }
 
-  /** The index of a column that is given by its name or its number. */
+  /** The index of a column that is given by its number, or else by its name. */
   #find(wanted: string, flag: string, refuse: (problem: string) => InputError): number {
     const names = this.#names;
     const found = names.flatMap((name, at) => plainName(name) === plainName(wanted) ? [at] : []);
+    if (/^[1-9]\d*$/.test(wanted) && Number(wanted) <= names.length) return Number(wanted) - 1;
     if (found.length === 1) return found[0]!;
     if (found.length > 1) {
       throw refuse(`several columns are called "${wanted}"; give the number of one with ${flag}`);
     }
-    if (/^[1-9]\d*$/.test(wanted) && Number(wanted) <= names.length) return Number(wanted) - 1;
     const ways = [
       `choose one with ${flag} NAME`,
       ...flag === "--value-column" ? ["take the whole row with --row-as-json"] : [],

@@ -100,9 +100,9 @@ export async function* rowsOf(
   const advice = "; save the file as UTF-8, or name its encoding, such as --encoding windows-1252";
   const [head, text] = await peek(withoutLines(decoded(bytes, encoding, advice), options.skipped), 64 * 1024);
   const format = options.format ?? formatOfText(head.join(""), options);
-  if (format !== "csv" && (options.delimiter ?? options.spaces ?? options.hasNoHeader)) {
+  if (format !== "csv" && (options.delimiter ?? options.spaces ?? options.hasHeader ?? options.hasNoHeader)) {
     throw new InputError(
-      `--delimiter, --spaces and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
+      `--delimiter, --spaces, --header and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
     );
   }
   yield* FORMATS[format].rows(text, options);

@@ -79,8 +79,10 @@ class Records {
     const value = valueColumn === undefined && fields.siblings !== undefined && fields.value === undefined
       ? undefined
       : valueText(field(valueColumn ?? "value", advice), line);
-    if (valueColumn !== undefined) return { key, values: [{ value: value! }], line };
-    return { key, values: this.#valuesOf({ ...fields, value }, line), line };
+    const kept = valueColumn === undefined
+      ? fields
+      : { expires_ms: valueColumn === "expires_ms" ? undefined : fields.expires_ms };
+    return { key, values: this.#valuesOf({ ...kept, value }, line), line };
   }
 
   #valuesOf(fields: Fields, line: number): Row["values"] {

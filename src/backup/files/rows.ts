@@ -13,6 +13,7 @@ export interface RowOptions {
   /** Whether the value is the whole row as a JSON object. */
   readonly isRowValue?: true | undefined;
   readonly delimiter?: string | undefined;
+  readonly hasHeader?: true | undefined;
   readonly hasNoHeader?: true | undefined;
   readonly spaces?: "keep" | "trim" | undefined;
   /** The number of lines that were skipped before the text. */

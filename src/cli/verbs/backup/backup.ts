@@ -11,7 +11,6 @@ import { causeOf, isPassing } from "../../../backup/cluster.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
-import { exists } from "../../cluster/default_file.ts";
 import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
 import { type Output, printable } from "../../text/output.ts";
 import type { Progress } from "../../text/progress.ts";
@@ -85,7 +84,9 @@ async function backUp(
   const keyspaces = (namesIn(job.call.keyspace) ?? [...job.config.keyspaces.keys()]).map((name) =>
     job.keyspace(name)
   );
-  if (path !== "-") await refuseOtherFile(path);
+  if (await isBackup(path) === false) {
+    throw new InputError("this file exists, and is no backup; remove it, or choose another name");
+  }
   const [contents, bytes] = await writeOutput(path, async (draft) => {
     const created = new Date(job.cluster.wallMs()).toISOString();
     const writer = new BackupWriter(draft, {
@@ -107,7 +108,7 @@ async function backUp(
         if (doubt !== undefined) {
           job.cluster = { ...job.cluster, patienceMs: Math.min(job.cluster.patienceMs, 3000) };
         }
-        const isHalf = Object.hasOwn(job.agreed.restores ?? {}, keyspace.name);
+        const isHalf = job.isHalfRestored(keyspace);
         return { index, doubt: doubt ?? (isHalf ? "was read while its restore was incomplete" : undefined) };
       });
     }
@@ -130,15 +131,12 @@ export function namesIn(flag: string | undefined): string[] | undefined {
   return flag === undefined ? undefined : [...new Set(flag.split(",").map((name) => name.trim()))];
 }
 
-/** A slip such as `backup cluster.toml` must not destroy a file. A damaged backup may be replaced. */
-async function refuseOtherFile(path: string): Promise<void> {
-  if (!await exists(path) || path.endsWith(".gz")) return;
-  const { isFile, size } = await Deno.stat(path);
-  if (!isFile || size === 0) return;
+/** Whether a file that would be replaced is a backup; undefined if it has no content to lose. */
+export async function isBackup(path: string): Promise<boolean | undefined> {
+  const found = path === "-" ? undefined : await Deno.stat(path).catch(() => undefined);
+  if (!found?.isFile || found.size === 0) return undefined;
   using file = openInput(path);
-  if (!await looksLikeBackup(file)) {
-    throw new InputError("this file exists, and is no backup; remove it, or choose another name");
-  }
+  return await looksLikeBackup(file);
 }
 
 /** A backup that has been verified. */

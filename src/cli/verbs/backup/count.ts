@@ -1,6 +1,6 @@
 /** `count` and `delete --prefix`. @module */
 import { type Part, scanned } from "../../../backup/read.ts";
-import { noEntries } from "../../../backup/write.ts";
+import { noEntries, writeLevel } from "../../../backup/write.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
@@ -50,7 +50,7 @@ export const DELETE: Verb = {
     ...DELETE_KEY.flags,
     prefix: {
       ...PREFIX_FLAG.prefix!,
-      help: "instead of KEY: delete all keys that start with this text, one by one",
+      help: "instead of KEY: delete all keys that start with this text, at QUORUM or above",
     },
     yes: { help: "with --prefix: do not ask for confirmation" },
   },
@@ -79,13 +79,20 @@ function deletePrefix(
   },
 ): Promise<number> {
   return runJob(call, "-", async (job) => {
-    const part = askedPart(job, prefix, level);
+    const keyspace = job.keyspace();
+    const part = askedPart(
+      job,
+      prefix,
+      level ?? job.call.level ?? writeLevel({ keyspace }) ?? "LINEARIZABLE",
+    );
     const total = isAgreed ? undefined : await countKeys(job, part);
     job.progress.clear();
     if (total !== undefined && total > 0) {
       if (call.isStdinTaken === true || !Deno.stdin.isTerminal()) {
         throw new UsageError(
-          `nothing was deleted: there is no terminal to confirm ${partText(total, part)}; add --yes`,
+          `nothing was deleted: to delete ${
+            partText(total, part)
+          } without a question in a shell's terminal, add --yes`,
         );
       }
       if (!/^y(es)?$/i.test(prompt(`delete ${partText(total, part)}? [y/N]`) ?? "")) {

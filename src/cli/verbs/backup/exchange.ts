@@ -36,11 +36,15 @@ import {
   type Source,
   writeOutput,
 } from "./job.ts";
+import { isBackup } from "./backup.ts";
 import { RESTORE } from "./restore.ts";
 
 const FORMAT_FLAG: Flags = {
   format: { value: "FORMAT", help: "ndjson, csv or json; default: as the file suggests" },
 };
+
+/** A smaller expiry time was probably given in seconds. */
+const SECONDS_MAX = 1e11;
 
 export const EXPORT: Verb = {
   name: "export",
@@ -75,6 +79,11 @@ EXAMPLES
     if (path === "-" && flags.has("json")) {
       throw new UsageError("--json reports on an export to a FILE; for JSON on stdout, write --format json");
     }
+    if (/\.(gz|zip|toml|tsv|xlsx?|ods)$/i.test(path)) {
+      throw new UsageError(
+        `${path}: export writes no such file; name one that ends with .ndjson, .csv or .json`,
+      );
+    }
     const format = formatIn(flags) ?? formatOfName(path) ?? "ndjson";
     const level = levelFlag(flags, "level");
     return (call) =>
@@ -93,6 +102,10 @@ async function exportPart(
   part: Part,
   { path, format }: { readonly path: string; readonly format: Format },
 ): Promise<void> {
+  if (await isBackup(path)) throw new InputError("this file is a backup; choose another name");
+  if (job.isHalfRestored(part.keyspace)) {
+    job.note(`warning: the restore of ${part.keyspace.name} is incomplete`);
+  }
   const { keys, droppedExpiries } = await writeOutput(path, async (draft) => {
     const writer = new ExportWriter(draft, format);
     await job.copy("export", part, writer);
@@ -126,7 +139,7 @@ A value that is not a string is stored as its JSON.
 EXAMPLES
   quartet client import items.csv --keyspace items
   quartet client import people.csv --key-column email --row-as-json --dry-run
-  quartet client import prices.csv --skip-lines 2 --key-column 1 --value-column 4
+  quartet client import prices.csv --skip-lines 2 --header --key-column 1 --value-column 4
   quartet client export --keyspace items | quartet client import - --keyspace ledger`,
   flags: {
     ...PREFIX_FLAG,
@@ -145,6 +158,7 @@ EXAMPLES
     "row-as-json": { help: "store the whole row as a JSON object" },
     "keep-last": { help: "if a key is repeated with another value, take the last one" },
     "skip-lines": { value: "COUNT", help: "pass over this many lines first, such as a title" },
+    header: { help: "with columns that are given by number: the first row of the CSV is a header" },
     "no-header": { help: "the first row of the CSV is data: the key, then the value" },
     delimiter: { value: "CHARACTER", help: "the separator of the CSV, such as ; or tab" },
     spaces: { value: "keep|trim", help: "what to do with spaces around the cells of the CSV" },
@@ -170,9 +184,9 @@ EXAMPLES
           options,
           sorted: new SortedRows(draft, { keepsLast: flags.has("keep-last") }),
         });
-        if (part.replaces && source.total === 0) {
+        if (part.replaces && source.live === 0) {
           throw new InputError(
-            "there are no keys to import, so --replace would only delete; use quartet client delete --prefix",
+            "there are no keys to import, or all have expired, so --replace would only delete; use quartet client delete --prefix",
           );
         }
         const dry_run = flags.has("dry-run");
@@ -198,8 +212,10 @@ function importOptions(path: string, flags: Arguments["flags"]): ImportOptions {
   if (delimiter !== undefined && !/^[^"\r\n]$/u.test(delimiter)) {
     throw new UsageError(`--delimiter ${delimiter}: allowed is tab, or one character other than a quote`);
   }
-  if (flags.has("row-as-json") && flags.has("value-column")) {
-    throw new UsageError("--row-as-json and --value-column cannot be used together");
+  for (const [one, other] of [["row-as-json", "value-column"], ["header", "no-header"]] as const) {
+    if (flags.has(one) && flags.has(other)) {
+      throw new UsageError(`--${one} and --${other} cannot be used together`);
+    }
   }
   try {
     new TextDecoder(encoding);
@@ -213,6 +229,7 @@ function importOptions(path: string, flags: Arguments["flags"]): ImportOptions {
     keyColumn: flags.get("key-column"),
     valueColumn: flags.get("value-column"),
     isRowValue: flags.has("row-as-json") || undefined,
+    hasHeader: flags.has("header") || undefined,
     hasNoHeader: flags.has("no-header") || undefined,
     spaces: spaces === undefined ? undefined : parseCommand("--spaces", spaces, ["keep", "trim"] as const),
   };
@@ -223,7 +240,7 @@ async function spool(
   job: Job,
   part: Part,
   { options, sorted }: { readonly options: ImportOptions; readonly sorted: SortedRows },
-): Promise<Source> {
+): Promise<Source & { readonly live: number }> {
   const { path } = options;
   const size = path === "-" ? undefined : await Deno.stat(path).then(({ size }) => size, () => undefined);
   const show = job.progress.begin({ title: "read", unit: "bytes", total: size });
@@ -239,22 +256,28 @@ async function spool(
       if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
     }
   }
-  let total = 0;
+  let [total, live] = [0, 0];
   const showChecked = job.progress.begin({ title: "sort", unit: "keys" });
-  for await (const rows of sorted.read()) showChecked(total += rows.length);
-  return { entries: sorted.read(), total };
+  for await (const rows of sorted.read()) {
+    const nowMs = job.cluster.wallMs();
+    live += rows.filter(({ values }) =>
+      values.some(({ expires_ms = Infinity }) => expires_ms > nowMs)
+    ).length;
+    showChecked(total += rows.length);
+  }
+  return { entries: sorted.read(), total, live };
 }
 
 /** The row with its key as the keyspace has it. Throws `InputError` if a replica would refuse it. */
 function checked({ config, cluster }: Job, { keyspace }: Part, row: Row): Row {
-  const { line, values } = row;
+  const [{ line, values }, nowMs] = [row, cluster.wallMs()];
   const placed = keyspacesOf(config).get(keyspace.name)!;
   const key = placed.parseKey(row.key);
   if (!key.ok) throw lineError(line, `${key.failure.message} (keyspace ${keyspace.name})`);
   const problem = values.some(({ value }) => !value.isWellFormed())
     ? "has a lone surrogate in its value"
-    : values.some(({ expires_ms = 0 }) => expires_ms > cluster.wallMs() + TTL_MS_MAX)
-    ? "expires in more than ten years; expires_ms counts milliseconds since 1970"
+    : values.some(({ expires_ms = nowMs }) => expires_ms < SECONDS_MAX || expires_ms > nowMs + TTL_MS_MAX)
+    ? "expires before 1973, or in more than ten years; expires_ms counts milliseconds since 1970"
     : sizeProblem(sizesOf(row), keyspace, config.settings);
   if (problem !== undefined) throw lineError(line, `key ${keyText(row.key)} ${problem}`);
   return keyspace.keys === "byte" ? { ...row, key: placed.wireKey(key.value) } : row;

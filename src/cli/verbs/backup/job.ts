@@ -132,7 +132,9 @@ export class Job {
     this.cluster = {
       client,
       patienceMs: call.timeoutMs ?? PATIENCE_MS,
-      async send(request): ReturnType<Cluster["send"]> {
+      live: statuses.map(({ id }) => id),
+      async send(request, only): ReturnType<Cluster["send"]> {
+        if (only !== undefined) return (await call.caller.ask(only, request, caller.timeoutMs)).result;
         const { result, replica } = await caller.request(request);
         if (!result.ok && isTemporary(result.failure)) caller.turnAway(replica);
         return result;
@@ -151,6 +153,11 @@ export class Job {
     if (found !== undefined) return found;
     const message = `there is no keyspace "${name}"; known: ${[...this.config.keyspaces.keys()].join(" ")}`;
     throw new QuartetError({ code: "unknown_keyspace", message });
+  }
+
+  /** Whether a restore to this keyspace was incomplete when the job began. */
+  isHalfRestored({ name }: KeyspaceConfig): boolean {
+    return Object.hasOwn(this.agreed.restores ?? {}, name);
   }
 
   /** Copies a part into a sink. */

@@ -58,6 +58,7 @@ EXAMPLES
       value: "LEVEL",
       help: "level in eventual keyspaces; default: writes at QUORUM or above, comparisons at ALL",
     },
+    "allow-doubt": { help: "with --replace: delete keys although the backup records that it may lack some" },
     cancel: { help: "without FILE: give up an incomplete restore, and keep the keys as they are" },
   },
   isOfShell: true,
@@ -86,6 +87,7 @@ interface Options {
   readonly level: Level | undefined;
   readonly mode: "merge" | "replace" | undefined;
   readonly isDryRun: boolean;
+  readonly acceptsDoubt: boolean;
 }
 
 function optionsOf(flags: Arguments["flags"]): Options {
@@ -94,7 +96,14 @@ function optionsOf(flags: Arguments["flags"]): Options {
   }
   const mode = (["merge", "replace"] as const).find((flag) => flags.has(flag));
   const [prefix, into] = [flags.get("prefix"), flags.get("into")];
-  return { prefix, into, level: levelFlag(flags, "level"), mode, isDryRun: flags.has("dry-run") };
+  return {
+    prefix,
+    into,
+    level: levelFlag(flags, "level"),
+    mode,
+    isDryRun: flags.has("dry-run"),
+    acceptsDoubt: flags.has("allow-doubt"),
+  };
 }
 
 /** A keyspace of the backup, and the part of the cluster that gets its keys. */
@@ -123,8 +132,15 @@ class Restore {
     const { mode, isDryRun } = this.#options;
     for (const note of this.#notes) this.#job.note(note);
     await this.#each(this.#targets, (target, source) => this.#checkSizes(target, source));
+    await this.#checkPrefix();
     if (isDryRun) {
       return this.#report(await this.#each(this.#targets, (target, source) => this.#compare(target, source)));
+    }
+    const doubted = this.#targets.find(({ saved }) => saved.doubt !== undefined);
+    if (mode === "replace" && doubted !== undefined && !this.#options.acceptsDoubt) {
+      throw new UsageError(
+        `--replace would delete keys that the backup of ${doubted.saved.name} may only lack; use --merge, or add --allow-doubt`,
+      );
     }
     const open = mode === undefined ? await this.#withoutRestored() : this.#targets;
     if (open.length > 0 && this.#job.agreed.format === undefined) {
@@ -132,12 +148,17 @@ class Restore {
         "this is the first change of the cluster: its replicas cannot go back to an earlier release afterwards",
       );
     }
-    await recordRestores(this.#job, open.map(({ part, id }) => [part.keyspace.name, id]), tablesOf(open));
+    // A restore of a prefix does not complete another one, so it leaves that record alone.
+    const recorded = open.filter(({ part: { keyspace, prefix }, id }) =>
+      prefix === undefined || !this.#job.isHalfRestored(keyspace) ||
+      this.#job.agreed.restores![keyspace.name] === id
+    );
+    await recordRestores(this.#job, recorded.map(({ part, id }) => [part.keyspace.name, id]), tablesOf(open));
     const counts = await this.#each(
       open,
       ({ part }, source) => this.#job.write("restore", { ...part, replaces: mode === "replace" }, source),
     );
-    await recordRestores(this.#job, open.map(({ part }) => [part.keyspace.name, null])).catch((error) => {
+    await recordRestores(this.#job, recorded.map(({ part }) => [part.keyspace.name, null])).catch((error) => {
       throw error instanceof QuartetError ? new HalfDoneError(error.failure) : error;
     });
     this.#report(
@@ -184,7 +205,9 @@ class Restore {
           `--keyspace ${saved.name} --into NAME, or first run quartet client keyspace drop ${name} --purge`,
       );
     }
-    if (fitted !== undefined) this.#notes.push(`${name} is a new keyspace${fewerText(source, keyspace)}`);
+    if (fitted !== undefined) {
+      this.#notes.push(`${name} is missing, and is created${fewerText(source, keyspace)}`);
+    }
     if (saved.doubt !== undefined) this.#notes.push(`doubt: ${saved.name} ${saved.doubt}`);
     const part = partOf(keyspace, prefix, keyspace.mode === "strong" ? undefined : level);
     return { saved, part, table: fitted, id: contentHash({ sha256, keyspace: saved.name, prefix, mode }) };
@@ -236,6 +259,18 @@ class Restore {
     }
   }
 
+  async #checkPrefix(): Promise<void> {
+    const { prefix } = this.#options;
+    if (prefix === undefined) return;
+    const found = await this.#each(this.#targets, async (_target, { entries }) => {
+      for await (const batch of entries) if (batch.length > 0) return true;
+      return false;
+    });
+    if (found.some(Boolean)) return;
+    const hint = prefix.endsWith("*") ? "; a prefix is no pattern: leave out the *" : "";
+    throw new InputError(`the chosen keyspaces have no key that starts with ${keyText(prefix)}${hint}`);
+  }
+
   #compare({ part, table }: Target, source: Source): Promise<Comparison> {
     const { name } = part.keyspace;
     if (table !== undefined && this.#dropped(name)) {
@@ -251,7 +286,7 @@ class Restore {
       const { part, part: { keyspace: { name }, prefix }, table, id } = target;
       if (restores[name] === id) return [target];
       if (table === undefined ? !await hasKeys(cluster, part) : !this.#dropped(name)) return [target];
-      const isEqual = table === undefined && !Object.hasOwn(restores, name) &&
+      const isEqual = table === undefined && !this.#job.isHalfRestored(part.keyspace) &&
         !differs(
           await this.#job.compare(
             { ...part, level: part.level ?? (part.keyspace.mode === "strong" ? undefined : "QUORUM") },

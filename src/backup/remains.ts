@@ -1,0 +1,53 @@
+/**
+ * Reads what is left of a keyspace whose keys cannot all be scanned, because some have no live replica. Each replica
+ * shows its own copies, and the newest versions among them count.
+ * @module
+ */
+import { QuartetError } from "../client/library/quartet_error.ts";
+import type { KeyspaceConfig } from "../config/keyspace.ts";
+import type { Held, Sibling } from "../protocol/reply.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { type Cluster, persist } from "./cluster.ts";
+import { type Entries, type Entry, paired } from "./entry.ts";
+
+/** Yields the entries that the live replicas have. Throws `QuartetError` if one of them fails meanwhile. */
+export async function* remainsOf(
+  cluster: Cluster,
+  { name, siblings }: KeyspaceConfig,
+): AsyncGenerator<Entry[]> {
+  const copies = cluster.live.map((replica) => copiesOf(cluster, replica, name));
+  for await (const batch of copies.reduce(joined)) {
+    yield batch.flatMap(({ key, versions }) => {
+      const sorted = versions.toSorted((a, b) => b.stamp - a.stamp || (a.origin < b.origin ? 1 : -1));
+      const values = (siblings ? sorted : sorted.slice(0, 1))
+        .flatMap(({ value, expires_ms }) => value === undefined ? [] : [{ value, expires_ms }]);
+      return values.length === 0 ? [] : [{ key, values }];
+    });
+  }
+}
+
+async function* copiesOf(cluster: Cluster, replica: string, keyspace: string): Entries<Held> {
+  for (let after: WireKey | undefined;;) {
+    const { entries, more } = await persist(cluster, async () => {
+      const result = await cluster.send({ op: "inspect", keyspace, after }, replica);
+      if (result.ok && result.value.kind === "held") return result.value;
+      throw new QuartetError(
+        result.ok ? { code: "internal", message: `${replica} sent no copies` } : result.failure,
+      );
+    });
+    yield entries;
+    after = entries.at(-1)?.key;
+    if (!more || after === undefined) return;
+  }
+}
+
+async function* joined(left: Entries<Held>, right: Entries<Held>): Entries<Held> {
+  for await (const pairs of paired(left, right)) {
+    yield pairs.map(([a, b]) => {
+      if (a === undefined || b === undefined) return a ?? b;
+      const isNew = ({ stamp, origin }: Sibling): boolean =>
+        !a.versions.some((known) => known.stamp === stamp && known.origin === origin);
+      return { key: a.key, versions: [...a.versions, ...b.versions.filter(isNew)] };
+    });
+  }
+}
