@@ -27,14 +27,18 @@ export async function* remainsOf(
 }
 
 async function* copiesOf(cluster: Cluster, replica: string, keyspace: string): Entries<Held> {
-  for (let after: WireKey | undefined;;) {
-    const { entries, more } = await persist(cluster, async () => {
-      const result = await cluster.send({ op: "inspect", keyspace, after }, replica);
-      if (result.ok && result.value.kind === "held") return result.value;
-      throw new QuartetError(
-        result.ok ? { code: "internal", message: `${replica} sent no copies` } : result.failure,
-      );
-    });
+  let after: WireKey | undefined = undefined;
+  for (;;) {
+    const { entries, more }: { entries: readonly Held[]; more: boolean } = await persist(
+      cluster,
+      async () => {
+        const result = await cluster.send({ op: "inspect", keyspace, after }, replica);
+        if (result.ok && result.value.kind === "held") return result.value;
+        throw new QuartetError(
+          result.ok ? { code: "internal", message: `${replica} sent no copies` } : result.failure,
+        );
+      },
+    );
     yield entries;
     after = entries.at(-1)?.key;
     if (!more || after === undefined) return;

@@ -6,6 +6,7 @@ import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { parse } from "smol-toml";
 import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { runInProcess } from "../harness/command_line.ts";
+import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 import type { ReplicaSet } from "../harness/replica_set.ts";
 
@@ -101,6 +102,25 @@ clusterTest(
         [...config.value.keyspaces.values()].map(({ name, replication }) => `${name} ${replication}`),
         ["main 2", "carts 2", "ledger 2"],
       );
+    }),
+);
+
+clusterTest(
+  "backup: no file is written if another cluster takes the addresses meanwhile",
+  { inProcess: true, replicas: 2, keyspaces: { main: { keys: "text" } }, settings: PATIENT_PEERS },
+  (cluster) =>
+    withDirectory(async (directory) => {
+      await run(cluster, "put a 1 ALL");
+      await cluster.stop("r2");
+      const backup = run(cluster, `backup ${directory}/b.gz --timeout 1m`, 5);
+      await eventually(() => [...Deno.readDirSync(directory)].length > 0, {
+        what: "the backup waits for r2",
+      });
+      await cluster.stop("r1");
+      for (const id of cluster.ids) await Deno.remove(cluster.dataDirectory(id), { recursive: true });
+      await cluster.startAll();
+      assertStringIncludes(await backup, "new data directories");
+      assertEquals([...Deno.readDirSync(directory)], []);
     }),
 );
 

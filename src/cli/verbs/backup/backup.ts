@@ -112,6 +112,7 @@ async function backUp(
         return { index, doubt: doubt ?? (isHalf ? "was read while its restore was incomplete" : undefined) };
       });
     }
+    await job.checkSameCluster();
     writer.end();
     return [await verified(draft.file, job.progress), draft.size] as const;
   });

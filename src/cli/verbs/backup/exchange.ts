@@ -109,6 +109,7 @@ async function exportPart(
   const { keys, droppedExpiries } = await writeOutput(path, async (draft) => {
     const writer = new ExportWriter(draft, format);
     await job.copy("export", part, writer);
+    await job.checkSameCluster();
     writer.end();
     job.progress.clear();
     return writer;

@@ -57,11 +57,16 @@ export function runJob(call: Call, path: string, work: (job: Job) => Promise<voi
     if (caller.isGiven(call.caller.coordinator)) caller.turnTo(call.caller.coordinator, { stays: false });
     const agreed = await newestConfiguration(call);
     if (!agreed.ok) throw new QuartetError(agreed.failure);
-    const members = await call.caller.members();
-    const statuses = statusesIn(await askStatuses(call.caller, members.ok ? members.value : [], SILENT_MS));
+    const statuses = await statusesOf(call);
     await using client = await openClient(caller, {});
     await work(new Job({ call, caller, client, progress, statuses }, agreed.value));
   });
+}
+
+/** The statuses of the replicas that answer soon. */
+async function statusesOf({ caller }: Call): Promise<Status[]> {
+  const members = await caller.members();
+  return statusesIn(await askStatuses(caller, members.ok ? members.value : [], SILENT_MS));
 }
 
 /** Runs work, and prints the errors of clusters and drafts. Throws `UsageError` for those of the input `path`. */
@@ -153,6 +158,18 @@ export class Job {
     if (found !== undefined) return found;
     const message = `there is no keyspace "${name}"; known: ${[...this.config.keyspaces.keys()].join(" ")}`;
     throw new QuartetError({ code: "unknown_keyspace", message });
+  }
+
+  /** Throws if another cluster has taken the addresses since the job began: its pages would have passed unnoticed. */
+  async checkSameCluster(): Promise<void> {
+    const present = await statusesOf(this.call);
+    if (
+      present.length === 0 || this.#statuses.length === 0 ||
+      present.some(({ epoch }) => this.#statuses.some((first) => first.epoch === epoch))
+    ) return;
+    const message =
+      "no file was written: all replicas have got new data directories while the keys were read";
+    throw new QuartetError({ code: "unavailable", message });
   }
 
   /** Whether a restore to this keyspace was incomplete when the job began. */
