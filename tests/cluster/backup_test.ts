@@ -114,6 +114,7 @@ clusterTest(
       await cluster.stop("r2");
       const backup = run(cluster, `backup ${directory}/b.gz --timeout 1m`, 5);
       await eventually(() => [...Deno.readDirSync(directory)].length > 0, {
+        withinMs: 20_000,
         what: "the backup waits for r2",
       });
       await cluster.stop("r1");
