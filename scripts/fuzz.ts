@@ -22,6 +22,7 @@ const FLAGS: Flags = {
     value: "WHICH",
     help: "whether clients may inject faults: yes, no, or both in turn (the default)",
   },
+  tls: { help: "a cluster with a secret requires TLS, and most attackers use it" },
   rate: { value: "N", help: "maximum number of attacks per second; default: 20" },
   polite: { value: "N", help: "number of polite clients, which send only valid requests; default: 4" },
   binary: { value: "FILE", help: "run this compiled quartet instead of the sources" },
@@ -97,6 +98,7 @@ export function parseFuzzOptions(args: readonly string[], drawnSeed: number): Fu
     seed: integer("seed", drawnSeed, 0, Number.MAX_SAFE_INTEGER),
     politeCount: integer("polite", 4, 1, 64),
     rate: integer("rate", 20, 1, 1000),
+    wantsTls: flags.has("tls"),
     binary: flags.get("binary"),
     data: flags.get("data"),
     clusters,
@@ -123,7 +125,9 @@ async function main(args: readonly string[]): Promise<number> {
   );
   const runs = [];
   for (const cluster of clusters) {
-    const secret = cluster.hasSecret ? "with a secret" : "without a secret";
+    const secret = cluster.hasSecret
+      ? `with a secret${options.wantsTls ? " and TLS" : ""}`
+      : "without a secret";
     const name = `${secret}, faults ${cluster.hasFaults ? "on" : "off"}`;
     const { summary, directory } = await fuzz({
       ...options,

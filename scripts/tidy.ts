@@ -66,13 +66,16 @@ const IMPORTS: ImportTable = {
     "transport/codec",
     "transport/connection/line_channel.ts",
     "transport/connection/obstruction.ts",
+    "config",
+    "transport/greeting.ts",
     "transport/handshake.ts",
+    "transport/tls/dial.ts",
     "transport/hello.ts",
     "transport/secret_proof.ts",
   ],
   "client/tcp_link.ts": ["config"],
   "client/library": ["client", "versions", "transport/codec"],
-  "client/library/connect.ts": ["config/file"],
+  "client/library/connect.ts": ["config"],
   // `sim` may import storage. Why: the simulator runs the real engine and reads its content.
   sim: [
     "base",
@@ -142,6 +145,7 @@ const EDGES = [
   "client/library/connect.ts",
   "transport/connection/dials.ts",
   "transport/secret_proof.ts",
+  "transport/tls",
   "transport/tcp_transport.ts",
   "sim/world/settle.ts",
 ];

@@ -49,12 +49,16 @@ async function attack({ config, replicas, seed, rate, logFile }: AttackerOrder):
 }
 
 async function connect(name: string, replica: Member, random: Random, config: ClusterConfig): Promise<void> {
-  const { as, steps, check, neverReads } = ATTACKS[name]!;
+  const { as, steps, check, neverReads, staysPlain } = ATTACKS[name]!;
   const connection = await HostileConnection.open(as === "http" ? replica.http! : replica, budget);
   if (connection === undefined) return;
   const isOrderly = random.chance(500);
   const reads = !neverReads && (check !== undefined || random.chance(800));
   const readsHello = as !== "http" && as !== "stranger";
+  if (config.authority !== undefined && !staysPlain && random.chance(900)) {
+    if (as !== "http") await connection.readLine();
+    await connection.secure(config.authority);
+  }
   const server = parseServerHello(parseJson(readsHello ? await connection.readLine() ?? "" : ""));
   // A replica that has too many connections may send an error instead of its hello.
   if (readsHello && !server.ok) return await connection.end(isOrderly);

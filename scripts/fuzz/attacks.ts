@@ -54,6 +54,8 @@ export interface Attack {
    * responses. With a `check`, an attack without this flag reads responses on every connection.
    */
   readonly neverReads?: boolean;
+  /** If set, the steps are sent without TLS. Otherwise nine connections of ten use it, where the cluster has it. */
+  readonly staysPlain?: boolean;
 }
 
 /** Sends `content` 1 to `max` times, and then waits for up to `stayMs`. */
@@ -97,6 +99,9 @@ const batch = oneOf([], list(1, 1, REQUEST), list(50, 50, REQUEST), list(200, 20
 const hostile = line(HOSTILE_TEXT);
 const wrongLine = either(hostile, changed(REQUEST));
 const junk: Content = ({ random }) => drawBytes(random, 4000);
+/** The beginning of a TLS handshake whose first record never arrives whole, or is garbage. */
+const halfHandshake: Content = ({ random }) =>
+  Uint8Array.of(0x16, 3, 1, random.between(0, 0x3f), 0xff, ...drawBytes(random, 2000));
 const halfPut = drawn(text('{"id":1,"op":"put","key":1,"value":"', oneOf("h", repeat("h", 60_000))));
 const largeGets = line({ id: 1, op: "get", key: LARGE_BYTE_KEY, level: oneOf("ONE", "QUORUM") });
 const largePut = { id: 1, op: "put", key: LARGE_BYTE_KEY, value: repeat("L", VALUE_BYTES_MAX), level: "ONE" };
@@ -159,6 +164,13 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   half_first_line: { weight: 2, as: "stranger", steps: sayHalf(halfPut, '"}\n') },
   idle: { weight: 4, as: "stranger", steps: sayHalf(() => ""), connections: 10 },
   storm: { weight: 6, as: "stranger", steps: () => ["x"], connections: 40 },
+  half_handshake: {
+    weight: 3,
+    as: "stranger",
+    steps: sayHalf(halfHandshake),
+    connections: 10,
+    staysPlain: true,
+  },
 
   replayed_proof: { weight: 4, as: "guest", steps: say(1, enter(replayed)), check: mustRefuse },
   reflected_proof: { weight: 4, as: "guest", steps: say(1, enter(reflected)), check: mustRefuse },
@@ -183,4 +195,11 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   http_slow_reader: { weight: 2, as: "http", steps: say(30, proved(largeGet), 12_000), neverReads: true },
   http_idle: { weight: 2, as: "http", steps: sayHalf(drawn(oneOf("", HEALTH))), connections: 20 },
   http_storm: { weight: 6, as: "http", steps: () => ["GET / HT"], connections: 40 },
+  http_half_handshake: {
+    weight: 3,
+    as: "http",
+    steps: sayHalf(halfHandshake),
+    connections: 10,
+    staysPlain: true,
+  },
 };

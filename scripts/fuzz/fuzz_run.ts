@@ -8,6 +8,8 @@ import { Random } from "../../src/base/random.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
+import { authorityCertificate } from "../../src/transport/tls/issue.ts";
 import type { ClusterOptions } from "../../tests/harness/cluster_toml.ts";
 import { LocalCluster } from "../../tests/harness/processes.ts";
 import { disposable } from "../bench/interrupt.ts";
@@ -26,6 +28,8 @@ import { Vitals } from "./vitals.ts";
 export interface FuzzRun {
   readonly hasSecret: boolean;
   readonly hasFaults: boolean;
+  /** Whether a cluster with a secret requires TLS. */
+  readonly wantsTls: boolean;
   /** The binary that the replicas run. Defaults to `QUARTET_BINARY` if set, otherwise to the sources. */
   readonly binary?: string;
   readonly seconds: number;
@@ -58,7 +62,9 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   await cluster.waitUp(...REPLICA_IDS);
   const parsed = await readConfigFile(cluster.config);
   if (!parsed.ok) throw new Error(parsed.failure.join("; "));
-  const config = parsed.value;
+  const { secret, settings } = parsed.value;
+  const authority = settings.tls === "off" ? undefined : await authorityCertificate(secret!);
+  const config = { ...parsed.value, authority };
   const replicas = config.members.filter(({ id }) => id !== ABSENT_ID);
   const link = new TcpLink(config);
   const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: ANSWER_WITHIN_MS });
@@ -117,7 +123,7 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   return { summary, directory: cluster.directory };
 }
 
-function clusterOptions({ hasSecret, hasFaults, binary }: FuzzRun): ClusterOptions {
+function clusterOptions({ hasSecret, hasFaults, wantsTls, binary }: FuzzRun): ClusterOptions {
   const onAll = { partitioner: "all", replication: REPLICA_IDS.length, default_level: "QUORUM" };
   const text = { keys: "text", ...onAll };
   return {
@@ -125,7 +131,7 @@ function clusterOptions({ hasSecret, hasFaults, binary }: FuzzRun): ClusterOptio
     http: true,
     launcher: binary,
     keyspaces: { main: { keys: "byte", ...onAll }, items: text, polite: text },
-    settings: { value_bytes_max: VALUE_BYTES_MAX },
-    top: { faults: hasFaults, ...(hasSecret ? { secret: "the secret of the fuzzed cluster" } : {}) },
+    settings: { value_bytes_max: VALUE_BYTES_MAX, tls: hasSecret && wantsTls ? "required" : "off" },
+    top: { faults: hasFaults, ...(hasSecret ? { secret: generateSecret() } : {}) },
   };
 }

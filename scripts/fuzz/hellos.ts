@@ -32,7 +32,7 @@ function selfOf(config: ClusterConfig): Self {
 /** A valid hello from a client, or from the peer `ABSENT_ID`. */
 export function helloAs(role: "client" | "peer", { config, server }: Omit<Meeting, "random">): string {
   const [self, nonce] = [selfOf(config), drawNonce()];
-  const hello = role === "client" ? clientHello(server, nonce, self.hmac) : peerHello(self, server, nonce);
+  const hello = role === "client" ? clientHello(server, nonce, self) : peerHello(self, server, nonce);
   return `${encodeHello(hello)}\n`;
 }
 
@@ -41,8 +41,8 @@ export function wrongHello({ random, config, server }: Meeting): string {
   const [self, nonce, wrongHmac] = [selfOf(config), drawNonce(), hmacOf("not the secret that it should be")];
   const peer = peerHello(self, server, nonce);
   const hello = random.pick([
-    clientHello(server, nonce, wrongHmac),
-    clientHello(server, nonce, undefined),
+    clientHello(server, nonce, { hmac: wrongHmac }),
+    clientHello(server, nonce, {}),
     peerHello({ ...self, hmac: wrongHmac }, server, nonce),
     peerHello({ ...self, cluster: "another" }, server, nonce),
     { ...peer, id: server.id },

@@ -4,6 +4,9 @@
  * @module
  */
 import type { Place } from "../../src/config/cluster.ts";
+import type { Socket } from "../../src/transport/connection/line_channel.ts";
+import { REPLICA_NAME } from "../../src/transport/tls/authority.ts";
+import { SecureSocket } from "../../src/transport/tls/sockets.ts";
 import { type Budget, sleep } from "./budget.ts";
 
 const CONNECT_TIMEOUT_MS = 5000;
@@ -17,7 +20,7 @@ export class HostileConnection {
   isLost = false;
   /** The last text passed to `send`. The report of a wrong response quotes the beginning of this text. */
   lastSent = "";
-  readonly #socket: Deno.TcpConn;
+  #socket: Socket;
   readonly #budget: Budget;
   readonly #timer = setTimeout(() => this.#close(), LASTS_MS_MAX);
   #reading: Promise<void> | undefined;
@@ -42,6 +45,12 @@ export class HostileConnection {
       budget.spent.unopened++;
       return undefined;
     }
+  }
+
+  /** Makes the TLS handshake. */
+  async secure(authority: string): Promise<void> {
+    const secure = this.#socket = new SecureSocket(this.#socket, { authority, name: REPLICA_NAME });
+    await secure.secured.catch(() => this.isLost = true);
   }
 
   /** Sends the content, subject to the attackers' shared rate limit. */

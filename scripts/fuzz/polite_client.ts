@@ -70,10 +70,12 @@ export interface PoliteOptions {
 export class PoliteClient {
   readonly keys = new Map<string, KnownKey>();
   readonly #options: PoliteOptions;
+  readonly #https: Deno.HttpClient | undefined;
 
   constructor(options: PoliteOptions) {
     this.#options = options;
-    const { random } = options;
+    const { random, config: { authority } } = options;
+    this.#https = authority === undefined ? undefined : Deno.createHttpClient({ caCerts: [authority] });
     // The keys have random names. Why: attackers must not write to these keys.
     for (let key = 0; key < KEY_COUNT; key++) {
       this.keys.set(`polite ${random.uint32()}${random.uint32()}`, new KnownKey());
@@ -132,7 +134,8 @@ export class PoliteClient {
     const value = request.op === "put" ? request.value : undefined;
     const path = `/v1/keyspaces/${keyspace}/keys/${encodeURIComponent(key)}?level=${level}`;
     try {
-      const response = await fetch(`http://${placeText(http!)}${path}`, {
+      const response = await fetch(`${this.#https ? "https" : "http"}://${placeText(http!)}${path}`, {
+        client: this.#https,
         method: op.toUpperCase(),
         body: value,
         headers: {

@@ -46,7 +46,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
     const keyspace = given.flags.get("keyspace");
     const timeoutText = given.flags.get("timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
-    const { options, config, file, found } = await accessOf(given.flags, timeoutMs);
+    const { options, config, file, found, credentials } = await accessOf(given.flags, timeoutMs);
     // Only the console and `status` report which cluster was found. Why: a shell script would repeat the note
     // for every command.
     const isAboutCluster = action === undefined ? isAtTerminal() : findVerb(name!)?.name === STATUS.name;
@@ -74,6 +74,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
         file,
         keyspace,
         timeoutMs,
+        credentials,
         mayRepeat: true,
       });
     } finally {

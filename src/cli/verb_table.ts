@@ -28,6 +28,8 @@ import { KEYS, SCAN } from "./verbs/data/scan.ts";
 import { WATCH } from "./verbs/data/watch.ts";
 import { TXN } from "./verbs/data/txn.ts";
 import { STATUS } from "./verbs/status.ts";
+import { CERTIFICATE, SECRET } from "./verbs/secret.ts";
+import { TOKEN } from "./verbs/token.ts";
 import { TOP } from "./verbs/top.ts";
 import { UPGRADE } from "./verbs/upgrade.ts";
 import { WAIT } from "./verbs/wait.ts";
@@ -67,6 +69,9 @@ export const VERBS: readonly Verb[] = [
   MEMBER,
   APPLY,
   UPGRADE,
+  TOKEN,
+  SECRET,
+  CERTIFICATE,
   FAULT,
   WORKLOAD,
 ];

@@ -6,29 +6,31 @@
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
+import type { Credentials } from "../config/cluster.ts";
 import type { ErrorCode } from "../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
 import { lineBytesMin, TRANSACTIONS_VERSION, VALUE_BYTES_CEILING } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
-import { parseJson, show } from "../transport/codec/fields.ts";
+import { parseToken, TOKEN_PREFIX } from "../protocol/rights.ts";
+import { show } from "../transport/codec/fields.ts";
 import type { Line } from "../transport/codec/ndjson.ts";
 import { decodeReply } from "../transport/codec/reply.ts";
 import { ReplyReader } from "../transport/codec/reply_line.ts";
 import { encodeRequest } from "../transport/codec/request.ts";
-import { LineChannel } from "../transport/connection/line_channel.ts";
+import { LineChannel, type Socket } from "../transport/connection/line_channel.ts";
 import type { Input } from "../transport/connection/obstruction.ts";
+import { greet, type Greeting, nextLine } from "../transport/greeting.ts";
 import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/handshake.ts";
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
-import { drawNonce, hmacOf } from "../transport/secret_proof.ts";
+import { drawNonce, keysOf } from "../transport/secret_proof.ts";
+import { secure } from "../transport/tls/dial.ts";
 import { afterTurns } from "./turns.ts";
 
 /** The address of a replica, and the options of the connection. */
-export interface ConnectOptions {
+export interface ConnectOptions extends Credentials {
   readonly host: string;
   readonly port: number;
-  /** The cluster's secret, if any. */
-  readonly secret?: string;
   /** Time limit for connecting and the handshake together. */
   readonly timeoutMs: number;
   /** Aborts the attempt. */
@@ -60,9 +62,8 @@ export class ConnectError extends Error {
   }
 }
 
-/** A new connection before its handshake. */
-interface Dialled {
-  readonly channel: LineChannel;
+/** A new connection. */
+interface Dialled extends Greeting {
   readonly socket: Pick<Deno.TcpConn, "unref">;
 }
 
@@ -136,6 +137,8 @@ const BYTES_PER_CHAR_MAX = 3;
 export class Connection {
   /** The replica's hello. */
   readonly hello: ServerHello;
+  /** The certificate of the authority that has signed the replica's; undefined without TLS. */
+  readonly authority: string | undefined;
   /** The monotonic time at which the handshake was complete. */
   readonly openedMs: number = performance.now();
   readonly #address: string;
@@ -166,12 +169,13 @@ export class Connection {
    */
   #closeReason: Failure | undefined;
 
-  private constructor(address: string, hello: ServerHello, dialled: Dialled, rest: readonly Line[]) {
+  private constructor(address: string, hello: ServerHello, dialled: Dialled) {
     this.#address = address;
     this.hello = hello;
+    this.authority = dialled.authority;
     this.#channel = dialled.channel;
     this.#socket = dialled.socket;
-    this.#closed = this.#serve(rest);
+    this.#closed = this.#serve(dialled.rest);
   }
 
   /** Connects and completes the handshake. Throws `ConnectError`. */
@@ -184,15 +188,19 @@ export class Connection {
     options.signal?.addEventListener("abort", abort);
     if (options.signal?.aborted) abort();
     try {
-      const dialled = await dial(options, address, attempt.signal);
-      const { channel } = dialled;
-      const rest: Line[] = [];
+      const socket = await dial(options, address, attempt.signal);
+      let channel!: LineChannel;
       const close = (): void => channel.close("the handshake timed out or was aborted");
       attempt.signal.addEventListener("abort", close);
       try {
-        const hello = await shakeHands(channel, address, options.secret, rest);
+        const greeting = await greet(socket, {
+          channelOver: (over) => channel = channelOver(over),
+          secure: (plain, hello) => secure(plain, hello, { host, credentials: options }),
+        });
+        if (!greeting.ok) throw new ConnectError("rejected", greeting.failure);
+        const hello = await shakeHands(greeting.value, address, options);
         if (attempt.signal.aborted) throw ended(attempt.signal, address, options.timeoutMs);
-        return new Connection(address, hello, dialled, rest);
+        return new Connection(address, hello, { ...greeting.value, socket });
       } catch (error) {
         channel.close("the handshake failed");
         throw attempt.signal.aborted ? ended(attempt.signal, address, options.timeoutMs) : error;
@@ -369,22 +377,24 @@ function advice({ op, isWrite }: InFlight): string {
   return `; the ${op} may have happened and may still happen: ${look} before trying again`;
 }
 
-async function dial(options: ConnectOptions, address: string, signal: AbortSignal): Promise<Dialled> {
+function channelOver(socket: Socket): LineChannel {
+  return new LineChannel(socket, {
+    lineBytesMax: LINE_BYTES_MAX,
+    readBytesMax: READ_BYTES_MAX,
+    onChange: () => {},
+    // The error is rethrown in a microtask, where no caller can catch it, because a bug must end the process.
+    halt: (cause) =>
+      queueMicrotask(() => {
+        throw cause;
+      }),
+  });
+}
+
+async function dial(options: ConnectOptions, address: string, signal: AbortSignal): Promise<Deno.TcpConn> {
   try {
     const socket = await Deno.connect({ hostname: options.host, port: options.port, signal });
     socket.setNoDelay();
-    const channel = new LineChannel(socket, {
-      lineBytesMax: LINE_BYTES_MAX,
-      readBytesMax: READ_BYTES_MAX,
-      onChange: () => {},
-      // The error is rethrown in a microtask. Why: a bug must end the process, and no caller can catch an
-      // error there.
-      halt: (cause) =>
-        queueMicrotask(() => {
-          throw cause;
-        }),
-    });
-    return { channel, socket };
+    return socket;
   } catch (error) {
     if (signal.aborted) throw ended(signal, address, options.timeoutMs);
     const reason = String(error).replace(/^Error: /, "");
@@ -402,18 +412,14 @@ function ended(signal: AbortSignal, address: string, timeoutMs: number): Connect
   return new ConnectError(isTimeout ? "timeout" : "aborted", message);
 }
 
-/**
- * Reads the replica's hello. If there is a secret, both sides prove knowledge of the secret. Lines that
- * arrive after the handshake are left in `rest`.
- */
+/** Checks the replica's hello. With a secret, both sides prove that they know it. A token is shown. */
 async function shakeHands(
-  channel: LineChannel,
+  { channel, first, rest }: Greeting,
   address: string,
-  secret: string | undefined,
-  rest: Line[],
+  credentials: Credentials,
 ): Promise<ServerHello> {
-  const first = await nextLine(channel, address, rest);
-  const hello = parseServerHello(first);
+  const { secret } = credentials;
+  const hello = parseServerHello(arrived(first, channel, address));
   if (!hello.ok) {
     // A replica at its connection limit may send a refusal instead of a hello.
     const reply = decodeReply(first);
@@ -431,10 +437,19 @@ async function shakeHands(
   if (problem !== undefined) throw new ConnectError("rejected", problem);
   if (secret === undefined) return hello.value;
   const nonce = drawNonce();
-  const hmac = hmacOf(secret);
-  channel.outbox.pushLine(encodeHello(clientHello(hello.value, nonce, hmac)));
+  const keys = keysOf(credentials);
+  const isToken = secret.startsWith(TOKEN_PREFIX);
+  if (isToken && parseToken(secret) === undefined) {
+    throw new ConnectError("rejected", {
+      code: "unauthorized",
+      message: "the token is incomplete; copy all of it",
+    });
+  }
+  channel.outbox.pushLine(
+    encodeHello(isToken ? { role: "client", nonce, token: secret } : clientHello(hello.value, nonce, keys)),
+  );
   channel.flush();
-  const second = await nextLine(channel, address, rest);
+  const second = arrived(await nextLine(channel, rest), channel, address);
   const welcome = parseWelcome(second);
   if (welcome === undefined) {
     const reply = decodeReply(second);
@@ -445,22 +460,16 @@ async function shakeHands(
         : reply.result.failure,
     );
   }
-  const mistrust = clientWelcomeProblem(hello.value, nonce, hmac, welcome);
+  const mistrust = isToken ? undefined : clientWelcomeProblem(hello.value, nonce, keys, welcome);
   if (mistrust !== undefined) throw new ConnectError("rejected", mistrust);
   return hello.value;
 }
 
-async function nextLine(channel: LineChannel, address: string, rest: Line[]): Promise<unknown> {
-  while (rest.length === 0) {
-    const input = await channel.read();
-    rest.push(...input.lines);
-    if (input.state !== "open" && rest.length === 0) {
-      const message = `${address} closed the connection during the handshake (${
-        channel.lossReason || "end of input"
-      })`;
-      throw new ConnectError("refused", message);
-    }
-  }
-  const line = rest.shift();
-  return typeof line === "string" ? parseJson(line) ?? null : null;
+/** Returns a line of the handshake, or throws if the connection has ended instead. */
+function arrived(line: unknown, { lossReason }: LineChannel, address: string): unknown {
+  if (line !== undefined) return line;
+  throw new ConnectError(
+    "refused",
+    `${address} closed the connection during the handshake (${lossReason || "end of input"})`,
+  );
 }

@@ -4,7 +4,7 @@
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
-import { placeText } from "../config/cluster.ts";
+import { type Credentials, placeText } from "../config/cluster.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Attempt, AttemptEnd, Link } from "./client.ts";
@@ -20,8 +20,7 @@ export interface ReplicaAddress {
 }
 
 /** Options of a TCP link. */
-export interface TcpLinkOptions {
-  readonly secret?: string;
+export interface TcpLinkOptions extends Credentials {
   /** The expected cluster; absent if only an address is known. */
   readonly cluster?: string;
   /** The advice to show if the secret is missing. */
@@ -155,13 +154,13 @@ export class TcpLink implements Link {
   async #openTo(replica: string, timeoutMs: number): Promise<Connection> {
     if (this.#isClosed) throw new ConnectError("aborted", "this client is closed");
     const place = this.#addresses.get(replica)!;
-    const { secret, cluster } = this.#options;
+    const { cluster } = this.#options;
     const attempt = new AbortController();
     const opening = Connection.open({
+      ...this.#options,
       ...place,
       signal: attempt.signal,
       timeoutMs: Math.max(1, Math.round(timeoutMs)),
-      secret,
     });
     const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, attempt));
     this.#all.add(connection);

@@ -11,6 +11,7 @@ import { utf8ByteString } from "../base/bytes.ts";
 import { ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
 import { requiredCount } from "../protocol/level.ts";
+import type { Grant } from "../protocol/request.ts";
 import type { Dropped } from "../protocol/reply.ts";
 import { type ClusterConfig, parseClusterConfig, parseMembers } from "./cluster.ts";
 import type { KeyspaceConfig, Placed } from "./keyspace.ts";
@@ -57,6 +58,10 @@ export interface Agreed {
   readonly absent?: Readonly<Record<string, { readonly at_ms: number; readonly member: ClusterTable }>>;
   /** The keyspaces with an incomplete restore, each with a name that the client has chosen for it. */
   readonly restores?: Readonly<Record<string, string>>;
+  /** The tokens, by name. */
+  readonly tokens?: Readonly<Record<string, Grant>>;
+  /** For each change of the secret: the old authority's own certificate, and its certificate for the new one, as PEM. */
+  readonly certificates?: readonly string[];
   /** Absent as long as replicas of the previous release can take part. */
   readonly format?: number;
   /** Random, and chosen together with `format`. */

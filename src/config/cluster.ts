@@ -13,6 +13,7 @@ import {
   VALUE_BYTES_CEILING,
   VALUE_BYTES_DEFAULT,
 } from "../protocol/limits.ts";
+import type { Grant } from "../protocol/request.ts";
 import { TOKEN_ORIGINS_MAX } from "../protocol/tokens.ts";
 import { type KeyspaceConfig, NAME, parseKeyspace } from "./keyspace.ts";
 import { stalenessProblem } from "./staleness.ts";
@@ -97,6 +98,38 @@ export interface Settings {
   readonly bloomBitsPerKey: number;
   /** Each replica reads its tables about once in this interval, to find damage. */
   readonly scrubIntervalMs: number;
+  readonly tls: typeof TLS_MODES[number];
+}
+
+/** With `preferred` a replica accepts plain connections too. Whoever dials uses TLS where it is offered. */
+export const TLS_MODES = ["off", "preferred", "required"] as const;
+
+/** The paths of a replica's own certificate and key, and of their authority. `{id}` stands for the id of the replica. */
+export type TlsFiles = Readonly<Record<typeof TLS_FILES[number], string>>;
+
+const TLS_FILES = ["certificate", "key", "authority"] as const;
+
+/** The keys of the file that belong to one machine, and are never agreed. */
+const LOCAL_KEYS = [
+  "secret",
+  "secret_file",
+  "old_secret",
+  "old_secret_file",
+  ...TLS_FILES.map((name) => `tls_${name}`),
+];
+
+/** How the side that dials proves its rights, and recognizes the replicas. */
+export interface Credentials {
+  /** The secret of the cluster, or a token. */
+  readonly secret?: string | undefined;
+  readonly oldSecret?: string | undefined;
+  /** Certificates of the operator's authorities, as PEM. */
+  readonly authority?: string | undefined;
+  readonly requiresTls?: boolean | undefined;
+}
+
+export function credentialsOf({ secret, oldSecret, authority, settings }: ClusterConfig): Credentials {
+  return { secret, oldSecret, authority, requiresTls: settings.tls === "required" };
 }
 
 /** See `Agreed` in `agreed.ts`. */
@@ -108,6 +141,8 @@ export interface Agreement {
   readonly forced: { readonly number: number; readonly after: number } | undefined;
   /** The time of the last removal of a member that could not hand over its writes; 0 if there is none. */
   readonly absentMs: number;
+  readonly tokens?: Readonly<Record<string, Grant>>;
+  readonly certificates?: readonly string[];
 }
 
 /** The configuration of a cluster, usually from `cluster.toml`. */
@@ -116,6 +151,12 @@ export interface ClusterConfig {
   readonly secret?: string;
   /** The path of a file with the secret, relative to the configuration file. */
   readonly secretFile?: string;
+  /** A second secret, which is accepted while a new one is introduced. */
+  readonly oldSecret?: string;
+  readonly oldSecretFile?: string;
+  readonly tlsFiles?: TlsFiles;
+  /** The content of `tlsFiles.authority` when the cluster file was read. */
+  readonly authority?: string;
   /** Whether clients may inject faults. */
   readonly faults: boolean;
   /** The members. Invariant: in id order. */
@@ -127,7 +168,7 @@ export interface ClusterConfig {
   /** Whether the configuration comes from environment variables (`VIEW`, `K`) instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly settings: Settings;
-  /** The parsed file, without `secret` and `secret_file`. Empty if there is no file. */
+  /** The parsed file, without secrets and the paths of local files. Empty if there is no file. */
   readonly content: Readonly<Record<string, unknown>>;
   /** The keyspaces in which a replica may delete the keys that it no longer owns; see `Agreed`. */
   readonly moved?: readonly string[];
@@ -141,7 +182,7 @@ export interface ClusterConfig {
   readonly agreement?: Agreement;
 }
 
-const SETTINGS: Readonly<Record<keyof Settings, Range>> = {
+const SETTINGS: Readonly<Record<Exclude<keyof Settings, "tls">, Range>> = {
   requestTimeoutMs: { fallback: 2000, min: 10, max: 600_000 },
   readRepairIntervalMs: { fallback: 1000, min: 0, max: 3_600_000 },
   heartbeatIntervalMs: { fallback: 250, min: 10, max: 60_000 },
@@ -221,13 +262,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   const problems: ConfigProblem[] = [];
   const top = new Table(document, "", problems);
   const cluster = top.text("cluster", NAME, "1 to 32 of a–z, 0–9, - and _, not starting with - or _");
-  const secret = top.has("secret") ? top.secret("secret") : undefined;
-  const secretFile = top.has("secret_file")
-    ? top.text("secret_file", /^[^\0]{1,4096}$/s, "the path of a file with the secret")
-    : undefined;
-  if (secret !== undefined && secretFile !== undefined) {
-    top.problem("secret_file", "secret is also set; keep only one of them");
-  }
+  const local = parseLocal(top);
   const faults = top.boolean("faults", { fallback: false });
   const members = top.tables("replica").map(parseMember);
   members.sort((a, b) => a.id < b.id ? -1 : a.id > b.id ? 1 : 0);
@@ -258,8 +293,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   if (late !== undefined) problems.push(late);
   top.refuseUnknown([
     "cluster",
-    "secret",
-    "secret_file",
+    ...LOCAL_KEYS,
     "faults",
     "replica",
     "keyspace",
@@ -270,15 +304,16 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   if (problems.length > 0) return fail(problems);
   return ok({
     cluster,
-    ...(secret === undefined ? {} : { secret }),
-    ...(secretFile === undefined ? {} : { secretFile }),
+    ...local,
     faults,
     members,
     keyspaces,
     defaultKeyspace,
     ...(httpKeyspace === undefined ? {} : { httpKeyspace }),
     settings,
-    content: withoutSecret(document as Readonly<Record<string, unknown>>),
+    content: Object.fromEntries(
+      Object.entries(document as object).filter(([name]) => !LOCAL_KEYS.includes(name)),
+    ),
   });
 }
 
@@ -289,10 +324,28 @@ export function parseMembers(replica: readonly unknown[]): Result<Member[], read
   return problems.length === 0 ? ok(members) : fail(problems);
 }
 
-function withoutSecret(
-  { secret: _secret, secret_file: _file, ...content }: Readonly<Record<string, unknown>>,
-): Readonly<Record<string, unknown>> {
-  return content;
+function parseLocal(
+  top: Table,
+): Pick<ClusterConfig, "secret" | "secretFile" | "oldSecret" | "oldSecretFile" | "tlsFiles"> {
+  const pathOf = (name: string, what: string): string | undefined =>
+    top.has(name) ? top.text(name, /^[^\0]{1,4096}$/s, `the path of a file with ${what}`) : undefined;
+  const [[secret, secretFile], [oldSecret, oldSecretFile]] = (["secret", "old_secret"] as const).map(
+    (name) => {
+      if (top.has(name) && top.has(`${name}_file`)) {
+        top.problem(`${name}_file`, `${name} is also set; keep only one of them`);
+      }
+      return [top.has(name) ? top.secret(name) : undefined, pathOf(`${name}_file`, "the secret")];
+    },
+  ) as [(string | undefined)[], (string | undefined)[]];
+  const paths = TLS_FILES.map((name) => [name, pathOf(`tls_${name}`, `the ${name}`)] as const);
+  const missing = paths.filter(([, path]) => path === undefined);
+  if (missing.length < paths.length) {
+    for (const [name] of missing) {
+      top.problem(`tls_${name}`, "missing: tls_certificate, tls_key and tls_authority belong together");
+    }
+  }
+  const tlsFiles = missing.length === 0 ? Object.fromEntries(paths) : undefined;
+  return JSON.parse(JSON.stringify({ secret, secretFile, oldSecret, oldSecretFile, tlsFiles }));
 }
 
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/;
@@ -379,15 +432,15 @@ export function placeText({ host, port }: Place): string {
 
 /** The keys allowed under `[settings]`. */
 export function settingNames(): string[] {
-  return Object.keys(SETTINGS).map(snakeCase);
+  return [...Object.keys(SETTINGS).map(snakeCase), "tls"];
 }
 
 function parseSettings(table: Table): Settings {
   const values: Partial<Record<keyof Settings, number>> = {};
-  const names = Object.keys(SETTINGS) as (keyof Settings)[];
+  const names = Object.keys(SETTINGS) as (keyof typeof SETTINGS)[];
   for (const name of names) values[name] = table.integer(snakeCase(name), SETTINGS[name]);
   table.refuseUnknown(settingNames());
-  const settings = values as Settings;
+  const settings = { ...values, tls: table.choice("tls", TLS_MODES, "off") } as Settings;
   const lineMin = lineBytesMin(settings.valueBytesMax);
   const { valueBytesMax, segmentBytes, merkleBuckets, memoryBytesMax, failureTimeoutMs } = settings;
   const lineBytesMax = table.has("line_bytes_max") ? settings.lineBytesMax : lineMin;

@@ -4,30 +4,35 @@
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
+import { PassingMap } from "../base/passing_map.ts";
 import { QUARTET_VERSION } from "../base/quartet_version.ts";
 import { Warnings } from "../base/warnings.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { errorInFormatOf, HttpApi } from "../http/api.ts";
 import type { Backend } from "../http/routes/route.ts";
-import { errorResponse, type HttpRequest, type HttpResponse } from "../http/server/exchange.ts";
+import { errorResponse, type HttpHead, type HttpResponse } from "../http/server/exchange.ts";
 import { HttpServer } from "../http/server/http_server.ts";
 import type { Now } from "../ports.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { ActiveFault } from "../protocol/fault.ts";
-import type { Reply, Status } from "../protocol/reply.ts";
+import type { Reply, SecurityStatus, Status } from "../protocol/reply.ts";
 import type { FaultRequest, Request } from "../protocol/request.ts";
+import type { Bearer } from "../protocol/rights.ts";
 import { keepConfiguration } from "../replica/configuration_file.ts";
 import type { Event, HostNews, RequestId } from "../replica/core/event.ts";
 import { Replica } from "../replica/replica.ts";
 import { Runner } from "../replica/runner.ts";
 import { Ticker } from "../replica/ticker.ts";
 import { digestOf } from "../config/digest.ts";
+import { OldSecretUsers } from "../transport/secret_users.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
+import { Certificates } from "./certificates.ts";
 import { runningCommit } from "./commit.ts";
 import { checkKeys, watchDirectory } from "./data_directory.ts";
 import { DenoClock, DenoEntropy } from "./deno_clock.ts";
 import { DirectoryLostError } from "./deno_disk.ts";
 import { faultFields, Faults } from "./faults.ts";
+import { Gate } from "./gate.ts";
 import { type HostOptions, HttpAddressError } from "./host_options.ts";
 import { LocalClient } from "./local_client.ts";
 import { MachineGauge } from "./machine_gauge.ts";
@@ -78,6 +83,11 @@ export class Host {
     restMs: () => this.#isPaused ? 0 : this.#replica.restMs(),
   });
   readonly #members: MemberClient;
+  readonly #certificates: Certificates;
+  readonly #gate: Gate;
+  /** The requests of token holders from the wire that have no reply yet. */
+  readonly #gated = new PassingMap<RequestId, (result: Result<Reply, Failure>) => void>();
+  readonly #oldSecretUsers = new OldSecretUsers();
   /** The functions that stop the timers. */
   readonly #stops: (() => void)[] = [];
   #transport: TcpTransport;
@@ -94,10 +104,12 @@ export class Host {
   /** Resolves when the replica has stopped serving because its directory is lost. */
   #stoppedServing: Promise<void> | undefined;
 
-  private constructor(options: HostOptions, store: OpenStore, places: Places) {
+  private constructor(options: HostOptions, store: OpenStore, places: Places, certificates: Certificates) {
     this.#options = options;
     this.#store = store;
     this.#places = places;
+    this.#certificates = certificates;
+    this.#gate = new Gate(options.config);
     this.#memory = new MemoryGauge(options.config.settings.memoryBytesMax);
     this.#members = new MemberClient(options.config);
     this.#faults = options.config.faults ? this.#newFaults() : undefined;
@@ -108,7 +120,8 @@ export class Host {
       undefined
     );
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
-    this.#stops.push(() => this.#ticker.stop());
+    this.#stops.push(() => this.#ticker.stop(), certificates.watch(() => this.#onCertificate()));
+    this.#onCertificate();
     if (options.start) {
       this.#stops.push(followOlderPeers((request) => this.#local.ask(request), this.#members));
     }
@@ -140,10 +153,11 @@ export class Host {
     const { config, id, start } = options;
     const hasHttp = config.members.some((member) => member.id === id && member.http !== undefined);
     const places = pickPlaces({ peerCount: config.members.length - 1, hasHttp });
+    const certificates = await Certificates.open(config, id);
     const store = await OpenStore.open(options);
     try {
       checkKeys(store.engine, config, start);
-      return new Host(options, store, places);
+      return new Host(options, store, places, certificates);
     } catch (cause) {
       await store.close();
       throw cause;
@@ -227,6 +241,7 @@ export class Host {
         ...(commit !== undefined && { commit }),
         digest: digestOf(config),
         machine: { ...gauge.status(performance.now()), ...this.#memory.limits() },
+        security: this.#security(),
         storage: storageStatus(engine.size, engine.counters),
         ...(this.#faults && { faults: this.#faults.list() }),
       }),
@@ -237,7 +252,7 @@ export class Host {
     return new Runner(this.#replica, this.#store.engine, {
       now: () => this.#turnNow ??= this.#clock.now(),
       send: (envelope) => this.#transport.send(envelope),
-      reply: (id, result) => this.#local.onReply(id, result) || this.#transport.reply(id, result),
+      reply: (id, result) => this.#local.onReply(id, result) || this.#reply(id, result),
       flush: () => this.#transport.flush(),
       // Reads that ended together resume before the second microtask, so all of them are handled before the flush.
       wake: () => queueMicrotask(() => queueMicrotask(this.#flush)),
@@ -254,6 +269,8 @@ export class Host {
     return TcpTransport.start({
       ...{ config, selfId: id, epoch: this.epoch, log, halt, warnings: this.#warnings },
       ...(this.#faults && { faults: this.#faults }),
+      certificates: this.#certificates,
+      oldSecretUsers: this.#oldSecretUsers,
       connectionsMax: this.#places.wire,
       socketsMax: this.#places.sockets,
       onShortage: () => this.#http?.onShortage(),
@@ -261,7 +278,8 @@ export class Host {
       onLink: (peer, state, version) => this.#feed({ kind: "link", peer, state, version }),
       onSilent: (peer) => this.#feed({ kind: "link", peer, state: "silent" }),
       onRejected: (reason) => this.#feed({ kind: "rejected", reason }),
-      onRequest: (id, request) => this.#onRequest(id, request),
+      onRequest: (id, request, bearer) =>
+        bearer ? this.#onLimited(id, request, bearer) : this.#onRequest(id, request),
     });
   }
 
@@ -271,13 +289,14 @@ export class Host {
     const place = config.members.find((member) => member.id === id)?.http;
     if (place === undefined) return;
     this.#api = new HttpApi(this.#backend(), place);
-    const refusal = (asked: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined =>
+    const refusal = (asked: HttpHead): HttpResponse | undefined =>
       this.#api!.refusal(asked) ?? (failure && errorInFormatOf(asked, errorResponse(failure)));
     this.#http = await HttpServer.start({
       ...{ place, refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
       get valueBytesMax() {
         return config.settings.valueBytesMax;
       },
+      secureContext: () => this.#certificates.offer?.context,
       answer: async (asked) => failure && refusal(asked) || await this.#api!.answer(asked),
       onError: (cause) => {
         const text = cause instanceof Error ? cause.stack ?? cause.message : String(cause);
@@ -297,6 +316,8 @@ export class Host {
         if (member !== id) return await this.#members.ask(member, request, timeoutMs);
         return request.op === "fault" && this.#answerFault(request) || await this.#local.ask(request);
       },
+      limitedTo: (bearer) => this.#gate.backendFor(bearer, this.#backend()),
+      onOldSecret: (host) => this.#oldSecretUsers.add(host, performance.now()),
       status: () => this.status,
       metrics: () => ({
         ...this.#replica.metrics(),
@@ -347,8 +368,50 @@ export class Host {
     this.#transport.flush();
   }
 
+  #onLimited(id: RequestId, request: Request, bearer: Bearer): void {
+    this.#gate.pass({ bearer, request }, (done) => {
+      this.#gated.set(id, done);
+      this.#onRequest(id, request);
+    }, (result) => {
+      this.#transport.reply(id, result);
+      // A refusal comes from no turn of the replica, whose end would send it.
+      if (!result.ok) this.#transport.flush();
+    });
+  }
+
+  #reply(id: RequestId, result: Result<Reply, Failure>): void {
+    const done = this.#gated.size === 0 ? undefined : this.#gated.get(id);
+    if (done === undefined) return this.#transport.reply(id, result);
+    this.#gated.delete(id);
+    done(result);
+  }
+
+  #security(): SecurityStatus {
+    const { settings: { tls }, oldSecret } = this.config;
+    const { problem } = this.#certificates;
+    return {
+      tls,
+      plain: this.#transport.plainCount + (this.#http?.plain.length ?? 0),
+      ...(problem !== undefined && { problem }),
+      ...(oldSecret !== undefined && { old_secret: this.#oldSecretUsers.list(performance.now()) }),
+    };
+  }
+
+  #onCertificate(): void {
+    const { warning } = this.#certificates;
+    if (warning === undefined) this.#warnings.clear("certificate");
+    else this.#warnings.set("certificate", warning);
+  }
+
   #onNews(news: HostNews): void {
     if (news !== "configured") return this.#options.onNews?.(news);
+    this.#certificates.refresh().then(() => this.#onCertificate());
+    this.#gate.configure();
+    if (this.config.settings.tls === "required") {
+      for (const plain of this.#http?.plain ?? []) {
+        plain.drain();
+      }
+    }
     this.#transport.configure();
     this.#members.configure();
     // Some routes depend on the keyspaces and members.
@@ -425,6 +488,7 @@ export class Host {
         epoch: this.epoch,
         log,
         peerRefusal: refusal,
+        certificates: this.#certificates,
         halt,
         onMessages: ignore,
         onLink: ignore,

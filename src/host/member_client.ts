@@ -6,7 +6,7 @@
 import { fail, type Result } from "../base/failure.ts";
 import { Caller } from "../client/caller.ts";
 import { TcpLink } from "../client/tcp_link.ts";
-import type { ClusterConfig } from "../config/cluster.ts";
+import { type ClusterConfig, credentialsOf } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
@@ -54,9 +54,9 @@ export class MemberClient {
   }
 
   #connect(): Caller {
-    const { cluster, secret, members, settings } = this.#config;
+    const { cluster, members, settings } = this.#config;
     return new Caller({
-      link: new TcpLink({ cluster, secret }),
+      link: new TcpLink({ cluster, ...credentialsOf(this.#config) }),
       replicas: members,
       areAllMembers: true,
       timeoutMs: settings.requestTimeoutMs,

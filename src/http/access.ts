@@ -1,21 +1,37 @@
 /**
- * Checks whether a request is allowed, based on its `Host` and `Origin` headers and the cluster secret.
+ * Checks whether a request is allowed, based on its `Host` and `Origin` headers, TLS, and the secret or a token.
  * @module
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { bytesOf, type ByteString, encodeText } from "../base/bytes.ts";
-import { type ClusterConfig, isLoopback, type Place } from "../config/cluster.ts";
-import { errorResponse, type HttpRequest, type HttpResponse, malformed } from "./server/exchange.ts";
+import { fail, ok, type Result } from "../base/failure.ts";
+import { isLoopback, type Place } from "../config/cluster.ts";
+import { type Bearer, grantOf, revoked } from "../protocol/rights.ts";
+import { bearerOf } from "../transport/secret_proof.ts";
+import type { Backend } from "./routes/route.ts";
+import {
+  errorResponse,
+  type HttpHead,
+  type HttpRequest,
+  type HttpResponse,
+  malformed,
+} from "./server/exchange.ts";
 
 /** The HTTP access checks of one replica. */
 export class Access {
-  readonly #secretHash: Uint8Array | undefined;
+  readonly #backend: Backend;
+  /** Of the secret and of the old one, as far as they are set. */
+  readonly #secretHashes: readonly Uint8Array[];
   /** Host names allowed besides loopback and wildcard addresses; undefined if any name is allowed. */
   readonly #hosts: ReadonlySet<string> | undefined;
 
   /** `place`: the address that the replica listens on for HTTP. */
-  constructor({ secret, members }: ClusterConfig, selfId: string, place: Place) {
-    this.#secretHash = secret === undefined ? undefined : hashOf(encodeText(secret));
+  constructor(backend: Backend, place: Place) {
+    const { config: { secret, oldSecret, members }, selfId } = backend;
+    this.#backend = backend;
+    this.#secretHashes = [secret, oldSecret].flatMap((each) =>
+      each === undefined ? [] : [hashOf(encodeText(each))]
+    );
     const named = members.find(({ id }) => id === selfId)?.httpHosts ?? [];
     this.#hosts = isLoopback(place.host) ? new Set([place.host.toLowerCase(), ...named]) : undefined;
   }
@@ -49,28 +65,53 @@ export class Access {
     );
   }
 
+  /** Returns an error for a request without TLS, if the cluster requires it. Probes need none. */
+  plainProblem({ path, from }: HttpHead): HttpResponse | undefined {
+    if (this.#backend.config.settings.tls !== "required" || from?.isSecure || PROBES.includes(path)) {
+      return undefined;
+    }
+    const message =
+      'this cluster has tls = "required"; use https, with the authority from quartet client certificate';
+    return errorResponse({ code: "forbidden", message });
+  }
+
   /**
-   * Returns an error if the request lacks the correct secret. If `isOpen` is true, the request needs no
-   * secret, but must not have a body. Always returns undefined if the cluster has no secret.
+   * Returns who has sent a request: the holder of a token, or undefined for anybody who may do everything. If `isOpen`
+   * is true, the request needs no secret, but must not have a body.
    */
-  secretProblem({ headers }: Pick<HttpRequest, "headers">, isOpen: boolean): HttpResponse | undefined {
-    if (this.#secretHash === undefined) return undefined;
+  identify({ headers, from }: HttpHead, isOpen: boolean): Result<Bearer | undefined, HttpResponse> {
+    const [secretHash, oldHash] = this.#secretHashes;
+    if (secretHash === undefined) return ok(undefined);
     if (isOpen) {
-      // A body is refused. Why: an unauthenticated client must not be able to exhaust the replica's memory.
+      // An unauthenticated client must not be able to exhaust the replica's memory.
       const isEmpty = headers.get("transfer-encoding") === undefined &&
         Number(headers.get("content-length") ?? 0) === 0;
-      return isEmpty ? undefined : malformed("this path does not accept a body", 413);
+      return isEmpty ? ok(undefined) : fail(malformed("this path does not accept a body", 413));
     }
-    const [, token] = /^Bearer +(.+)$/i.exec(headers.get("authorization") ?? "") ?? [];
-    if (token !== undefined && isSecret(token as ByteString, this.#secretHash)) return undefined;
-    const what = token === undefined ? "is missing" : "is wrong";
-    const answer = errorResponse({
-      code: "unauthorized",
-      message: `the cluster's secret ${what}; send Authorization: Bearer SECRET`,
+    const [, text] = /^Bearer +(.+)$/i.exec(headers.get("authorization") ?? "") as ByteString[] | null ?? [];
+    if (text !== undefined && isSecret(text, secretHash)) return ok(undefined);
+    if (text !== undefined && oldHash !== undefined && isSecret(text, oldHash)) {
+      this.#backend.onOldSecret?.(from?.host ?? "");
+      return ok(undefined);
+    }
+    const bearer = this.#backend.limitedTo && bearerOf(text ?? "");
+    const isExposed = from !== undefined && !from.isSecure && !isLoopback(from.host);
+    if (bearer !== undefined && !isExposed && grantOf(bearer, this.#backend.config)) return ok(bearer);
+    const message = bearer === undefined
+      ? `the cluster's secret ${
+        text === undefined ? "is missing" : "is wrong"
+      }; send Authorization: Bearer SECRET, or a token`
+      : isExposed
+      ? `the token ${bearer.name} has crossed the network without TLS; revoke it, and use https`
+      : revoked(bearer.name).message;
+    return fail({
+      ...errorResponse({ code: "unauthorized", message }),
+      headers: { "WWW-Authenticate": 'Bearer realm="quartet"' },
     });
-    return { ...answer, headers: { "WWW-Authenticate": 'Bearer realm="quartet"' } };
   }
 }
+
+const PROBES = ["/healthz", "/readyz"];
 
 /** Wildcard addresses. A client that connects to such an address reaches its own machine. */
 const ANY_ADDRESS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]"]);

@@ -3,7 +3,9 @@
  * matching route. The API does not know about sockets.
  * @module
  */
+import { fail, type Result } from "../base/failure.ts";
 import type { Place } from "../config/cluster.ts";
+import { type Bearer, rightProblem, routeRight } from "../protocol/rights.ts";
 import { Access } from "./access.ts";
 import { dashboardRoutes } from "./dashboard/routes.ts";
 import { docsRoutes } from "./routes/docs.ts";
@@ -19,7 +21,13 @@ import { type Match, Router } from "./routes/router.ts";
 import { statusRoutes } from "./routes/status.ts";
 import { watchRoutes } from "./routes/watch.ts";
 import { transactionRoutes } from "./routes/transactions.ts";
-import { type HttpRequest, type HttpResponse, malformed } from "./server/exchange.ts";
+import {
+  errorResponse,
+  type HttpHead,
+  type HttpRequest,
+  type HttpResponse,
+  malformed,
+} from "./server/exchange.ts";
 import { decodeEscapes, escapePart, readFields } from "./server/fields.ts";
 
 /** The standard methods. Any other method gets status 501 instead of 405. */
@@ -40,33 +48,25 @@ export class HttpApi {
   readonly routes: readonly Route[];
   readonly #router: Router;
   readonly #access: Access;
+  readonly #backend: Backend;
+  /** The routes for each token, by its hash. */
+  readonly #limited = new Map<string, readonly Route[]>();
 
   /** `place`: the address that the replica listens on for HTTP. */
   constructor(backend: Backend, place: Place) {
-    const routes = [
-      ...keyRoutes(backend),
-      ...listingRoutes(backend),
-      ...watchRoutes(backend),
-      ...transactionRoutes(backend),
-      ...batchRoutes(backend),
-      ...itemRoutes(backend),
-      ...kvStoreRoutes(backend),
-      ...statusRoutes(backend),
-      ...memberRoutes(backend),
-      ...dashboardRoutes(backend),
-      ...manualRoutes(),
-    ];
+    const routes = routesOf(backend);
+    this.#backend = backend;
     this.routes = [...routes, ...docsRoutes(routes, { hasSecret: backend.config.secret !== undefined })];
     this.#router = new Router(this.routes);
-    this.#access = new Access(backend.config, backend.selfId, place);
+    this.#access = new Access(backend, place);
   }
 
   /** Answers one request. The promise rejects only if there is a bug. */
   async answer(given: HttpRequest): Promise<HttpResponse> {
     const request = this.#withKeyInPath(given);
     const matches = this.#find(request);
-    const refusal = this.#refusal(request, matches);
-    if (refusal !== undefined) return refusal;
+    const sender = this.#admit(request, matches);
+    if (!sender.ok) return sender.failure;
     const foreign = this.#access.originProblem(request);
     if (foreign !== undefined) return errorInFormatOf(request, foreign);
     const method = request.method === "HEAD" ? "GET" : request.method;
@@ -76,6 +76,9 @@ export class HttpApi {
         ? readFields(request, { fields: [], body: ["json"] })
         : undefined;
       if (fields?.ok === false) return errorInFormatOf(request, fields.failure);
+      if (sender.value !== undefined) {
+        return await this.#answerLimited(sender.value, match, { ...request, method });
+      }
       return await match.route.answer({ ...request, method }, match.parameters);
     }
     const allowed = new Set(matches.map(({ route }) => route.method));
@@ -83,8 +86,9 @@ export class HttpApi {
   }
 
   /** Checks the path and the headers of a request. Returns the error, or undefined if the checks pass. */
-  refusal(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined {
-    return this.#refusal(head, this.#find(head));
+  refusal(head: HttpHead): HttpResponse | undefined {
+    const sender = this.#admit(head, this.#find(head));
+    return sender.ok ? undefined : sender.failure;
   }
 
   /** The routes that match the path and `Accept` header of a request, regardless of its method. */
@@ -95,13 +99,30 @@ export class HttpApi {
     );
   }
 
-  #refusal(head: Pick<HttpRequest, "path" | "headers">, matches: readonly Match[]): HttpResponse | undefined {
+  /** Who has sent a request, or the reason to refuse it. */
+  #admit(head: HttpHead, matches: readonly Match[]): Result<Bearer | undefined, HttpResponse> {
     const hasBadEscapes = head.path.includes("%") &&
       head.path.split("/").some((segment) => decodeEscapes(segment) === undefined);
-    const error = this.#access.hostProblem(head) ??
-      (hasBadEscapes ? malformed("the path has percent-escapes that are not UTF-8") : undefined) ??
-      this.#access.secretProblem(head, matches.some(({ route }) => route.isOpen));
-    return error && errorInFormatOf(head, error);
+    const error = this.#access.hostProblem(head) ?? this.#access.plainProblem(head) ??
+      (hasBadEscapes ? malformed("the path has percent-escapes that are not UTF-8") : undefined);
+    const sender = error
+      ? fail(error)
+      : this.#access.identify(head, matches.some(({ route }) => route.isOpen));
+    return sender.ok ? sender : fail(errorInFormatOf(head, sender.failure));
+  }
+
+  /** Answers for the holder of a token, with a twin of the route that can do only what the token allows. */
+  #answerLimited(
+    bearer: Bearer,
+    { route, parameters }: Match,
+    request: HttpRequest,
+  ): HttpResponse | Promise<HttpResponse> {
+    const need = { right: routeRight(route.method, route.path), what: `${route.method} ${route.path}` };
+    const problem = rightProblem(bearer, this.#backend.config, need);
+    if (problem !== undefined) return errorInFormatOf(request, errorResponse(problem));
+    const routes = this.#limited.get(bearer.hash) ?? routesOf(this.#backend.limitedTo!(bearer));
+    this.#limited.set(bearer.hash, routes);
+    return routes[this.routes.indexOf(route)]!.answer(request, parameters);
   }
 
   /**
@@ -130,6 +151,22 @@ export class HttpApi {
       : `a slash within a key is written %2F: ${escaped.slice(0, 80)}`;
     return malformed(`there is no path ${JSON.stringify(path.slice(0, 80))}; ${hint}`, 404);
   }
+}
+
+function routesOf(backend: Backend): Route[] {
+  return [
+    keyRoutes,
+    listingRoutes,
+    watchRoutes,
+    transactionRoutes,
+    batchRoutes,
+    itemRoutes,
+    kvStoreRoutes,
+    statusRoutes,
+    memberRoutes,
+    dashboardRoutes,
+    manualRoutes,
+  ].flatMap((routes) => routes(backend));
 }
 
 /**

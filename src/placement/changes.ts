@@ -14,6 +14,8 @@ import {
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import { AUTHORITIES_KEPT, TOKENS_MAX } from "../protocol/limits.ts";
+import type { Grant } from "../protocol/request.ts";
 import { droppedAfter, droppedProblem, stillDropped, withDropped } from "./dropped.ts";
 import { keyspacesOf } from "./keyspace.ts";
 
@@ -26,6 +28,9 @@ export interface Change {
   readonly purge?: readonly string[] | undefined;
   /** Restores that begin, or with null end. */
   readonly restores?: Readonly<Record<string, string | null>> | undefined;
+  /** Tokens that are created, or with null revoked. */
+  readonly tokens?: Readonly<Record<string, Grant | null>> | undefined;
+  readonly certificates?: readonly string[] | undefined;
 }
 
 /** A configuration and its number. */
@@ -57,8 +62,11 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   const dropped = droppedAfter(agreed, next, purge);
   const isAgain = (name: string): boolean => Object.hasOwn(dropped, name) && next.keyspaces.has(name);
   const revived = [...new Set([...agreed.revived ?? [], ...Object.keys(dropped).filter(isAgain)])];
-  const restores = restoresAfter(agreed, change, next);
-  const lasting = { ...lastingOf({ ...agreed, restores }), ...(revived.length > 0 && { revived }) };
+  const beside = besideContent(agreed, change, next);
+  if (Object.keys(beside.tokens ?? {}).length > TOKENS_MAX) {
+    return fail(`a cluster has at most ${TOKENS_MAX} tokens; revoke some`);
+  }
+  const lasting = { ...lastingOf({ ...agreed, ...beside }), ...(revived.length > 0 && { revived }) };
   const moves = movesKeys(old, next) ||
     Object.keys(dropped).some((name) => isAgain(name) && dropped[name]!.stray);
   if (step === undefined && !moves && purge.length === 0) {
@@ -168,17 +176,36 @@ export function addressProblem(before: Agreed, after: Agreed): string | undefine
   return undefined;
 }
 
-function restoresAfter(agreed: Agreed, change: Change, { keyspaces }: ClusterConfig): Agreed["restores"] {
-  const open = Object.entries({ ...agreed.restores, ...change.restores })
-    .filter((entry): entry is [string, string] => entry[1] !== null && keyspaces.has(entry[0]));
-  return open.length === 0 ? undefined : Object.fromEntries(open);
+/** What the cluster agrees on beside the content of the file, after a change. */
+function besideContent(
+  agreed: Agreed,
+  change: Change,
+  { keyspaces }: ClusterConfig,
+): Pick<Agreed, "restores" | "tokens" | "certificates"> {
+  const certificates = [...new Set([...agreed.certificates ?? [], ...change.certificates ?? []])];
+  return {
+    restores: withoutNull({ ...agreed.restores, ...change.restores }, (name) => keyspaces.has(name)),
+    tokens: withoutNull({ ...agreed.tokens, ...change.tokens }),
+    certificates: certificates.length === 0 ? undefined : certificates.slice(-2 * AUTHORITIES_KEPT),
+  };
+}
+
+function withoutNull<T>(
+  table: Record<string, T | null>,
+  isKept = (_name: string) => true,
+): Record<string, T> | undefined {
+  const kept = Object.entries(table).filter((entry): entry is [string, T] =>
+    entry[1] !== null && isKept(entry[0])
+  );
+  return kept.length === 0 ? undefined : Object.fromEntries(kept);
 }
 
 /** The fields that outlast a move. */
-function lastingOf(
-  { revived, settled, forced, absent, restores, format, identity }: Agreed,
-): Partial<Agreed> {
-  return JSON.parse(JSON.stringify({ revived, settled, forced, absent, restores, format, identity }));
+function lastingOf(agreed: Agreed): Partial<Agreed> {
+  const { revived, settled, forced, absent, restores, tokens, certificates, format, identity } = agreed;
+  return JSON.parse(
+    JSON.stringify({ revived, settled, forced, absent, restores, tokens, certificates, format, identity }),
+  );
 }
 
 function leavingOf(agreed: Agreed, more: readonly ClusterTable[] = []): Pick<Agreed, "leaving"> {

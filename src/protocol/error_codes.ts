@@ -27,6 +27,7 @@ export const ERRORS = {
   internal: { definite: false, exit: 70, status: 500 },
   memory_full: { definite: true, exit: 5, status: 507 },
   compacted: { definite: true, exit: 4, status: 410 },
+  forbidden: { definite: true, exit: 8, status: 403 },
 } as const;
 
 /** One of the codes in `ERRORS`. */

@@ -400,3 +400,9 @@ export const PILE_COUNT_MIN = 10_000;
 
 /** Maximum number of keys in one write to another replica. The byte limit is usually reached first. */
 export const WRITE_ENTRIES_MAX = 1024;
+
+/** Maximum number of tokens in a cluster. */
+export const TOKENS_MAX = 256;
+
+/** The number of earlier authorities whose tokens and saved certificates stay valid. Verifiers limit the length of a chain. */
+export const AUTHORITIES_KEPT = 4;

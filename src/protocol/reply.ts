@@ -3,7 +3,7 @@ import type { Result } from "../base/failure.ts";
 import type { Failure } from "./failure.ts";
 import type { ActiveFault } from "./fault.ts";
 import type { Level } from "./level.ts";
-import type { WireKey } from "./request.ts";
+import type { Grant, WireKey } from "./request.ts";
 import type { TraceStep } from "./trace.ts";
 import type { VersionName } from "./version_name.ts";
 
@@ -296,6 +296,17 @@ export interface RequestStatus {
   readonly times: readonly number[];
 }
 
+/** How the connections to a replica are protected. */
+export interface SecurityStatus {
+  readonly tls: "off" | "preferred" | "required";
+  /** The incoming connections that are not encrypted, from peers and clients, also over HTTP. */
+  readonly plain: number;
+  /** Why the replica has no usable certificate. */
+  readonly problem?: string;
+  /** While the replica has an old secret: the peers and hosts that use it, or did in the last ten minutes. */
+  readonly old_secret?: readonly string[];
+}
+
 /** The status of a replica. */
 export interface Status {
   readonly id: string;
@@ -321,6 +332,7 @@ export interface Status {
    */
   readonly digest?: Readonly<Record<string, string>>;
   readonly machine?: MachineStatus;
+  readonly security?: SecurityStatus;
   /** Absent if the replica runs an older version of quartet. */
   readonly storage?: StorageStatus;
   /** Current warnings for the operator; absent if there are none. */
@@ -386,6 +398,9 @@ export interface ConfigStatus {
   readonly dropped?: Readonly<Record<string, Dropped>>;
   /** The keyspaces with an incomplete restore, each with a name for what is being restored. */
   readonly restores?: Readonly<Record<string, string>>;
+  /** Only with `whole`; see `Agreed`. */
+  readonly tokens?: Readonly<Record<string, Grant>>;
+  readonly certificates?: readonly string[];
   /** The reason why the current step of the move is not finished. */
   readonly waits_for?: string;
 }

@@ -8,6 +8,16 @@ import type { Level } from "./level.ts";
  */
 export type WireKey = number | string;
 
+/** What a token allows. Disk and wire format: only append. */
+export interface Grant {
+  /** SHA-256 of the random part of the token, in hex. */
+  readonly hash: string;
+  /** Keyspaces. `write` includes `read`. */
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly monitor: boolean;
+}
+
 /** The condition of a compare-and-set in a strong keyspace: the current value, its version, or no value. */
 export type Expectation =
   | { readonly value: string }
@@ -208,7 +218,12 @@ export interface TransactionRequest extends Transaction {
  */
 export type ConfigRequest =
   /** Requests the agreed configuration. If the sender is a replica, `from` is its id. */
-  | { readonly op: "config"; readonly from?: string }
+  | {
+    readonly op: "config";
+    readonly from?: string;
+    /** Also return the tokens and certificates. */
+    readonly whole?: true;
+  }
   | {
     readonly op: "configure";
     /** The number of the configuration on which the change is based. */
@@ -220,6 +235,10 @@ export type ConfigRequest =
     readonly purge?: readonly string[];
     /** Changes of `ConfigStatus.restores`; null removes an entry. */
     readonly restores?: Readonly<Record<string, string | null>>;
+    /** Tokens that are created, or with null revoked. */
+    readonly tokens?: Readonly<Record<string, Grant | null>>;
+    /** Certificates that are added. */
+    readonly certificates?: readonly string[];
     /** Makes the change without a majority. */
     readonly force?: true;
   }

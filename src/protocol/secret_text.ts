@@ -30,3 +30,11 @@ export function parseSecret(text: string): Result<string, string> {
 export function withoutQuotes(text: string): string {
   return /^\s*(["'])(.*)\1\s*$/s.exec(text)?.[2] ?? text;
 }
+
+/** A generated secret is this prefix and 64 random hex digits. */
+export const SECRET_PREFIX = "quartet-secret.";
+
+/** Whether a secret is too random to be guessed, so that a public certificate may be derived from it. */
+export function isGenerated(secret: string): boolean {
+  return /^quartet-secret\.[0-9a-f]{64}$/.test(secret);
+}

@@ -32,7 +32,10 @@ export interface ReplicaOptions {
   /** Counters of the disk and the network, for `status`. */
   readonly gauges?: () => Readonly<Record<string, number>>;
   /** Fields of `status` that only the host knows. */
-  readonly hostStatus?: () => Pick<Status, "commit" | "digest" | "machine" | "storage" | "faults">;
+  readonly hostStatus?: () => Pick<
+    Status,
+    "commit" | "digest" | "machine" | "security" | "storage" | "faults"
+  >;
   /** The memory use of the process or of V8's heap, and its limit; undefined if there is no limit. */
   readonly memory?: () => MemoryUse | undefined;
   /** The warnings for operators. The host adds its own warnings to the same object. */

@@ -40,7 +40,12 @@ export interface Self {
   readonly claim?: () => ProcessClaim;
   /** The hash keyed with the cluster's secret; absent if the cluster has no secret. */
   readonly hmac?: Hmac;
+  /** The same for a secret that is being replaced. */
+  readonly oldHmac?: Hmac;
 }
+
+/** The secrets of one side. */
+export type Keys = Pick<Self, "hmac" | "oldHmac">;
 
 /** The versions of the replica protocol that this replica supports. */
 export const OWN_VERSIONS: KnownVersions = {
@@ -137,9 +142,7 @@ export function equalsInConstantTime(a: string, b: string): boolean {
 
 /** The hello that a replica sends to `server`. */
 export function peerHello(self: Self, server: ServerHello, nonce: string): PeerHello {
-  const { id, cluster, epoch, digest, standing, hmac } = self;
-  const encounter = peerEncounter(server, id, nonce);
-  const proof = hmac?.(proofText("dialler", encounter));
+  const { id, cluster, epoch, digest, standing } = self;
   return present({
     role: "peer",
     cluster,
@@ -150,14 +153,25 @@ export function peerHello(self: Self, server: ServerHello, nonce: string): PeerH
     standing,
     ...OWN_VERSIONS,
     ...self.claim?.(),
-    proof,
+    ...proofsOf(self, peerEncounter(server, id, nonce)),
   });
 }
 
 /** The hello that a client sends to `server`. */
-export function clientHello(server: ServerHello, nonce: string, hmac: Hmac | undefined): ClientHello {
-  const encounter = clientEncounter(server, nonce);
-  return present({ role: "client", nonce, proof: hmac?.(proofText("dialler", encounter)) });
+export function clientHello(server: ServerHello, nonce: string, keys: Keys): ClientHello {
+  return present({ role: "client", nonce, ...proofsOf(keys, clientEncounter(server, nonce)) });
+}
+
+/** A listener that has only one of two secrets may have either. Earlier releases have the old one, and read only `proof`. */
+function proofsOf({ hmac, oldHmac }: Keys, encounter: Encounter): Pick<ClientHello, "proof" | "next_proof"> {
+  const text = proofText("dialler", encounter);
+  return { proof: (oldHmac ?? hmac)?.(text), next_proof: oldHmac && hmac?.(text) };
+}
+
+/** Whether a hello that was welcomed has proven only the old secret. */
+export function provesOldSecret(self: Self, server: ServerHello, hello: PeerHello | ClientHello): boolean {
+  return self.oldHmac !== undefined &&
+    provenKey(self, hello, "dialler", encounterOf(server, hello)) === self.oldHmac;
 }
 
 /**
@@ -179,16 +193,14 @@ export function welcomeFor(
       message: `the id ${show(hello.id)} ${problem}; its members are ${self.digest.members}`,
     });
   }
-  const encounter = isPeer
-    ? peerEncounter(server, hello.id, hello.nonce)
-    : clientEncounter(server, hello.nonce);
-  const unproven = proofProblem(self.hmac, hello.proof, "dialler", encounter);
+  const encounter = encounterOf(server, hello);
+  const unproven = proofProblem(self, hello, "dialler", encounter);
   if (unproven !== undefined) return fail(unproven);
   if (isPeer) {
     const problem = versionProblem(self.id, hello) ?? configurationProblem(self, hello, hello.id);
     if (problem !== undefined) return fail(problem);
   }
-  const proof = self.hmac?.(proofText("listener", encounter));
+  const proof = provenKey(self, hello, "dialler", encounter)?.(proofText("listener", encounter));
   return ok(present({ proof, ...(isPeer && { digest: self.digest, standing: self.standing }) }));
 }
 
@@ -231,7 +243,7 @@ export function peerWelcomeProblem(
   welcome: Welcome,
 ): Failure | undefined {
   const encounter = peerEncounter(server, self.id, nonce);
-  return proofProblem(self.hmac, welcome.proof, "listener", encounter) ??
+  return proofProblem(self, welcome, "listener", encounter) ??
     configurationProblem(self, welcome, server.id);
 }
 
@@ -252,10 +264,10 @@ function configurationProblem(
 export function clientWelcomeProblem(
   server: ServerHello,
   nonce: string,
-  hmac: Hmac | undefined,
+  keys: Keys,
   welcome: Welcome,
 ): Failure | undefined {
-  return proofProblem(hmac, welcome.proof, "listener", clientEncounter(server, nonce));
+  return proofProblem(keys, welcome, "listener", clientEncounter(server, nonce));
 }
 
 /** Reports a secret that is set on one side only. */
@@ -282,16 +294,35 @@ function clientEncounter(server: ServerHello, diallerNonce: string): Encounter {
   return { ...peerEncounter(server, "", diallerNonce), role: "client" };
 }
 
+function encounterOf(server: ServerHello, hello: PeerHello | ClientHello): Encounter {
+  return hello.role === "peer"
+    ? peerEncounter(server, hello.id, hello.nonce)
+    : clientEncounter(server, hello.nonce);
+}
+
+type Proofs = Pick<ClientHello, "proof" | "next_proof">;
+
+/** The newest of the keys that the other side has proven. */
+function provenKey(
+  { hmac, oldHmac }: Keys,
+  { proof, next_proof }: Proofs,
+  prover: "listener" | "dialler",
+  encounter: Encounter,
+): Hmac | undefined {
+  return [hmac, oldHmac].find((key) => {
+    const expected = key?.(proofText(prover, encounter));
+    return [proof, next_proof].some((given) => expected && given && equalsInConstantTime(given, expected));
+  });
+}
+
 function proofProblem(
-  hmac: Hmac | undefined,
-  proof: string | undefined,
+  keys: Keys,
+  proofs: Proofs,
   prover: "listener" | "dialler",
   encounter: Encounter,
 ): Failure | undefined {
-  if (hmac === undefined) return undefined;
-  const isProven = proof !== undefined && equalsInConstantTime(proof, hmac(proofText(prover, encounter)));
-  if (isProven) return undefined;
-  const problem = proof === undefined
+  if (keys.hmac === undefined || provenKey(keys, proofs, prover, encounter) !== undefined) return undefined;
+  const problem = proofs.proof === undefined
     ? "the proof of the cluster's secret is missing"
     : "the proof of the cluster's secret is wrong";
   return { code: "unauthorized", message: `${problem}; use the same \`secret\` on both sides` };

@@ -47,6 +47,15 @@ export interface KnownVersions {
   readonly replicas_min?: number;
 }
 
+/** A replica accepts TLS after its hello, and then repeats the hello. */
+export interface TlsOffer {
+  /** The certificates of the authorities under which the replica's certificate is valid, as PEM. */
+  readonly authorities: readonly string[];
+  /** When the replica's certificate expires. */
+  readonly until_ms: number;
+  readonly required?: true;
+}
+
 /** The server's first line. */
 export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly cluster: string;
@@ -61,6 +70,7 @@ export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly line_bytes_max: number;
   /** Limit on the bytes of one line from a peer. If absent, `line_bytes_max` applies. */
   readonly peer_line_bytes_max?: number;
+  readonly tls?: TlsOffer;
 }
 
 /** The first line that a replica sends after dialling a peer. */
@@ -74,6 +84,8 @@ export interface PeerHello extends ProcessClaim, KnownVersions {
   readonly standing?: Standing;
   /** The proof that the replica knows the secret; present if the cluster has a secret. */
   readonly proof?: string;
+  /** With two secrets: the proof of the new one. `proof` is then that of the old one. */
+  readonly next_proof?: string;
 }
 
 /** The first line of a client; required if `auth` is true in the server's hello. */
@@ -81,6 +93,9 @@ export interface ClientHello {
   readonly role: "client";
   readonly nonce: string;
   readonly proof?: string;
+  readonly next_proof?: string;
+  /** In place of a proof. */
+  readonly token?: string;
 }
 
 /** The server's answer to an accepted hello. */
@@ -133,22 +148,32 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   if (!claim.ok) return claim;
   const { peer_line_bytes_max } = fields.value;
   const limits = { line_bytes_max, ...(isCount(peer_line_bytes_max) && { peer_line_bytes_max }) };
-  return ok({ cluster, id, epoch, nonce, auth, ...limits, ...claim.value, ...versions.value });
+  return ok({
+    cluster,
+    id,
+    epoch,
+    nonce,
+    auth,
+    ...limits,
+    ...offerIn(fields.value),
+    ...claim.value,
+    ...versions.value,
+  });
 }
 
 /** Parses the hello of a peer or a client from JSON. */
 export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHello, Failure> {
   const fields = helloFields(input);
   if (!fields.ok) return fields;
-  const { role, cluster, id, epoch, nonce, digest, proof } = fields.value;
+  const { role, cluster, id, epoch, nonce, digest, proof, next_proof, token } = fields.value;
   if (role !== "peer" && role !== "client") return refuseField("role", role, "peer, client");
   if (!isNonce(nonce)) return refuseField("nonce", nonce, NONCE_ALLOWED);
   // The message omits the value. Why: the proof may be the secret itself, sent by mistake.
-  if (!isOptional(proof, isProof)) {
+  if (!isOptional(proof, isProof) || !isOptional(next_proof, isProof)) {
     return fail({ code: "unauthorized", message: '"proof" is malformed; allowed: 64 hex digits' });
   }
-  const proven = proof === undefined ? {} : { proof };
-  if (role === "client") return ok({ role, nonce, ...proven });
+  const proven = present({ proof, next_proof });
+  if (role === "client") return ok({ role, nonce, ...proven, ...(typeof token === "string" && { token }) });
   if (!isName(cluster)) return refuseField("cluster", cluster, "a cluster's name");
   if (!isName(id)) return refuseField("id", id, "a replica's id");
   if (!isEpoch(epoch)) return refuseField("epoch", epoch, "1 to 16 hex digits");
@@ -176,6 +201,15 @@ function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions
   if (!isOptional(replicas, isCount)) return refuseField("replicas", replicas, allowed);
   if (!isOptional(replicas_min, isCount)) return refuseField("replicas_min", replicas_min, allowed);
   return ok(present({ replicas, replicas_min }));
+}
+
+/** A replica offers at most this many authorities. */
+const AUTHORITIES_MAX = 16;
+
+function offerIn({ tls }: Fields): Pick<ServerHello, "tls"> {
+  if (!isFields(tls) || !Array.isArray(tls.authorities) || !isCount(tls.until_ms)) return {};
+  const authorities = tls.authorities.slice(0, AUTHORITIES_MAX).filter((each) => typeof each === "string");
+  return { tls: { authorities, until_ms: tls.until_ms, ...(tls.required === true && { required: true }) } };
 }
 
 function standingIn({ standing }: Fields): { readonly standing?: Standing } {

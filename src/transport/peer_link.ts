@@ -26,6 +26,7 @@ import {
   type Self,
   serverProblem,
 } from "./handshake.ts";
+import { greet, type Greeter, type Greeting, nextLine } from "./greeting.ts";
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "./hello.ts";
 
 /** The part of the transport that links use. */
@@ -40,6 +41,8 @@ export interface LinkContext {
   uint32(): number;
   /** Connects to a member. Rejects if there is no connection after `timeoutMs`. */
   connect(member: Member, timeoutMs: number): Promise<Socket>;
+  /** Begins TLS where it is offered; see `tls/dial.ts`. */
+  secure(socket: Socket, hello: ServerHello, member: Member): ReturnType<Greeter["secure"]>;
   /** Calls `wake` once after `delayMs`. The returned function cancels the call. */
   after(delayMs: number, wake: () => void): () => void;
   onState(member: Member, state: "up" | "down", version?: number): void;
@@ -79,6 +82,8 @@ const READ_BYTES_MAX = 64 * 1024;
  * address.
  */
 const CALL_BACK_MS_MAX = 500;
+/** A peer may learn later than this replica that TLS is on. It is asked again after this time. */
+const ENCRYPT_AGAIN_MS = 3000;
 
 /** The link to one peer. After a connection breaks, the link opens another. */
 export class PeerLink {
@@ -88,6 +93,10 @@ export class PeerLink {
   readonly #context: LinkContext;
   readonly #endFirstDial: () => void;
   #channel: LineChannel | undefined;
+  /** Undefined until the hello of the present connection has been read. */
+  #isSecure: boolean | undefined;
+  /** When a plain connection is replaced. */
+  #encryptMs = Infinity;
   #isUp = false;
   #isStopped = false;
   #deadlineMs = Infinity;
@@ -202,9 +211,26 @@ export class PeerLink {
   /** Applies changes to the injected network faults. */
   obstruct(): void {
     const { faults } = this.#context;
-    if (faults !== undefined) {
+    // An obstructed channel reads ahead, and would take the bytes of the TLS handshake.
+    if (faults !== undefined && this.#isSecure !== undefined) {
       this.#channel?.obstruct(faults.obstacleTo(this.#member.id), { faults, hidesEnd: true });
     }
+  }
+
+  /** From this time on, a plain connection is replaced as soon as the peer offers TLS. With 0 it ends at once. */
+  encryptFrom(fromMs: number): void {
+    this.#encryptMs = fromMs;
+    if (fromMs === 0) this.#endPlain();
+  }
+
+  #encrypt(nowMs: number): void {
+    this.#encryptMs = nowMs + ENCRYPT_AGAIN_MS;
+    this.#callBack().then((hello) => hello?.tls && this.#endPlain(), (cause) => this.#context.halt(cause));
+  }
+
+  #endPlain(): void {
+    // This reason is not worth a warning.
+    if (this.#isSecure === false) this.#channel?.close(this.#lastReason = "dialling again for TLS");
   }
 
   /** Cuts short the backoff before the next dial. Called when the peer has just connected to this replica. */
@@ -215,6 +241,7 @@ export class PeerLink {
   /** Applies timeouts: closes a silent dial or link, so that the replica dials again. */
   sweep(nowMs: number): void {
     if (nowMs >= this.#deadlineMs) this.#channel?.close("no hello or welcome in time");
+    if (this.#isUp && !this.#isSecure && nowMs >= this.#encryptMs) this.#encrypt(nowMs);
     const silenceMs = Math.max(SILENCE_MIN_MS, 2 * this.#context.settings.failureTimeoutMs);
     this.#silentMs = this.#isWaiting ? this.#silentMs + Math.min(nowMs - this.#sweptMs, SWEEP_MAX_MS) : 0;
     this.#sweptMs = nowMs;
@@ -222,7 +249,6 @@ export class PeerLink {
     else if (this.#isUp && this.#silentMs >= SILENT_PART * silenceMs) this.#context.onSilent(this.#member.id);
   }
 
-  /** The newest protocol version of the replica that answered the last dial. */
   /** The longest line that the peer accepts; undefined while its hello is unknown. */
   get lineBytesMax(): number | undefined {
     return this.#server?.peer_line_bytes_max ?? this.#server?.line_bytes_max;
@@ -251,22 +277,25 @@ export class PeerLink {
       // No replica can be reached at the peer's address.
       return undefined;
     }
-    const channel = this.#channelOver(socket);
+    let channel!: LineChannel;
+    const greeted = this.#greet(socket, (made) => channel = made);
     const cancel = this.#context.after(
       endMs - this.#context.nowMs(),
       () => channel.close("no hello or welcome in time"),
     );
     try {
-      const lines: Line[] = [];
-      const server = parseServerHello(await nextLine(channel, lines));
+      const greeting = await greeted;
+      if (!greeting.ok) return undefined;
+      const { first, rest: lines } = greeting.value;
+      const server = parseServerHello(first);
       if (!server.ok || serverProblem(self, server.value, this.#member.id) !== undefined) return undefined;
       if (!server.value.auth) return server.value;
       const nonce = this.#context.drawNonce();
-      channel.outbox.pushLine(encodeHello(clientHello(server.value, nonce, self.hmac)));
+      channel.outbox.pushLine(encodeHello(clientHello(server.value, nonce, self)));
       channel.flush();
       const welcome = parseWelcome(await nextLine(channel, lines));
       const isProven = welcome !== undefined &&
-        clientWelcomeProblem(server.value, nonce, self.hmac, welcome) === undefined;
+        clientWelcomeProblem(server.value, nonce, self, welcome) === undefined;
       return isProven ? server.value : undefined;
     } finally {
       cancel();
@@ -274,12 +303,17 @@ export class PeerLink {
     }
   }
 
-  #channelOver(socket: Socket): LineChannel {
-    return new LineChannel(socket, {
-      lineBytesMax: this.#context.settings.lineBytesMax,
+  /** Reads the peer's hello. `use` gets the channel at once, and again if TLS replaces it. */
+  #greet(socket: Socket, use: (channel: LineChannel) => LineChannel): ReturnType<typeof greet> {
+    const context = this.#context;
+    const options = {
+      lineBytesMax: context.settings.lineBytesMax,
       readBytesMax: READ_BYTES_MAX,
-      onChange: () => {},
-      halt: (cause) => this.#context.halt(cause),
+      onChange(): void {},
+    };
+    return greet(socket, {
+      channelOver: (over) => use(new LineChannel(over, { ...options, halt: (cause) => context.halt(cause) })),
+      secure: (plain, hello) => context.secure(plain, hello, this.#member),
     });
   }
 
@@ -301,14 +335,15 @@ export class PeerLink {
     } catch (error) {
       return String(error);
     }
-    const channel = this.#channelOver(socket);
-    this.#channel = channel;
-    this.obstruct();
+    this.#isSecure = undefined;
+    const greeted = this.#greet(socket, (channel) => this.#channel = channel);
     this.#isWaiting = false;
     this.#silentMs = 0;
     if (this.#isStopped) return "stopped";
     this.#deadlineMs = this.#context.nowMs() + timeoutMs;
-    const rest = await this.#shakeHands(channel);
+    const greeting = await greeted;
+    const rest = greeting.ok ? await this.#shakeHands(greeting.value) : greeting.failure.message;
+    const channel = this.#channel!;
     this.#deadlineMs = Infinity;
     if (typeof rest === "string") return rest;
     channel.limitInput(LINE_BYTES_CEILING);
@@ -322,9 +357,9 @@ export class PeerLink {
   }
 
   /** Performs the handshake. Returns the lines received after the welcome, or the reason for a failure. */
-  async #shakeHands(channel: LineChannel): Promise<readonly Line[] | string> {
-    const lines: Line[] = [];
-    const first = await nextLine(channel, lines);
+  async #shakeHands({ channel, first, rest: lines, authority }: Greeting): Promise<readonly Line[] | string> {
+    this.#isSecure = authority !== undefined;
+    this.obstruct();
     if (first === undefined) return channel.lossReason || "the peer closed the connection before its hello";
     const server = parseServerHello(first);
     if (!server.ok) return refusalOf(first) ?? server.failure.message;
@@ -438,20 +473,6 @@ function unreachableText(selfId: ReplicaId, member: Member, caller: Caller): str
     ? ""
     : `the configuration of ${id} says ${placeOf(caller)}; `;
   return `${text}; ${other}correct the address, and restart the replica whose file was wrong`;
-}
-
-/**
- * Parses the next line, taken from `lines` or else read from the connection. Returns null if the line is not
- * JSON, and undefined if the input has ended.
- */
-async function nextLine(channel: LineChannel, lines: Line[]): Promise<unknown> {
-  while (lines.length === 0) {
-    const input = await channel.read();
-    lines.push(...input.lines);
-    if (input.state !== "open" && lines.length === 0) return undefined;
-  }
-  const line = lines.shift();
-  return typeof line === "string" ? parseJson(line) ?? null : null;
 }
 
 /** The message of a failure that the peer sent; undefined for other input. */

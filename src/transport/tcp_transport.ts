@@ -5,13 +5,14 @@
  */
 import { randomBytes } from "node:crypto";
 import { encodeText } from "../base/bytes.ts";
-import { fail, type Result } from "../base/failure.ts";
+import { fail, ok, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
-import { placeText } from "../config/cluster.ts";
+import { credentialsOf, placeText } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { CONNECTIONS_BEYOND_MAX, CONNECTIONS_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
+import { grantOf, revoked } from "../protocol/rights.ts";
 import { type Envelope, isAnswer } from "../replica/core/envelope.ts";
 import type { RequestId } from "../replica/core/event.ts";
 import type { ForwardedMessage } from "../replica/messages/copies.ts";
@@ -26,7 +27,9 @@ import { Dials } from "./connection/dials.ts";
 import { InboundConnection, type InboundContext } from "./connection/inbound_connection.ts";
 import { weightOf } from "./connection/request_queue.ts";
 import { type LinkContext, PeerLink } from "./peer_link.ts";
-import { drawNonce, hmacOf } from "./secret_proof.ts";
+import { bearerOf, drawNonce, hmacOf } from "./secret_proof.ts";
+import { secure } from "./tls/dial.ts";
+import { AcceptedSocket } from "./tls/sockets.ts";
 import type { TransportCounters, TransportOptions } from "./transport_options.ts";
 import { WarningLog } from "./warning_log.ts";
 
@@ -43,6 +46,10 @@ const SWEEP_INTERVAL_MS = 200;
 const HEARD_INTERVAL_MS = 20;
 /** Pause after a failed accept. The usual cause is a lack of file descriptors. */
 const ACCEPT_PAUSE_MS = 50;
+
+/** When TLS is switched on, the links take this many turns to dial again. */
+const ENCRYPT_TURNS = 49;
+const ENCRYPT_TURN_MS = 400;
 
 /** The TCP transport of one replica. */
 export class TcpTransport {
@@ -77,6 +84,8 @@ export class TcpTransport {
   /** Dials in progress, so that `stop` can abort them. */
   readonly #dials = new Dials();
   readonly #warningLog: WarningLog;
+  /** The setting that the links have been told of. */
+  #tls = "";
   #nextRequestId = 1;
   #isStopping = false;
 
@@ -107,6 +116,7 @@ export class TcpTransport {
   configure(): void {
     const { config: { members }, selfId, peerRefusal } = this.#options;
     this.#claims.configure();
+    this.#enforce();
     for (const [id, link] of this.#links) {
       if (members.some((member) => member.id === id && placeText(member) === link.address)) continue;
       link.stop();
@@ -119,8 +129,36 @@ export class TcpTransport {
       if (member.id === selfId || this.#links.has(member.id)) continue;
       const link = new PeerLink(member, this.#context);
       this.#links.set(member.id, link);
+      link.encryptFrom(this.#encryptionMs(member.id));
       this.#track(link.run());
     }
+  }
+
+  /** Ends the connections that the configuration no longer allows. */
+  #enforce(): void {
+    const { config, config: { settings: { tls } } } = this.#options;
+    for (const connection of this.#connections) {
+      const { bearer } = connection;
+      if (bearer !== undefined && grantOf(bearer, config) === undefined) {
+        connection.evict(revoked(bearer.name));
+      } else if (tls === "required" && connection.isPlain) this.#track(connection.retire());
+    }
+    if (tls === this.#tls) return;
+    this.#tls = tls;
+    for (const [id, link] of this.#links) link.encryptFrom(this.#encryptionMs(id));
+  }
+
+  /** The links of the cluster change to TLS one after the other, so that every request finds its quorum. */
+  #encryptionMs(peer: ReplicaId): number {
+    const { config: { settings: { tls }, members }, selfId } = this.#options;
+    const placeOf = (id: ReplicaId): number => members.findIndex((member) => member.id === id);
+    const turn = (placeOf(selfId) * members.length + placeOf(peer)) % ENCRYPT_TURNS;
+    return { off: Infinity, preferred: performance.now() + (turn + 2) * ENCRYPT_TURN_MS, required: 0 }[tls];
+  }
+
+  /** The number of incoming connections that do not use TLS. */
+  get plainCount(): number {
+    return [...this.#connections].filter(({ isPlain }) => isPlain).length;
   }
 
   /**
@@ -285,7 +323,9 @@ export class TcpTransport {
       // oldest connection is probably an idle client.
       const [oldest] = isFull && this.#beyond.size >= this.#beyondMax ? this.#beyond : [];
       oldest?.close("closed to accept a connection that may be from a peer");
-      const connection = new InboundConnection(socket, context);
+      const offer = this.#options.certificates?.offer;
+      const accepted = offer && new AcceptedSocket(socket, offer.context, () => connection.onSecure());
+      const connection: InboundConnection = new InboundConnection(accepted ?? socket, context, offer?.hello);
       this.#connections.add(connection);
       if (isFull) this.#beyond.add(connection);
       this.#track(this.#serve(connection, isFull));
@@ -317,6 +357,7 @@ export class TcpTransport {
       if (connection.peerId === "") this.counters.refused++;
     } finally {
       connection.close("ended");
+      this.#noteSecret(connection);
       this.#connections.delete(connection);
       this.#beyond.delete(connection);
       if (connection.isLingering) this.#lingering.add(connection);
@@ -353,6 +394,22 @@ export class TcpTransport {
       get isDraining(): boolean {
         return isStopping();
       },
+      get requiresTls(): boolean {
+        return options().config.settings.tls === "required";
+      },
+      admitToken: (text) => {
+        const bearer = bearerOf(text);
+        return bearer && grantOf(bearer, options().config)
+          ? ok(bearer)
+          : fail(revoked(bearer?.name ?? "that was sent"));
+      },
+      secure: (socket, hello, { host }) => {
+        const { config, certificates } = options();
+        return secure(socket, hello, {
+          host,
+          credentials: { ...credentialsOf(config), authority: certificates?.authority },
+        });
+      },
       nowMs: () => performance.now(),
       drawNonce,
       uint32: () => randomBytes(4).readUInt32LE(),
@@ -388,7 +445,7 @@ export class TcpTransport {
         const requestId = this.#nextRequestId++;
         const weight = weightOf(request);
         this.#requests.set(requestId, { connection, id, expected, isWatch: request.op === "watch", weight });
-        this.#options.onRequest(requestId, request);
+        this.#options.onRequest(requestId, request, connection.bearer);
       },
       onRefused: (failure) => {
         this.counters.refused++;
@@ -421,9 +478,16 @@ export class TcpTransport {
     this.#room.onRoom();
     // A paused replica applies no timeouts to its connections.
     if (this.#options.faults?.isPaused) return;
-    for (const connection of this.#connections) connection.sweep(nowMs);
+    for (const connection of this.#connections) {
+      connection.sweep(nowMs);
+      this.#noteSecret(connection);
+    }
     for (const each of this.#lingering) if (!each.isLingering) this.#lingering.delete(each);
     for (const link of this.#links.values()) link.sweep(nowMs);
+  }
+
+  #noteSecret({ oldSecretUser }: InboundConnection): void {
+    if (oldSecretUser !== undefined) this.#options.oldSecretUsers?.add(oldSecretUser, performance.now());
   }
 
   #guard(action: () => void): void {

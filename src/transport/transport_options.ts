@@ -4,10 +4,14 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Request } from "../protocol/request.ts";
+import type { Bearer } from "../protocol/rights.ts";
 import type { Message } from "../replica/core/envelope.ts";
 import type { RequestId } from "../replica/core/event.ts";
 import type { AnswerTurns } from "./connection/answer_turns.ts";
 import type { LineFaults } from "./connection/obstruction.ts";
+import type { TlsOffer } from "./hello.ts";
+import type { OldSecretUsers } from "./secret_users.ts";
+import type { SecureContext } from "./tls/stream.ts";
 
 /** The options of a transport, including its callbacks to the host. */
 export interface TransportOptions {
@@ -32,6 +36,12 @@ export interface TransportOptions {
   readonly socketsMax?: number;
   /** Limit on memory held for clients; by default and at most `CLIENTS_HELD_BYTES_MAX`. */
   readonly heldBytesMax?: number;
+  /** The certificate of this replica; see `host/certificates.ts`. Without it, connections stay plain. */
+  readonly certificates?: {
+    readonly offer: { readonly context: SecureContext; readonly hello: TlsOffer } | undefined;
+    readonly authority: string | undefined;
+  };
+  readonly oldSecretUsers?: OldSecretUsers;
   /** Handles the messages of one line from a peer. */
   onMessages(from: ReplicaId, messages: readonly Message[]): void;
   /**
@@ -47,8 +57,8 @@ export interface TransportOptions {
    * disconnected before the call.
    */
   onRejected?(reason: string): void;
-  /** Handles a request. Requires: the host calls `reply` once with the same id. */
-  onRequest(id: RequestId, request: Request): void;
+  /** Handles a request. Requires: the host calls `reply` once with the same id, and checks the rights of a `bearer`. */
+  onRequest(id: RequestId, request: Request, bearer?: Bearer): void;
   /** Called when a connection could not be accepted, usually because no file descriptor was left. */
   onShortage?(): void;
   /** Stops the replica after a bug. */

@@ -90,10 +90,10 @@ Deno.test("A newer replica that also knows the messages of this one is accepted,
 Deno.test("A client with the secret is accepted, and the server proves that it has the secret too", () => {
   const server = serverHello("r1", NONCE_A);
   const hmac = hmacOf("sixteen letters!");
-  const welcome = welcomeFor(self("r1"), server, clientHello(server, NONCE_B, hmac));
+  const welcome = welcomeFor(self("r1"), server, clientHello(server, NONCE_B, { hmac }));
   assert(welcome.ok);
-  assertEquals(clientWelcomeProblem(server, NONCE_B, hmac, welcome.value), undefined);
-  assertEquals(clientWelcomeProblem(server, NONCE_B, hmac, {})?.code, "unauthorized");
+  assertEquals(clientWelcomeProblem(server, NONCE_B, { hmac }, welcome.value), undefined);
+  assertEquals(clientWelcomeProblem(server, NONCE_B, { hmac }, {})?.code, "unauthorized");
 });
 
 Deno.test("Without a secret a hello needs no proof", () => {
@@ -113,7 +113,7 @@ Deno.test("H23: a wrong secret and a missing proof are refused, and no secret is
   assert(!message.includes("sixteen letters") && !message.includes("another secret"));
   const { proof: _, ...unproven } = wrong;
   assertEquals(refusal(self("r1"), server, unproven).code, "unauthorized");
-  assertEquals(refusal(self("r1"), server, clientHello(server, NONCE_B, undefined)).code, "unauthorized");
+  assertEquals(refusal(self("r1"), server, clientHello(server, NONCE_B, {})).code, "unauthorized");
 });
 
 Deno.test("H23: a proof cannot be replayed on another connection", () => {
@@ -134,7 +134,7 @@ Deno.test("H23: a proof made for one replica, role or side is refused for anothe
   // The same hello with the id of another replica.
   assertEquals(refusal(self("r1"), server, { ...hello, id: "r3" }).code, "unauthorized");
   // A client's proof used as a peer's, and the reverse.
-  const client = clientHello(server, NONCE_B, hmacOf("sixteen letters!"));
+  const client = clientHello(server, NONCE_B, { hmac: hmacOf("sixteen letters!") });
   assertEquals(refusal(self("r1"), server, { ...hello, proof: client.proof! }).code, "unauthorized");
   assertEquals(refusal(self("r1"), server, { ...client, proof: hello.proof! }).code, "unauthorized");
   // Each side's own proof sent back to it.
@@ -239,7 +239,7 @@ Deno.test("Hellos and welcomes are parsed as they were encoded", () => {
   }
   const claiming = peerHello({ ...self("r2"), claim: () => claim }, server, NONCE_B);
   for (
-    const hello of [peerHello(self("r2"), server, NONCE_B), claiming, clientHello(server, NONCE_B, undefined)]
+    const hello of [peerHello(self("r2"), server, NONCE_B), claiming, clientHello(server, NONCE_B, {})]
   ) {
     assertEquals(parseDiallerHello(JSON.parse(encodeHello(hello))), { ok: true, value: hello });
   }

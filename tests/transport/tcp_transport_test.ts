@@ -119,7 +119,7 @@ Deno.test("With a secret the first line must be a hello with a valid proof", asy
     using client = await RawClient.open(replica.transport.port);
     const server = parseServerHello(await client.line());
     assert(server.ok && server.value.auth);
-    const hello = clientHello(server.value, "0".repeat(32), hmac);
+    const hello = clientHello(server.value, "0".repeat(32), { hmac });
     await client.send(`${encodeHello(hello)}\n{"id":1,"op":"get","key":1}\n`);
     const first = await client.line();
     if (index < 2) {
@@ -143,7 +143,7 @@ Deno.test("H23: a hello from one connection is refused on another, and so is the
   using client = await RawClient.open(replica.transport.port);
   const server = parseServerHello(await client.line());
   assert(server.ok);
-  const hello = clientHello(server.value, "0".repeat(32), hmacOf(secret));
+  const hello = clientHello(server.value, "0".repeat(32), { hmac: hmacOf(secret) });
   await client.send(`${encodeHello(hello)}\n`);
   const { welcome } = await client.line();
   assertEquals(typeof welcome.proof, "string");

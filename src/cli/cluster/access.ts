@@ -1,7 +1,13 @@
 /** Finds the cluster that a command should connect to, and the cluster's secret. @module */
 import { Caller, type CallerOptions } from "../../client/caller.ts";
 import { type ReplicaAddress, TcpLink } from "../../client/tcp_link.ts";
-import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
+import {
+  type ClusterConfig,
+  type Credentials,
+  credentialsOf,
+  type Place,
+  placeText,
+} from "../../config/cluster.ts";
 import { runningExecutable, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
@@ -9,6 +15,9 @@ import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts
 import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
+import { parseToken } from "../../protocol/rights.ts";
+import { withoutQuotes } from "../../protocol/secret_text.ts";
+import { certificatesIn } from "../../transport/tls/authority.ts";
 
 /**
  * How much longer than a replica's request timeout the client waits, if the addresses come from a cluster
@@ -22,6 +31,7 @@ const TIMEOUT_DEFAULT_MS = 2500;
 /** How a client reaches its cluster. */
 export interface Access {
   readonly options: CallerOptions;
+  readonly credentials: Credentials;
   /** The parsed cluster file. Absent if `--connect` is given or there is no cluster file. */
   readonly config?: ClusterConfig;
   /** The path of the cluster file; absent if there is none. */
@@ -47,16 +57,21 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
       );
     }
     const path = flags.get("config");
-    const secret = path === undefined ? await secretOfEnvironment() : (await configOf(path)).secret;
+    const credentials = await credentialsIn(flags, path === undefined ? undefined : await configOf(path));
     return {
+      credentials,
       ...(path !== undefined && { file: path }),
-      options: connectOptions(parseAddress(connect, "connect"), { id: connect, secret, timeoutMs }),
+      options: connectOptions(parseAddress(connect, "connect"), { id: connect, credentials, timeoutMs }),
     };
   }
   const path = flags.get("config") ?? await defaultFile();
-  if (!flags.has("config") && !await exists(path)) return await runningAccess(coordinator, timeoutMs);
+  if (!flags.has("config") && !await exists(path)) {
+    const credentials = await credentialsIn(flags, undefined);
+    return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs }) };
+  }
   const config = await configOf(path);
-  const { members, cluster, secret, settings } = config;
+  const { members, cluster, settings } = config;
+  const credentials = await credentialsIn(flags, config);
   const isFound = path === LOCAL_FILE && !flags.has("config");
   const remote = isFound ? remoteMember(members) : undefined;
   if (remote !== undefined) {
@@ -67,7 +82,7 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
     );
   }
   const options = {
-    link: new TcpLink({ cluster, secret }),
+    link: new TcpLink({ cluster, ...credentials }),
     replicas: members,
     areAllMembers: true,
     coordinator,
@@ -78,6 +93,7 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
   const replicas = isKnown ? members : await membersNow(options);
   requireMember(coordinator, replicas, path);
   return {
+    credentials,
     config,
     file: path,
     ...(isFound && { found: `cluster file: ${path}` }),
@@ -94,11 +110,13 @@ async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddre
 
 /** Finds a running cluster without a cluster file, or throws `UsageError`. */
 async function runningAccess(
-  coordinator: string | undefined,
-  timeoutMs: number | undefined,
-): Promise<Access> {
-  const secret = await secretOfEnvironment();
-  const running = await findRunningCluster(secret);
+  credentials: Credentials,
+  { coordinator, timeoutMs }: {
+    readonly coordinator: string | undefined;
+    readonly timeoutMs: number | undefined;
+  },
+): Promise<Omit<Access, "credentials">> {
+  const running = await findRunningCluster(credentials);
   if (running === undefined) {
     throw new UsageError(
       `there is no ${DEFAULT_FILE} here, and no replica answers on ${SEARCHED}; start a cluster with ` +
@@ -108,7 +126,7 @@ async function runningAccess(
   const { place, known } = running;
   const at = placeText(place);
   // The server did not report its cluster. Send the request anyway, so that the user sees the actual error.
-  if (known === undefined) return { options: connectOptions(place, { id: at, secret, timeoutMs }) };
+  if (known === undefined) return { options: connectOptions(place, { id: at, credentials, timeoutMs }) };
   const { cluster, members } = known;
   const remote = remoteMember(members);
   if (remote !== undefined) {
@@ -121,7 +139,7 @@ async function runningAccess(
   return {
     found: `cluster "${cluster}", found on ${at}; there is no ${DEFAULT_FILE} here`,
     options: {
-      link: new TcpLink({ cluster, secret }),
+      link: new TcpLink({ cluster, ...credentials }),
       replicas: members,
       areAllMembers: true,
       coordinator,
@@ -133,13 +151,13 @@ async function runningAccess(
 /** The options for a `Caller` that knows only one address. */
 function connectOptions(
   place: Place,
-  { id, secret, timeoutMs = TIMEOUT_DEFAULT_MS }: {
+  { id, credentials, timeoutMs = TIMEOUT_DEFAULT_MS }: {
     readonly id: string;
-    readonly secret: string | undefined;
+    readonly credentials: Credentials;
     readonly timeoutMs: number | undefined;
   },
 ): CallerOptions {
-  return { link: new TcpLink({ secret }), replicas: [{ id, ...place }], areAllMembers: false, timeoutMs };
+  return { link: new TcpLink(credentials), replicas: [{ id, ...place }], areAllMembers: false, timeoutMs };
 }
 
 function requireMember(
@@ -160,6 +178,28 @@ async function startAdvice(members: ClusterConfig["members"], path: string): Pro
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
   if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${config} starts it`;
   return `${typedProgram()} replica --local ${members.length}${config} starts it`;
+}
+
+/** The credentials of the file or else of the environment, with what the flags and `QUARTET_TOKEN` add. Throws `UsageError`. */
+async function credentialsIn(
+  flags: Arguments["flags"],
+  config: ClusterConfig | undefined,
+): Promise<Credentials> {
+  const [token, path] = [Deno.env.get("QUARTET_TOKEN"), flags.get("authority")];
+  const secret = token === undefined ? undefined : withoutQuotes(token).trim();
+  if (secret !== undefined && parseToken(secret) === undefined) {
+    throw new UsageError("QUARTET_TOKEN is no whole token from quartet client token create");
+  }
+  const authority = path === undefined ? undefined : await Deno.readTextFile(path).catch(() => "");
+  if (authority !== undefined && certificatesIn(authority).length === 0) {
+    throw new UsageError(`--authority ${path}: cannot be read, or has no certificate in PEM`);
+  }
+  return {
+    ...(config === undefined ? { secret: await secretOfEnvironment() } : credentialsOf(config)),
+    ...(secret !== undefined && { secret, oldSecret: undefined }),
+    ...(authority !== undefined && { authority }),
+    ...(flags.has("tls") && { requiresTls: true }),
+  };
 }
 
 async function secretOfEnvironment(): Promise<string | undefined> {

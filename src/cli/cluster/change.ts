@@ -14,13 +14,13 @@ import {
   membersOf,
   votersOf,
 } from "../../config/agreed.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { type ClusterConfig, TLS_MODES } from "../../config/cluster.ts";
 import { editsBetween, editsText, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
+import type { ConfigStatus, Status } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -135,7 +135,7 @@ export async function changeConfiguration(
 export async function changeQuietly(
   call: Call,
   base: ConfigStatus,
-  change: Pick<ConfigureRequest, "content" | "restores">,
+  change: Pick<ConfigureRequest, "content" | "restores" | "certificates">,
 ): Promise<Result<ConfigStatus, Failure>> {
   const down = (await askAllStatuses(call)).filter(isDown).map(({ replica }) => replica.id);
   const output = call.output.asJson();
@@ -199,7 +199,8 @@ async function planChange(
     : isRaising
     ? "after this change, no replica can go back to the previous release of quartet"
     : undefined;
-  const problem = segmentProblem(before.settings, after.settings, statusesIn(views));
+  const problem = segmentProblem(before.settings, after.settings, statusesIn(views)) ??
+    tlsProblem(before, after, statusesIn(views));
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
     request: {
@@ -211,6 +212,17 @@ async function planChange(
     replicas,
     refusal: refusal ?? (problem && `nothing has changed: ${problem}`),
   });
+}
+
+/** Why TLS cannot be switched on. */
+function tlsProblem(
+  before: ClusterConfig,
+  after: ClusterConfig,
+  statuses: readonly Status[],
+): string | undefined {
+  if (TLS_MODES.indexOf(after.settings.tls) <= TLS_MODES.indexOf(before.settings.tls)) return undefined;
+  const unable = statuses.find(({ security }) => security?.problem !== undefined);
+  return unable && `${unable.id}: ${unable.security!.problem}`;
 }
 
 /** The members that do not answer, including those that the client's file does not list. */
@@ -310,7 +322,7 @@ function waitsIn(newest: ConfigStatus, known: readonly ConfigStatus[]): string |
 }
 
 /** Proposes a change, and repeats it until `endMs` while the outcome is unknown. Returns the number of its configuration. */
-async function propose(
+export async function propose(
   call: Call,
   base: ConfigStatus,
   first: ConfigureRequest,
@@ -344,8 +356,9 @@ async function propose(
   }
 }
 
+/** Tokens and certificates cannot be seen here. Their change is repeated, which does no harm. */
 function hasChange({ content, restores = {} }: ConfigStatus, request: ConfigureRequest): boolean {
-  return isSameContent(content, request.content) &&
+  return !request.tokens && !request.certificates && isSameContent(content, request.content) &&
     Object.entries(request.restores ?? {}).every(([name, id]) =>
       id === (Object.hasOwn(restores, name) ? restores[name] : null)
     );

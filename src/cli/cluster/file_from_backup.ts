@@ -18,11 +18,21 @@ export async function fileFromBackup(
     throw error instanceof InputError ? new UsageError(`${path}: ${error.message}`) : error;
   });
   const { head: { configuration, created }, config } = backup.contents;
-  const { cluster, replica, faults } = parse(newClusterFile(...made));
+  const { cluster, secret, replica, faults, settings: own } = parse(newClusterFile(...made));
   const keyspaces = [...config.keyspaces].map((
     [name, each],
   ) => [name, fittedTable(configuration, each, made[0])]);
-  const content = { ...configuration, cluster, faults, replica, keyspace: Object.fromEntries(keyspaces) };
+  // The new cluster has no secret, or one of its own.
+  const settings = { ...configuration.settings as object, tls: undefined, ...own as object };
+  const content = {
+    ...configuration,
+    cluster,
+    secret,
+    faults,
+    replica,
+    settings,
+    keyspace: Object.fromEntries(keyspaces),
+  };
   return `# The keyspaces and settings are those of ${config.cluster} on ${
     created.replaceAll(/[^\w:.-]/g, "")
   }.\n${stringify(content)}\n`;

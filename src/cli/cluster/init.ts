@@ -1,7 +1,10 @@
 /** `init`: writes a new cluster file into the current directory, or prints it. @module */
+import { isLoopback } from "../../config/cluster.ts";
+import { parseConfigText } from "../../config/file/config_file.ts";
 import { MEMBERS_MAX } from "../../protocol/limits.ts";
+import { generateSecret } from "../../transport/secret_proof.ts";
 import { typedProgram } from "../local/program.ts";
-import { type Arguments, UsageError, wordCountError } from "../text/arguments.ts";
+import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { DEFAULT_FILE } from "./default_file.ts";
@@ -13,15 +16,19 @@ const REPLICAS_DEFAULT = 3;
 /** The `init` verb. */
 export const INIT: LocalVerb = {
   name: "init",
-  words: "",
+  words: "[HOST[:PORT]…]",
   summary: "writes a cluster file with comments, to start a cluster of your own",
   details:
-    `Writes cluster.toml into the current directory: replicas on this machine, two keyspaces, and comments on the options that
-are changed most. An existing file is never overwritten. "quartet help configuration" explains every key.
+    `Writes cluster.toml into the current directory: replicas, two keyspaces, and comments on the options that are changed most.
+An existing file is never overwritten. "quartet help configuration" explains every key.
+
+Each HOST gets one replica; without any, all are on this machine. If other machines can reach one, the file gets a generated
+secret, tls = "required" and mode 600. The HTTP port is PORT plus 1000.
 
 EXAMPLES
   quartet client init
   quartet client init --replicas 5
+  quartet client init 10.0.0.1 10.0.0.2 10.0.0.3
   quartet client init --stdout > other.toml`,
   flags: {
     replicas: { value: "COUNT", help: `number of replicas (default: ${REPLICAS_DEFAULT})` },
@@ -32,19 +39,31 @@ EXAMPLES
 };
 
 async function initCommand({ words, flags }: Arguments, output: Output): Promise<number> {
-  if (words.length > 0) throw wordCountError({ name: "init", words: "no arguments" }, words);
+  const places = words.length === 0 ? undefined : words.map(placeIn);
+  if (places !== undefined && flags.has("replicas")) {
+    throw new UsageError("init takes addresses or --replicas, not both");
+  }
+  const secret = places?.some(({ host }) => !isLoopback(host)) ? generateSecret() : undefined;
   const foreign = [...flags.keys()].find((flag) => flag !== "json" && !Object.hasOwn(INIT.flags, flag));
   if (foreign !== undefined) throw new UsageError(`init takes no --${foreign}`);
-  const count = parseReplicaCount(flags.get("replicas") ?? String(REPLICAS_DEFAULT), "replicas");
-  const [from, made] = [flags.get("from"), [count, { hasFaults: false }] as const];
+  const count = parseReplicaCount(
+    flags.get("replicas") ?? String(places?.length ?? REPLICAS_DEFAULT),
+    "replicas",
+  );
+  const [from, made] = [flags.get("from"), [count, { hasFaults: false, places, secret }] as const];
   const text = from === undefined ? newClusterFile(...made) : await fileFromBackup(from, ...made);
+  const checked = parseConfigText(text, "the new file");
+  if (!checked.ok) throw new UsageError(checked.failure.join("\n"));
   if (flags.has("stdout")) {
     if (output.isJson) throw new UsageError("init takes --stdout or --json, not both");
     output.line(text.trimEnd());
     return 0;
   }
   try {
-    await Deno.writeTextFile(DEFAULT_FILE, text, { createNew: true });
+    await Deno.writeTextFile(DEFAULT_FILE, text, {
+      createNew: true,
+      ...(secret !== undefined && { mode: 0o600 }),
+    });
   } catch (cause) {
     if (cause instanceof Deno.errors.AlreadyExists) {
       throw new UsageError(
@@ -55,7 +74,13 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
     throw new UsageError(`${DEFAULT_FILE} cannot be written: ${reason}`);
   }
   if (output.isJson) output.json({ ok: true, file: DEFAULT_FILE, replicas: count });
-  else {
+  else if (secret !== undefined) {
+    output.note(
+      `wrote ${DEFAULT_FILE} with a secret; all traffic is encrypted. Copy the file to each machine, keep its mode 600, and run:
+
+${places!.map(({ host }, at) => `  quartet replica --id r${at + 1}    on ${host}`).join("\n")}`,
+    );
+  } else {
     const program = typedProgram();
     output.note(`wrote ${DEFAULT_FILE} with ${count} ${count === 1 ? "replica" : "replicas"}. Next:
 
@@ -64,6 +89,16 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   ${program} client put 7 hello   write a key, from another terminal in this directory`);
   }
   return 0;
+}
+
+/** Parses `HOST` or `HOST:PORT`. Throws `UsageError`. */
+function placeIn(word: string): { readonly host: string; readonly port?: number } {
+  if (/^\d+$/.test(word)) {
+    throw new UsageError(`${word} is no address; write --replicas ${word} for a number of replicas`);
+  }
+  return /:\d+$/.test(word) || word.includes("/")
+    ? parseAddress(word)
+    : { host: parseAddress(`${word}:1`).host };
 }
 
 /** Parses a replica count. `flag` names the flag in the error message. Throws `UsageError`. */

@@ -1,4 +1,5 @@
 /** Generates a new cluster file, with comments on the most commonly changed options. @module */
+import { placeText } from "../../config/cluster.ts";
 
 /** Ports of the first replica. The other replicas use consecutive ports. */
 export const WIRE_PORT = 7411;
@@ -7,13 +8,20 @@ const HTTP_PORT = 8411;
 /** The replication factor, if there are enough replicas. */
 const COPIES = 3;
 
-/** The text of a cluster file with replicas on this machine. With `hasFaults`, clients may inject faults. */
-export function newClusterFile(
-  replicaCount: number,
-  { hasFaults }: { readonly hasFaults: boolean },
-): string {
+/** How to make a cluster file. With `hasFaults`, clients may inject faults. With a `secret`, TLS is required. */
+export interface NewFile {
+  readonly hasFaults: boolean;
+  /** The machine of each replica, and perhaps its port; by default this machine. */
+  readonly places?: readonly { readonly host: string; readonly port?: number | undefined }[] | undefined;
+  readonly secret?: string | undefined;
+}
+
+export function newClusterFile(replicaCount: number, { hasFaults, places, secret }: NewFile): string {
   const copies = Math.min(COPIES, replicaCount);
-  const replicas = Array.from({ length: replicaCount }, (_, index) => {
+  const hosts = Array.from({ length: replicaCount }, (_, index) => places?.[index]?.host ?? "127.0.0.1");
+  const replicas = hosts.map((host, index) => {
+    const earlier = hosts.slice(0, index).filter((other) => other === host).length;
+    const port = places?.[index]?.port ?? WIRE_PORT + earlier;
     const [about, aboutHttp] = index === 0
       ? [
         "        # for clients and the other replicas",
@@ -22,8 +30,8 @@ export function newClusterFile(
       : ["", ""];
     return `[[replica]]
 id = "r${index + 1}"
-address = "127.0.0.1:${WIRE_PORT + index}"${about}
-http = "127.0.0.1:${HTTP_PORT + index}"${aboutHttp}
+address = "${placeText({ host, port })}"${about}
+http = "${placeText({ host, port: port + HTTP_PORT - WIRE_PORT })}"${aboutHttp}
 `;
   });
   return `# A quartet cluster. All replicas start with the same file, and clients can use it too.
@@ -31,13 +39,13 @@ http = "127.0.0.1:${HTTP_PORT + index}"${aboutHttp}
 cluster = "quartet"
 default_keyspace = "main"         # for requests that name no keyspace
 
-# Required if other machines can reach a replica. Then also run: chmod 600 cluster.toml
-# secret = "at least sixteen characters"
+# Required if other machines can reach a replica. Keep it private: chmod 600 cluster.toml
+${secret === undefined ? '# secret = "at least sixteen characters"' : `secret = "${secret}"`}
 
 # Lets clients cut links and pause replicas, to test failures (quartet help faults). Not for production.
 ${hasFaults ? "" : "# "}faults = true
 
-# To use several machines, replace 127.0.0.1 with their addresses.
+# For several machines, run quartet client init with their addresses.
 ${replicas.join("\n")}
 [keyspace.main]
 keys = "text"                     # or "byte": the integers 0 to 255
@@ -52,7 +60,11 @@ keys = "text"
 replication = ${copies}
 
 [settings]
-# request_timeout_ms = 2000       # time limit of a request
+${
+    secret === undefined
+      ? ""
+      : 'tls = "required"                  # or "preferred", "off"; see quartet help security\n'
+  }# request_timeout_ms = 2000       # time limit of a request
 # failure_timeout_ms = 1000       # a replica that is silent for this long counts as down
 # value_bytes_max = 1048576       # the largest value, up to 16 MiB
 # memory_bytes_max = 0            # memory limit of a replica; 0: the memory of the machine

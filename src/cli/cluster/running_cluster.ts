@@ -5,7 +5,7 @@
 import { addressOf } from "../../client/caller.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
-import { isLoopback, type Place, placeText } from "../../config/cluster.ts";
+import { type Credentials, isLoopback, type Place, placeText } from "../../config/cluster.ts";
 import { WIRE_PORT } from "./new_file.ts";
 
 const HOST = "127.0.0.1";
@@ -25,8 +25,8 @@ export interface RunningCluster {
 }
 
 /** Finds the cluster of the server on the lowest default port that answers; undefined if no port answers. */
-export async function findRunningCluster(secret: string | undefined): Promise<RunningCluster | undefined> {
-  const found = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, secret)));
+export async function findRunningCluster(credentials: Credentials): Promise<RunningCluster | undefined> {
+  const found = await Promise.all(PORTS.map((port) => look({ host: HOST, port }, credentials)));
   return found.find((each) => each !== undefined);
 }
 
@@ -37,10 +37,10 @@ export function remoteMember(members: readonly ReplicaAddress[]): ReplicaAddress
   return members.find(({ host }) => !isLoopback(host));
 }
 
-async function look(place: Place, secret: string | undefined): Promise<RunningCluster | undefined> {
+async function look(place: Place, credentials: Credentials): Promise<RunningCluster | undefined> {
   let connection: Connection;
   try {
-    connection = await Connection.open({ ...place, secret, timeoutMs: ANSWER_MS });
+    connection = await Connection.open({ ...place, ...credentials, timeoutMs: ANSWER_MS });
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;
     return cause.failure === undefined ? undefined : { place };

@@ -18,6 +18,11 @@ export const CLIENT_FLAGS: Flags = {
   },
   keyspace: { value: "KEYSPACE", help: "keyspace (default: default_keyspace of the cluster)" },
   timeout: { value: "TIME", help: "time to wait, such as 500ms, 2s, 1m; at least 100ms" },
+  tls: { help: "never connect without TLS, as with a token or cluster file that says so" },
+  authority: {
+    value: "FILE",
+    help: "certificate of the authority, for replicas that have certificate files",
+  },
   json: { help: "print JSON to stdout, and nothing else" },
   help: { help: "show this text, or the help of a verb", short: "h" },
 };
@@ -30,6 +35,7 @@ export const SESSION_FLAGS: Flags = {
 
 const CLIENT_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] = [
   ...SECRET_ENVIRONMENT,
+  ["QUARTET_TOKEN", "a token, which is used instead of any secret"],
   ["NO_COLOR", "any value except an empty one turns colours off; pipes and files never get colours"],
   ["TERM", "the value dumb turns colours off too"],
   ["QUARTET_HISTORY", "history file of the console; an empty value turns the history off"],

@@ -7,7 +7,7 @@ import { join } from "@std/path";
 import { counted } from "../../base/counted.ts";
 import colors from "picocolors";
 import { Connection } from "../../client/connection.ts";
-import { type Member, placeText } from "../../config/cluster.ts";
+import { credentialsOf, type Member, placeText } from "../../config/cluster.ts";
 import { writeAll } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { type ControlReply, serveControl } from "./control.ts";
@@ -81,7 +81,8 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
     show(`\n${supervisor.table()}\n\n${counted(ids.length, "replica")} ready in ${seconds} s. Next:\n`);
     show(`  ${clientCommand} put 7 hello\n  ${clientCommand} get 7\n`);
     const place = config.members.find(({ http }) => http !== undefined)?.http;
-    if (place !== undefined) show(`http://${placeText(place)}/ shows the cluster in a browser.`);
+    const scheme = setup.config.settings.tls === "required" ? "https" : "http";
+    if (place !== undefined) show(`${scheme}://${placeText(place)}/ shows the cluster in a browser.`);
     if (isDetached) {
       const ways = `stop them: ${clusterCommand} stop; show their logs: ${clusterCommand} logs -f`;
       print(`The replicas run in the background; ${ways}\n${STARTED}`);
@@ -253,9 +254,9 @@ class Supervisor {
    * problem if the wait takes longer than `CONNECTED_WITHIN_MS`.
    */
   async #waitUntilConnected(): Promise<void> {
-    const { members, secret } = this.setup.config;
+    const { members } = this.setup.config;
     const ready = members.filter((_, index) => this.#replicas[index]!.state === "ready");
-    const options = { secret, timeoutMs: STATUS_TIMEOUT_MS };
+    const options = { ...credentialsOf(this.setup.config), timeoutMs: STATUS_TIMEOUT_MS };
     const problemsOf = async ({ id, host, port }: Member): Promise<string[]> => {
       const connection = await Connection.open({ host, port, ...options });
       const result = await connection.request({ op: "status" }, options).finally(() => connection.close());

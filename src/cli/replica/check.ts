@@ -9,6 +9,7 @@ import type { ClusterConfig, Member } from "../../config/cluster.ts";
 import { editsBetween, editsText } from "../../config/edits.ts";
 import { type ConfigurationStart, runningConfig } from "../../replica/configuration/stored.ts";
 import { isNoFile, loadConfigFile } from "../../config/file/config_file.ts";
+import { Certificates } from "../../host/certificates.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
 import { UsageError } from "../text/arguments.ts";
 import { clockFindings } from "./clock_check.ts";
@@ -52,6 +53,14 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const self = config.members.find((member) => member.id === id);
   if (self === undefined) return [...findings, unknown];
   if (start.ok) findings.push(...agreementFindings(start.value, config));
+  if (config.settings.tls !== "off") {
+    const { problem } = await Certificates.open(config, id);
+    findings.push(
+      problem
+        ? failing("tls", ...splitWayOut(problem, "renew or replace the files"), FAIL_EXIT.change)
+        : fine("tls", config.settings.tls),
+    );
+  }
   const directory = await checkDirectory(dataDirectory, config, id, start.ok ? start.value : undefined);
   findings.push(...directory.findings);
   // A data directory that belongs to another replica has already been reported as a failure.

@@ -15,6 +15,7 @@ import { CorruptionError } from "../../storage/corruption.ts";
 import { checkOwner, DirectoryError, IDENTITY_FILES } from "../../storage/identity.ts";
 import { isNoFile, readConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
+import { Certificates } from "../../host/certificates.ts";
 import { findSecret, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
 import { localCommand } from "../local/local_command.ts";
 import { type Arguments, parseArguments, UsageError } from "../text/arguments.ts";
@@ -209,10 +210,13 @@ function environment(): ReadonlyMap<string, string> {
 async function runView(flags: Arguments["flags"]): Promise<number> {
   const secret = await findSecret();
   if (!secret.ok) throw new UsageError(secret.failure);
+  const old = await findSecret(undefined, "", "old_secret");
+  if (!old.ok) throw new UsageError(old.failure);
   let log: HostLog | undefined;
   const opened = await openView(environment(), {
     data: flags.get("data"),
     secret: secret.value?.value,
+    oldSecret: secret.value && old.value?.value,
     isRebuilt: flags.has("rebuild"),
     onLeft: (aside) =>
       log?.write("warn", "this replica goes on alone and empty; its data is set aside", { to: aside }),
@@ -236,6 +240,10 @@ async function runReplica(
   const { id, dataDirectory, start } = process;
   const config = runningConfig(start);
   const acceptLoss = acceptedLoss(flags, config);
+  const { problem } = config.settings.tls === "off"
+    ? { problem: undefined }
+    : await Certificates.open(config, id);
+  if (problem !== undefined) throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem}`);
   const log = openLog(flags.get("log"));
   reopenOnHangup(log);
   onLog?.(log);

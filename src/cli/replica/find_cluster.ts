@@ -89,7 +89,9 @@ async function findCluster(
   const endMs = performance.now() + ADDED_WITHIN_MS;
   try {
     for (let isFirst = true;; isFirst = false) {
-      const replies = await Promise.all(others.map((other) => members.ask(other, { op: "config" }, JOIN_MS)));
+      const replies = await Promise.all(
+        others.map((other) => members.ask(other, { op: "config", whole: true }, JOIN_MS)),
+      );
       const known = replies.flatMap((reply) => configIn(reply) ?? []).map(knownIn).sort((a, b) =>
         b.number - a.number
       );

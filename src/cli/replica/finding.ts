@@ -5,7 +5,7 @@ import { type Paint, printable } from "../text/output.ts";
 
 /** Subject of a finding. */
 export type Topic =
-  | ("config" | "id" | "secret" | "data" | "disk" | "log" | "port" | "http" | "peer" | "clock")
+  | ("config" | "id" | "secret" | "tls" | "data" | "disk" | "log" | "port" | "http" | "peer" | "clock")
   | ("identity" | "manifest" | "store" | "files");
 
 /** Result of one check. */

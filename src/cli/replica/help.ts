@@ -36,6 +36,10 @@ export const REPLICA_FLAGS: Flags = {
 export const SECRET_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] = [
   ["QUARTET_SECRET", "the cluster's secret; overrides the one in the cluster file"],
   ["QUARTET_SECRET_FILE", "path of a file with the secret; only its owner may have access to it"],
+  [
+    "QUARTET_OLD_SECRET",
+    "the secret that is being replaced; QUARTET_OLD_SECRET_FILE is the path of a file with it",
+  ],
 ];
 
 /** Returns the help page that `quartet replica --help` prints. */

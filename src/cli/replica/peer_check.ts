@@ -1,7 +1,7 @@
 /** Connects to a peer, and compares its identity and configuration with the local cluster file. @module */
 import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
-import { type ClusterConfig, type Member, placeText } from "../../config/cluster.ts";
+import { type ClusterConfig, credentialsOf, type Member, placeText } from "../../config/cluster.ts";
 import { configIn } from "../../host/older_peers.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
 import type { Status } from "../../protocol/reply.ts";
@@ -42,7 +42,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
       host,
       port,
       timeoutMs: WAIT_MS,
-      secret: config.secret,
+      ...credentialsOf(config),
     });
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;

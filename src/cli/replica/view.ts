@@ -25,9 +25,10 @@ type ViewProcess = Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view
 /** Reads the environment and the directory. `data` is the value of `--data`. Throws `UsageError`. */
 export async function openView(
   env: ReadonlyMap<string, string>,
-  { data, secret, isRebuilt, onLeft }: {
+  { data, secret, oldSecret, isRebuilt, onLeft }: {
     readonly data: string | undefined;
     readonly secret: string | undefined;
+    readonly oldSecret?: string | undefined;
     readonly isRebuilt: boolean;
     /** Called with the directory that has the data of a removed member. */
     readonly onLeft: (aside: string) => void;
@@ -36,7 +37,11 @@ export async function openView(
   const found = await findView(env, data);
   if (!found.ok) return found;
   const { id, dataDirectory, config } = found.value;
-  const file: ClusterConfig = { ...config, ...(secret !== undefined && { secret }) };
+  const file: ClusterConfig = {
+    ...config,
+    ...(secret !== undefined && { secret }),
+    ...(oldSecret !== undefined && { oldSecret }),
+  };
   const addresses = config.members.map(({ http }) => placeText(http!));
   const self = addresses[config.members.findIndex((member) => member.id === id)]!;
   const copies = Number(env.get("K")) || undefined;

@@ -74,8 +74,9 @@ export const CLIENT_EXITS: readonly ExitMeaning[] = [
   },
   {
     exit: 8,
-    codes: ["unauthorized", "wrong_cluster", "unsupported_version"],
-    meaning: "wrong secret, cluster, replica id or protocol version; nothing was written",
+    codes: ["unauthorized", "wrong_cluster", "unsupported_version", "forbidden"],
+    meaning:
+      "wrong secret, token, certificate, cluster, replica id or protocol version, or a missing right; nothing was written",
   },
   { exit: 70, codes: ["internal"], meaning: "a bug in quartet; a write may have been applied" },
   {

@@ -1,6 +1,6 @@
 /** The verbs of `quartet client`: syntax, help and action. @module */
 import type { Caller } from "../../client/caller.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import type { ClusterConfig, Credentials } from "../../config/cluster.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Arguments, Flags } from "./arguments.ts";
 import type { Output } from "./output.ts";
@@ -19,6 +19,8 @@ export interface Call {
   readonly config?: ClusterConfig;
   /** The path of the cluster file, if any. The file may have been edited since being loaded. */
   readonly file?: string;
+  /** Absent in a console or a script. */
+  readonly credentials?: Credentials;
   /** Value of `--timeout`. */
   readonly timeoutMs?: number;
   /**

@@ -29,6 +29,7 @@ export const STATUS: Verb = {
   equal to       when the copies of two replicas were last equal, and how many keys differed before
   group          for each strong keyspace the leader, its term and when it was elected; the last committed and applied entry of its log, the number of entries kept, and the last entry that each follower has on disk
   on tombstones  deletes that are kept until all replicas have them
+  on tls         the setting, the incoming connections without TLS, and who has used the old secret in the last ten minutes
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
   on fault       faults injected with the fault verb
 
@@ -134,6 +135,7 @@ export function pageLines(
     agreement,
     groups,
     headedTable(tombstoneRows(statuses), style),
+    headedTable(securityRows(statuses), style),
     machines,
     faults,
   ]);
@@ -151,6 +153,22 @@ function tombstoneRows(statuses: readonly Status[]): string[][] {
     ])
   );
   return rows.length === 0 ? [] : [["on", "keyspace", "tombstones", "collected", "waits for"], ...rows];
+}
+
+/** A header and one row per replica. Empty unless TLS is on, or a secret is being replaced. */
+function securityRows(statuses: readonly Status[]): string[][] {
+  if (!statuses.some(({ security }) => security && (security.tls !== "off" || security.old_secret))) {
+    return [];
+  }
+  const rows = statuses.flatMap(({ id, security }) => {
+    if (security === undefined) return [];
+    const { tls, plain, old_secret: users } = security;
+    return [
+      [id, tls, String(plain), users === undefined ? "not set" : `used by ${users.join(" ") || "nobody"}`]
+        .map(printable),
+    ];
+  });
+  return [["on", "tls", "plain connections", "old secret"], ...rows];
 }
 
 /** The first table: the state of each replica. */

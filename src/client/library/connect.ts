@@ -7,8 +7,10 @@
  * ```
  * @module
  */
+import { type Credentials, credentialsOf } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
+import { parseToken } from "../../protocol/rights.ts";
 import { Caller } from "../caller.ts";
 import type { KvClient } from "./kv_client.ts";
 import { ATTEMPT_MS, openClient } from "./open_client.ts";
@@ -29,6 +31,12 @@ export interface ConnectOptions {
   readonly config?: string;
   /** The secret of the cluster, if any. */
   readonly secret?: string;
+  /** A token from `quartet client token create`, instead of the secret. It also identifies the cluster's authority. */
+  readonly token?: string;
+  /** Never connect without TLS. A token or a cluster file that was made under `required` says the same. */
+  readonly tls?: "required";
+  /** The certificate of the cluster's authority as PEM, if the replicas have certificate files and there is no token. */
+  readonly authority?: string;
   /** The keyspace; by default `default_keyspace` of the cluster. */
   readonly keyspace?: string;
   /**
@@ -67,27 +75,55 @@ export async function connect(options: ConnectOptions): Promise<KvClient> {
   return await openClient(caller, options);
 }
 
-function clusterAt({ addresses = [], secret }: ConnectOptions): Cluster {
+/** The options count more than those of a file. */
+function credentialsIn(
+  { secret, token, tls, authority }: ConnectOptions,
+  file: Credentials = {},
+): Credentials {
+  if (tls !== undefined && tls !== "required") throw new TypeError('connect: `tls` can only be "required"');
+  if (secret !== undefined && token !== undefined) {
+    throw new TypeError("connect takes `secret` or `token`, not both");
+  }
+  if (token !== undefined && parseToken(String(token).trim()) === undefined) {
+    throw new TypeError("connect: `token` is no whole token from quartet client token create");
+  }
+  if (authority !== undefined && !String(authority).includes("-----BEGIN CERTIFICATE-----")) {
+    throw new TypeError("connect: `authority` is the text of a certificate in PEM, not its path");
+  }
+  const given = token?.trim() ?? secret;
+  return {
+    ...file,
+    ...(given !== undefined && { secret: given, oldSecret: undefined }),
+    ...(authority !== undefined && { authority: String(authority) }),
+    ...(tls !== undefined && { requiresTls: true }),
+  };
+}
+
+function clusterAt(options: ConnectOptions): Cluster {
+  const { addresses = [] } = options;
   const texts = typeof addresses === "string" ? [addresses] : addresses;
   if (texts.length === 0) {
     throw new TypeError("connect needs `addresses`, such as 127.0.0.1:7411, or `config`");
   }
   return {
-    link: new TcpLink({ secret, secretAdvice: "pass it to connect as `secret`" }),
+    link: new TcpLink({
+      ...credentialsIn(options),
+      secretAdvice: "pass it to connect as `secret`, or a `token`",
+    }),
     replicas: texts.map((text) => ({ id: text, ...placeOf(text) })),
     attemptMs: ATTEMPT_MS,
   };
 }
 
-async function clusterIn(path: string, { addresses, secret }: ConnectOptions): Promise<Cluster> {
-  if (addresses !== undefined) {
+async function clusterIn(path: string, options: ConnectOptions): Promise<Cluster> {
+  if (options.addresses !== undefined) {
     throw new TypeError("`addresses` and `config` both name a cluster; use one of them");
   }
   const config = await readConfigFile(path);
   if (!config.ok) throw new TypeError(config.failure.join("; "));
   const { cluster, members, settings } = config.value;
   return {
-    link: new TcpLink({ cluster, secret: secret ?? config.value.secret }),
+    link: new TcpLink({ cluster, ...credentialsIn(options, credentialsOf(config.value)) }),
     replicas: members,
     attemptMs: settings.requestTimeoutMs + GRACE_MS,
   };

@@ -6,7 +6,7 @@ import { show } from "../../transport/codec/fields.ts";
 const KNOWN: ReadonlySet<string> = new Set([
   ...["timeout_ms", "signal", "level", "context", "ttl", "ttl_ms"],
   ...["prefix", "after", "limit", "key", "onReset", "onProgress", "onFailure"],
-  ...["addresses", "config", "secret", "keyspace"],
+  ...["addresses", "config", "secret", "token", "tls", "authority", "keyspace"],
 ]);
 
 /** What other libraries call these options. */
@@ -24,6 +24,8 @@ const MEANT: Readonly<Record<string, string>> = {
   hosts: "addresses",
   url: "addresses",
   password: "secret",
+  ssl: "tls",
+  ca: "authority",
 };
 
 /** What is wrong with the options of a call; undefined if nothing is. */

@@ -3,8 +3,15 @@
  * known.
  * @module
  */
+import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type ClusterConfig, parseClusterConfig, placeText, settingNames } from "../cluster.ts";
+import {
+  type ClusterConfig,
+  parseClusterConfig,
+  placeText,
+  settingNames,
+  type TlsFiles,
+} from "../cluster.ts";
 import type { ConfigProblem } from "../table.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import { findSecret } from "./secret.ts";
@@ -35,9 +42,32 @@ export async function loadConfigFile(path: string): Promise<Result<LoadedConfig,
   if (!config.ok) return config;
   const secret = await findSecret(config.value, path);
   if (!secret.ok) return fail([secret.failure]);
-  if (secret.value === undefined) return ok({ config: config.value });
+  const { oldSecret, oldSecretFile, tlsFiles } = config.value;
+  const old = await findSecret({ secret: oldSecret, secretFile: oldSecretFile }, path, "old_secret");
+  if (!old.ok) return fail([old.failure]);
+  if (secret.value === undefined) {
+    return old.value
+      ? fail([`${path}: there is an old secret, but no secret`])
+      : ok({ config: config.value });
+  }
   const { value, from } = secret.value;
-  return ok({ config: { ...config.value, secret: value }, secretFrom: from });
+  const files = tlsFiles && await withAuthority(tlsFiles, path);
+  return ok({
+    config: { ...config.value, secret: value, ...(old.value && { oldSecret: old.value.value }), ...files },
+    secretFrom: from,
+  });
+}
+
+/** Resolves the paths, and reads the authority. If it is missing, whoever needs it says so. */
+async function withAuthority(
+  given: TlsFiles,
+  path: string,
+): Promise<Pick<ClusterConfig, "tlsFiles" | "authority">> {
+  const [certificate, key, authority] = [given.certificate, given.key, given.authority].map((each) =>
+    resolve(dirname(path), each)
+  );
+  const tlsFiles = { certificate: certificate!, key: key!, authority: authority! };
+  return { tlsFiles, authority: await Deno.readFile(tlsFiles.authority).then(textOf).catch(() => undefined) };
 }
 
 /** Whether the problem is that the file does not exist. */

@@ -6,11 +6,8 @@ import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
 import { type ClusterConfig, isLoopback } from "../cluster.ts";
+import { TOKEN_PREFIX } from "../../protocol/rights.ts";
 import { parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
-
-/** Environment variables that hold the secret, or the path of its file. Both override the cluster file. */
-const VALUE_NAME = "QUARTET_SECRET";
-const FILE_NAME = "QUARTET_SECRET_FILE";
 
 /** The cluster's secret and its source. */
 export interface Secret {
@@ -21,24 +18,27 @@ export interface Secret {
 
 /**
  * Looks for the secret in the environment, then in the configuration that was read from `path`. Returns
- * undefined if no secret is set.
+ * undefined if no secret is set. With `old_secret`, the same for the secret that is being replaced.
  */
 export async function findSecret(
   config?: Pick<ClusterConfig, "secret" | "secretFile">,
   path = "",
+  name: "secret" | "old_secret" = "secret",
 ): Promise<Result<Secret | undefined, string>> {
-  const value = variable(VALUE_NAME);
+  const valueName = `QUARTET_${name.toUpperCase()}`;
+  const fileName = `${valueName}_FILE`;
+  const value = variable(valueName);
   if (!value.ok) return value;
-  const file = variable(FILE_NAME);
+  const file = variable(fileName);
   if (!file.ok) return file;
   if (value.value !== undefined && file.value !== undefined) {
-    return fail(`both ${VALUE_NAME} and ${FILE_NAME} are set; unset one of them`);
+    return fail(`both ${valueName} and ${fileName} are set; unset one of them`);
   }
-  if (value.value !== undefined) return secretIn(value.value, VALUE_NAME);
-  if (file.value !== undefined) return await readSecret(file.value, FILE_NAME);
+  if (value.value !== undefined) return secretIn(value.value, valueName);
+  if (file.value !== undefined) return await readSecret(file.value, fileName);
   if (config?.secret !== undefined) return ok({ value: config.secret, from: path });
   if (config?.secretFile === undefined) return ok(undefined);
-  return await readSecret(resolve(dirname(path), config.secretFile), `${path}: secret_file`);
+  return await readSecret(resolve(dirname(path), config.secretFile), `${path}: ${name}_file`);
 }
 
 /**
@@ -58,6 +58,9 @@ export function secretProblem(
   config: ClusterConfig,
   { isInsecure }: { readonly isInsecure: boolean },
 ): { readonly text: string; readonly mend: string } | undefined {
+  if ([config.secret, config.oldSecret].some((each) => each?.startsWith(TOKEN_PREFIX))) {
+    return { text: "the secret is a token", mend: "a replica needs the secret of the cluster" };
+  }
   const text = openAddressProblem(config);
   if (text === undefined) return undefined;
   // Fault injection requires a secret even with --insecure. Why: the flag lets unauthenticated clients read

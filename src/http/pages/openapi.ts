@@ -15,6 +15,8 @@ const PATH_PARAMETERS: Readonly<Record<string, string>> = {
   replica: "the id of a member",
 };
 
+const DENIED = "the token lacks the right, the cluster requires TLS, or a POST comes from a foreign web page";
+
 /** Builds the OpenAPI document for these routes. */
 export function describeApi(
   routes: readonly Route[],
@@ -23,7 +25,8 @@ export function describeApi(
   const paths: Record<string, Record<string, unknown>> = {};
   for (const { method, path, isOpen, described } of routes) {
     const { parameters = [], responses } = described;
-    const unauthorized = responsesOf({ 401: path.startsWith("/kv-store/") ? "KvError" : "Error" });
+    const error = path.startsWith("/kv-store/") ? "KvError" : "Error";
+    const unauthorized = responsesOf({ 401: error, 403: error }, { 403: DENIED });
     const forbidden = method === "POST" ? responsesOf({ 403: "Error" }) : {};
     const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => ({
       name,

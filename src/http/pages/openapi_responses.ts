@@ -8,7 +8,7 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
   201: "success: the coordinator had no value of the key before",
   400:
     "`malformed_request`: the request is invalid, and the message says why. `key_out_of_range`: the keyspace cannot have this key",
-  401: "the secret of the cluster is missing or wrong; send `Authorization: Bearer SECRET`",
+  401: "the secret or the token is missing, wrong or revoked; send `Authorization: Bearer SECRET`",
   403: "the request comes from a web page of another site",
   404:
     "`not_found`: the key does not exist, was deleted or has expired. `unknown_keyspace`: the cluster has no such keyspace",

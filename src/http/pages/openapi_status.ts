@@ -159,6 +159,16 @@ export const STATUS: SchemasOf<Status> = {
     description: "the part of the configuration that must be equal on all replicas",
   },
   "machine?": object(MACHINE),
+  "security?": object({
+    tls: { ...text, description: "off, preferred or required" },
+    plain: { ...number, description: "incoming connections without TLS" },
+    "problem?": { ...text, description: "why the replica has no usable certificate" },
+    "old_secret?": {
+      type: "array",
+      items: text,
+      description: "the peers and hosts that still use the old secret",
+    },
+  }),
   "storage?": { ...object(STORAGE), description: "the storage engine" },
   "warnings?": {
     type: "array",

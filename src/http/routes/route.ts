@@ -4,6 +4,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply, Status } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
+import type { Bearer } from "../../protocol/rights.ts";
 import type { ReplicaMetrics } from "../../replica/core/request_meter.ts";
 import type { JsonObject } from "../pages/openapi_fields.ts";
 import type { HttpRequest, HttpResponse } from "../server/exchange.ts";
@@ -52,6 +53,10 @@ export interface Backend {
   /** Returns the current status of the replica without waiting. */
   status(): Status;
   metrics(): ReplicaMetrics & HostMetrics;
+  /** The same replica with only the rights of a token. Without this function, tokens are refused. */
+  readonly limitedTo?: (bearer: Bearer) => Backend;
+  /** Called with the host of a client that has sent the old secret. */
+  readonly onOldSecret?: (host: string) => void;
 }
 
 /** Metrics that only the process hosting the replica can measure. */

@@ -7,14 +7,17 @@
  * @module
  */
 import type { Socket } from "node:net";
+import type { SecureContext } from "node:tls";
 import { byteString, encodeText } from "../../base/bytes.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { HTTP_HEAD_BYTES_MAX } from "../../protocol/limits.ts";
 import { type AnswerTurns, type Expected, expectedAfter } from "../../transport/connection/answer_turns.ts";
 import { ChunkedBody } from "./chunked_body.ts";
+import { ClientSocket } from "./client_socket.ts";
 import { forEventSource } from "./event_stream.ts";
 import {
   errorResponse,
+  type HttpHead,
   type HttpRequest,
   type HttpResponse,
   type HttpStream,
@@ -51,8 +54,10 @@ export interface ConnectionContext {
   /** Decides which client is answered next. */
   readonly turns: AnswerTurns;
   nowMs(): number;
+  /** The certificate for a new connection; undefined while TLS is off. */
+  secureContext(): SecureContext | undefined;
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
-  refusal(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined;
+  refusal(head: HttpHead): HttpResponse | undefined;
   answer(asked: HttpRequest): Promise<HttpResponse>;
   /** Whether the server allows another streamed response. */
   mayStream(): boolean;
@@ -90,7 +95,7 @@ const AHEAD_BYTES_MAX = 64 * 1024;
 
 /** Reads the requests of one client, and sends the responses. */
 export class HttpConnection {
-  readonly #socket: Socket;
+  readonly #socket: ClientSocket;
   readonly #context: ConnectionContext;
   readonly #input = new InputBuffer();
   #state: State = "waiting";
@@ -126,16 +131,19 @@ export class HttpConnection {
   #refusal: HttpResponse | undefined;
 
   constructor(socket: Socket, context: ConnectionContext) {
-    this.#socket = socket;
+    this.#socket = new ClientSocket(socket, context.secureContext(), {
+      onData: (piece) => this.#guard(() => this.#onData(piece)),
+      onEnd: () => this.#guard(() => this.#onEnd()),
+      onClose: () => this.close(),
+    });
     this.#context = context;
     this.#sinceMs = this.#headSinceMs = context.nowMs();
     const onSent = (): void => this.#guard(() => this.#onSent());
-    this.#output = new Output(socket, { turns: context.turns.output, nowMs: () => context.nowMs(), onSent });
-    socket.on("data", (piece: Uint8Array) => this.#guard(() => this.#onData(piece)));
-    socket.on("end", () => this.#guard(() => this.#onEnd()));
-    // A socket error ends only this connection.
-    socket.on("error", () => this.close());
-    socket.on("close", () => this.close());
+    this.#output = new Output(this.#socket, {
+      turns: context.turns.output,
+      nowMs: () => context.nowMs(),
+      onSent,
+    });
   }
 
   /** Bytes held for unparsed input, an incomplete body and unsent output. May lag behind small changes. */
@@ -146,6 +154,11 @@ export class HttpConnection {
   /** Whether a response is being prepared, or output is unsent. False for a stream that waits for changes. */
   get isAnswering(): boolean {
     return this.#state === "answering" || this.#output.bytes > 0;
+  }
+
+  /** Whether the client has sent a request without TLS. */
+  get isPlain(): boolean {
+    return !this.#isNew && !this.#socket.isSecure;
   }
 
   /** Whether a response is being streamed. */
@@ -261,7 +274,7 @@ export class HttpConnection {
       const body = head && this.#takeBody(head);
       if (head === undefined || body === undefined) return;
       const { method, path, query, headers } = head;
-      this.#answer(head, { method, path, query, headers, body });
+      this.#answer(head, { method, path, query, headers, body, from: this.#socket });
     }
   }
 
@@ -290,7 +303,7 @@ export class HttpConnection {
     const { bodyBytesMax } = this.#context;
     const isComplete = head.value.length !== "chunked" && head.value.length <= input.length;
     // Check the request before its body arrives. Why: an unauthorized client must not consume memory.
-    const refusal = isComplete ? undefined : this.#context.refusal(head.value);
+    const refusal = isComplete ? undefined : this.#context.refusal({ ...head.value, from: this.#socket });
     if (refusal !== undefined) return this.#refuseRest(refusal, head.value);
     if (head.value.length !== "chunked" && head.value.length > bodyBytesMax) {
       return this.#refuseRest(tooLarge(bodyBytesMax), head.value);

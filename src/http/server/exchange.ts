@@ -13,7 +13,18 @@ export interface HttpRequest {
   /** The headers, keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Uint8Array;
+  /** Absent if the request has not come over a socket. */
+  readonly from?: Sender;
 }
+
+/** The other side of a connection. */
+export interface Sender {
+  readonly host: string;
+  readonly isSecure: boolean;
+}
+
+/** What is known of a request before its body arrives. */
+export type HttpHead = Pick<HttpRequest, "path" | "headers" | "from">;
 
 /** A response. */
 export interface HttpResponse {

@@ -11,7 +11,7 @@ import {
 } from "../../protocol/limits.ts";
 import { AnswerTurns } from "../../transport/connection/answer_turns.ts";
 import { type ConnectionContext, HttpConnection, type Timeouts } from "./connection.ts";
-import { errorResponse, type HttpRequest, type HttpResponse } from "./exchange.ts";
+import { errorResponse, type HttpHead, type HttpRequest, type HttpResponse } from "./exchange.ts";
 import { Listener } from "./listener.ts";
 
 /** Options of `HttpServer`. */
@@ -29,7 +29,8 @@ export interface HttpServerOptions {
   /** Decides which client is answered next. HTTP clients and wire protocol clients share this scheduler. */
   readonly turns?: AnswerTurns;
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
-  refusal?(head: Pick<HttpRequest, "path" | "headers">): HttpResponse | undefined;
+  refusal?(head: HttpHead): HttpResponse | undefined;
+  readonly secureContext?: ConnectionContext["secureContext"];
   /** Answers a request. The promise rejects only because of a bug. */
   answer(request: HttpRequest): Promise<HttpResponse>;
   /** Called when a request failed because of a bug. The replica continues. */
@@ -118,6 +119,11 @@ export class HttpServer {
     return this.#connections.size;
   }
 
+  /** The connections that do not use TLS. */
+  get plain(): readonly Pick<HttpConnection, "drain">[] {
+    return [...this.#connections].filter(({ isPlain }) => isPlain);
+  }
+
   /** Memory held for all clients, in bytes. */
   get heldBytes(): number {
     return this.#heldBytes;
@@ -187,6 +193,7 @@ export class HttpServer {
       turns,
       nowMs: () => performance.now(),
       refusal: refusal ?? ((): undefined => undefined),
+      secureContext: options.secureContext ?? ((): undefined => undefined),
       answer,
       mayStream: () => {
         const streams = [...this.#connections].filter(({ isStreaming }) => isStreaming);

@@ -3,8 +3,8 @@
  * client that does not read at all.
  * @module
  */
-import type { Socket } from "node:net";
 import type { OutputTurns } from "../../transport/connection/output_turns.ts";
+import type { ClientSocket } from "./client_socket.ts";
 
 /**
  * Maximum size of one socket write. Why: the server sees the progress of a slow client only when a write
@@ -14,7 +14,7 @@ const PIECE_BYTES = 64 * 1024;
 
 /** Queues bytes and writes them in order. */
 export class Output {
-  readonly #socket: Pick<Socket, "write">;
+  readonly #socket: Pick<ClientSocket, "write">;
   readonly #nowMs: () => number;
   readonly #onSent: () => void;
   readonly #turns: OutputTurns;
@@ -30,7 +30,7 @@ export class Output {
 
   /** `onSent` is called after each successful socket write. */
   constructor(
-    socket: Pick<Socket, "write">,
+    socket: Pick<ClientSocket, "write">,
     options: { readonly turns: OutputTurns; nowMs(): number; onSent(): void },
   ) {
     this.#turns = options.turns;

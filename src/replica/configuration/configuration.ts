@@ -227,7 +227,10 @@ export class Configuration {
 
   onRequest(id: RequestId, request: ConfigRequest): void {
     const { queue } = this.#core;
-    const reply = (): void => queue.reply(id, { kind: "config", config: this.#status });
+    const reply = (): void => {
+      const { tokens: _tokens, certificates: _certificates, ...shown } = this.#status;
+      queue.reply(id, { kind: "config", config: "whole" in request ? this.#status : shown });
+    };
     if (request.op === "config") return reply();
     if (request.op === "vote") return this.#voteWithOlder(id, request.question);
     const { chosen } = this.#voter;

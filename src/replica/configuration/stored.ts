@@ -192,11 +192,13 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
     content: withEdits(value.content, localEdits(value, openEdits(start))),
   });
   if (!config.ok) throw new TypeError(`the agreed configuration is invalid: ${problemsText(config.failure)}`);
-  const { secret, isFromEnvironment } = start.file;
-  const { identity, settled = 0, revived = [], forced, absent = {} } = value;
+  const { secret, oldSecret, tlsFiles, authority, isFromEnvironment } = start.file;
+  const { identity, settled = 0, revived = [], forced, absent = {}, tokens, certificates } = value;
   return {
     ...config.value,
     ...(secret !== undefined && { secret }),
+    ...(oldSecret !== undefined && { oldSecret }),
+    ...(tlsFiles !== undefined && { tlsFiles, authority }),
     ...(isFromEnvironment && { isFromEnvironment }),
     agreement: {
       number,
@@ -204,6 +206,8 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
       settled,
       revived,
       forced,
+      ...(tokens && { tokens }),
+      ...(certificates && { certificates }),
       absentMs: Math.max(0, ...Object.values(absent).map(({ at_ms }) => at_ms)),
     },
   };

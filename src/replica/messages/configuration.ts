@@ -2,6 +2,7 @@
 import { type Agreed, configOf } from "../../config/agreed.ts";
 import type { Answer, Ballot, Chosen, Question } from "../../consensus/register.ts";
 import { PARTITIONERS } from "../../membership/partitioner.ts";
+import { isGrant } from "../../protocol/rights.ts";
 
 /** An agreed configuration and its number. */
 export type Known = Chosen<Agreed>;
@@ -48,11 +49,20 @@ function isAgreed(value: unknown): value is Agreed {
   if (!isFields(value)) return false;
   const { former, step, gone = [], moved = [], revived = [], leaving = [], dropped = {}, identity = "" } =
     value;
-  const { format = 0, settled = 0, forced = { number: 0, after: 0 }, absent = {}, restores = {} } = value;
+  const {
+    format = 0,
+    settled = 0,
+    forced = { number: 0, after: 0 },
+    absent = {},
+    restores = {},
+    tokens = {},
+    certificates = [],
+  } = value;
   const isStep = step === undefined
     ? former === undefined
     : (step === "copy" || step === "hand over") && isFields(former);
-  return isStep && [gone, moved, revived].every(isNames) && typeof identity === "string" &&
+  return isStep && isFields(tokens) && Object.values(tokens).every(isGrant) &&
+    [gone, moved, revived, certificates].every(isNames) && typeof identity === "string" &&
     isFields(forced) && isFields(absent) && isFields(restores) && isNames(Object.values(restores)) &&
     [format, settled, forced.number, forced.after].every(Number.isSafeInteger) &&
     Object.values(absent).every((each) =>

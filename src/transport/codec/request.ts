@@ -19,6 +19,7 @@ import {
 } from "../../protocol/limits.ts";
 import type {
   ForwardedRequest,
+  Grant,
   IncrementRequest,
   KeyRequest,
   PutManyRequest,
@@ -26,6 +27,7 @@ import type {
   TransactionRequest,
   WireKey,
 } from "../../protocol/request.ts";
+import { isGrant, TOKEN_NAME } from "../../protocol/rights.ts";
 import { parseFault } from "./fault.ts";
 import {
   type Fields,
@@ -172,7 +174,7 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "compact":
       return ok({ op: "compact" });
     case "config":
-      return ok(present({ op: "config", from: askerIn(input) }));
+      return ok(present({ op: "config", from: askerIn(input), whole: flag(input.whole) }));
     case "configure":
       return parseConfigure(input);
     case "vote":
@@ -339,7 +341,8 @@ function parseRepair({ keyspace, dry_run, brief }: Fields): Result<Request, Fail
   return ok(present({ op: "repair", keyspace, dry_run: flag(dry_run), brief: flag(brief) }));
 }
 
-function parseConfigure({ number, content, gone, purge, restores, force }: Fields): Result<Request, Failure> {
+function parseConfigure(input: Fields): Result<Request, Failure> {
+  const { number, content, gone, purge, restores, tokens, certificates, force } = input;
   if (!isCount(number)) return refuseField("number", number, "the number of the current configuration");
   if (!isFields(content)) return refuseField("content", content, "a cluster file as a JSON object");
   if (!isOptional(gone, isNameList)) return refuseField("gone", gone, "an array of replica ids");
@@ -348,7 +351,23 @@ function parseConfigure({ number, content, gone, purge, restores, force }: Field
   if (!isOptional(restores, isRestores)) {
     return refuseField("restores", restores, "an object with short strings or null");
   }
-  return ok(present({ op: "configure", number, content, gone, purge, restores, force: force || undefined }));
+  if (!isOptional(tokens, isTokenChanges)) {
+    return refuseField("tokens", tokens, "an object with grants or null");
+  }
+  if (!isOptional(certificates, isCertificates)) {
+    return refuseField("certificates", certificates, "an array of PEM texts");
+  }
+  const beside = { restores, tokens, certificates };
+  return ok(present({ op: "configure", number, content, gone, purge, ...beside, force: force || undefined }));
+}
+
+function isTokenChanges(value: unknown): value is Record<string, Grant | null> {
+  return isFields(value) &&
+    Object.entries(value).every(([name, each]) => TOKEN_NAME.test(name) && (each === null || isGrant(each)));
+}
+
+function isCertificates(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((each) => isString(each) && each.length <= 4096);
 }
 
 function isRestores(value: unknown): value is Record<string, string | null> {

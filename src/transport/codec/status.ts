@@ -42,7 +42,7 @@ export function isStatus(value: unknown): value is Status {
     typeof value.recovering === "boolean" && typeof value.disk_full === "boolean" &&
     typeof value.uptime_ms === "number" && isOptional(value.wall_ms, isNumber) &&
     isOptional(value.digest, isDigest) &&
-    isOptional(value.machine, isMachineStatus) &&
+    isOptional(value.machine, isMachineStatus) && isOptional(value.security, isSecurityStatus) &&
     isOptional(value.storage, isStorageStatus) &&
     isOptional(value.warnings, isWarningList) &&
     isOptional(value.faults, isActiveFaultList) && Array.isArray(value.peers) &&
@@ -51,6 +51,12 @@ export function isStatus(value: unknown): value is Status {
     isOptional(value.groups, isGroupList) &&
     isOptional(value.requests, isRequestList) &&
     isFields(value.counters) && Object.values(value.counters).every((count) => typeof count === "number");
+}
+
+function isSecurityStatus(value: unknown): value is Status["security"] {
+  if (!isFields(value) || !isName(value.tls) || !isCount(value.plain)) return false;
+  const { problem = "", old_secret = [] } = value;
+  return isString(problem) && Array.isArray(old_secret) && old_secret.every(isString);
 }
 
 function isRequestList(value: unknown): value is Status["requests"] {

@@ -70,6 +70,7 @@ export class Claims {
         return { address, run_id: runId, uptime_ms: Math.round(nowMs() - startedMs) };
       },
       hmac: config.secret === undefined ? undefined : hmacOf(config.secret),
+      oldHmac: config.oldSecret === undefined ? undefined : hmacOf(config.oldSecret),
     };
   }
 

@@ -5,24 +5,35 @@
  * Backpressure: the requests of a client are read only as fast as the client reads its answers.
  * @module
  */
-import { fail, type Result } from "../../base/failure.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { HELLO_BYTES_MAX, LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
+import type { Bearer } from "../../protocol/rights.ts";
 import type { Message } from "../../replica/core/envelope.ts";
 import { isTooDeep, parseJson, show } from "../codec/fields.ts";
 import { parseMessageLine } from "../codec/message.ts";
 import type { Line } from "../codec/ndjson.ts";
 import { encodeReply } from "../codec/reply.ts";
 import { asksOnlyFor, type ParsedRequest, parseRequestLine, type WireId } from "../codec/request.ts";
-import { type Caller, OWN_VERSIONS, type Self, welcomeFor } from "../handshake.ts";
-import { encodeHello, encodeWelcome, isHello, parseDiallerHello, type ServerHello } from "../hello.ts";
+import { type Caller, OWN_VERSIONS, provesOldSecret, type Self, welcomeFor } from "../handshake.ts";
+import {
+  type ClientHello,
+  encodeHello,
+  encodeWelcome,
+  isHello,
+  parseDiallerHello,
+  type PeerHello,
+  type ServerHello,
+  type TlsOffer,
+  type Welcome,
+} from "../hello.ts";
 import type { AnswerTurns, Expected } from "./answer_turns.ts";
 import { LineChannel, type Socket } from "./line_channel.ts";
 import { isSilent, type LineFaults } from "./obstruction.ts";
-import { CHANGED, isTooMuch, OVERLOADED, STOPPING } from "./refusals.ts";
+import { CHANGED, isTooMuch, NOW_ENCRYPTED, OVERLOADED, PLAIN, STOPPING } from "./refusals.ts";
 import { RequestQueue, type Share } from "./request_queue.ts";
 
 /** The part of the transport that accepted connections use. */
@@ -37,6 +48,9 @@ export interface InboundContext {
   readonly peerRefusal?: Failure | undefined;
   /** Decides which client's request starts next. */
   readonly turns: AnswerTurns;
+  readonly requiresTls: boolean;
+  /** Who holds this token, or why it is refused. */
+  admitToken(text: string): Result<Bearer, Failure>;
   nowMs(): number;
   /** Returns 32 random hex digits. */
   drawNonce(): string;
@@ -78,6 +92,13 @@ const PARKED_CHARS_MAX = 64 * 1024;
 
 /** One accepted connection. */
 export class InboundConnection {
+  /** Set if the client has shown a token instead of the secret. */
+  bearer: Bearer | undefined;
+  /** The id of a peer, or the host of a client, that has proven only the old secret. */
+  oldSecretUser: string | undefined;
+  #isSecure = false;
+  /** Whether this connection alone accepts no more requests. */
+  #isRetired = false;
   readonly #context: InboundContext;
   readonly #channel: LineChannel;
   readonly #hello: ServerHello;
@@ -107,7 +128,7 @@ export class InboundConnection {
   #parkedChars = 0;
   readonly #requests: RequestQueue;
 
-  constructor(socket: Socket, context: InboundContext) {
+  constructor(socket: Socket, context: InboundContext, tls?: TlsOffer) {
     this.#context = context;
     this.#channel = new LineChannel(socket, {
       lineBytesMax: context.lineBytesMax,
@@ -140,6 +161,7 @@ export class InboundConnection {
       auth: hmac !== undefined,
       line_bytes_max: context.lineBytesMax,
       peer_line_bytes_max: LINE_BYTES_CEILING,
+      ...(tls && { tls }),
       ...OWN_VERSIONS,
       ...context.self.claim?.(),
     };
@@ -151,6 +173,27 @@ export class InboundConnection {
   /** The peer on the other side; empty before its handshake and for clients. */
   get peerId(): ReplicaId {
     return this.#peerId;
+  }
+
+  /** Whether the other side has begun to talk without TLS. */
+  get isPlain(): boolean {
+    return !this.#isSecure && this.#role !== "unknown";
+  }
+
+  /** Called after the TLS handshake. The plain hello may have been forged, so it is sent again. */
+  onSecure(): void {
+    this.#isSecure = true;
+    this.#channel.outbox.pushLine(encodeHello(this.#hello));
+    this.#channel.flush();
+  }
+
+  /** Ends a plain connection because TLS has become required. A client gets the answers that are nearly ready. */
+  async retire(): Promise<void> {
+    if (this.#isRetired) return;
+    if (this.#role !== "client") return this.close(NOW_ENCRYPTED.message);
+    this.#isRetired = true;
+    this.#deadlineMs = this.#context.nowMs() + FINISH_TIMEOUT_MS;
+    await this.drain(NOW_ENCRYPTED);
   }
 
   /** Memory held for this connection; 0 for a peer. */
@@ -183,7 +226,7 @@ export class InboundConnection {
         if (this.#isBlocked) await this.#unblocked(line);
         if (this.#channel.isClosed) return;
         // Continues to read. Why: closing a connection with unread input could lose answers in transit.
-        if (this.#context.isDraining && this.#role !== "peer") continue;
+        if ((this.#context.isDraining || this.#isRetired) && this.#role !== "peer") continue;
         const refusal = this.#role === "unknown" ? await this.#onFirstLine(line) : this.#onLine(line);
         if (refusal !== undefined) return await this.#refuse(refusal);
       }
@@ -235,11 +278,11 @@ export class InboundConnection {
    * Prepares for shutdown: answers requests in flight, ends the output, and waits for the client to close.
    * The last line tells a client that its later requests had no effect.
    */
-  async drain(): Promise<void> {
-    for (const { id } of this.#requests.clear()) this.#answerNow(id, STOPPING);
+  async drain(failure: Failure = STOPPING): Promise<void> {
+    for (const { id } of this.#requests.clear()) this.#answerNow(id, failure);
     this.#wake();
     await this.#writeOut();
-    if (this.#role === "client" && !this.#channel.isClosed) this.#answerNow(null, STOPPING);
+    if (this.#role === "client" && !this.#channel.isClosed) this.#answerNow(null, failure);
     await this.#writeOut();
     this.#deadlineMs = this.#context.nowMs() + DRAIN_TIMEOUT_MS;
     await this.#channel.endOutput();
@@ -391,7 +434,8 @@ export class InboundConnection {
   async #onHello(input: unknown): Promise<Failure | undefined> {
     const hello = parseDiallerHello(input);
     if (!hello.ok) return this.#refused(hello.failure);
-    const welcome = welcomeFor(this.#context.self, this.#hello, hello.value);
+    if (this.#context.requiresTls && !this.#isSecure) return this.#refused(PLAIN);
+    const welcome = this.#welcome(hello.value);
     if (!welcome.ok) return this.#refused(welcome.failure);
     if (hello.value.role === "peer" && this.#context.peerRefusal) return this.#context.peerRefusal;
     if (hello.value.role === "peer" && isSilent(this.#context.faults?.obstacleTo(hello.value.id))) {
@@ -421,6 +465,19 @@ export class InboundConnection {
       this.#context.onPeer(this.#peerId, this);
     }
     return undefined;
+  }
+
+  #welcome(hello: PeerHello | ClientHello): Result<Welcome, Failure> {
+    const { self } = this.#context;
+    if (hello.role === "client" && hello.token !== undefined) {
+      const bearer = this.#context.admitToken(hello.token);
+      if (bearer.ok) this.bearer = bearer.value;
+      return bearer.ok ? ok({}) : bearer;
+    }
+    if (provesOldSecret(self, this.#hello, hello)) {
+      this.oldSecretUser = hello.role === "peer" ? hello.id : this.#from;
+    }
+    return welcomeFor(self, this.#hello, hello);
   }
 
   #refused(failure: Failure): Failure {

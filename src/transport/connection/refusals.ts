@@ -33,3 +33,15 @@ export function isTooMuch(result: Result<Reply, Failure>, waitingChars: number):
   if (waitingChars <= CLIENT_ANSWER_BYTES_MAX || !result.ok) return false;
   return isRead(result.value) || ["held", "page", "changes"].includes(result.value.kind);
 }
+
+/** The answer to a hello without TLS. */
+export const PLAIN: Failure = {
+  code: "unauthorized",
+  message: 'this cluster has tls = "required"; use a client of this release, with a token or the secret',
+};
+
+/** The last line on a plain connection when TLS becomes required. */
+export const NOW_ENCRYPTED: Failure = {
+  code: "unavailable",
+  message: "this replica has begun to require TLS; connect again",
+};

@@ -105,6 +105,8 @@ class Surroundings {
       self: secret === undefined ? self : { ...self, hmac: hmacOf(secret) },
       lineBytesMax: 70_000,
       isDraining: false,
+      requiresTls: false,
+      admitToken: () => ({ ok: false, failure: { code: "unauthorized", message: "no tokens" } }),
       turns: this.turns,
       nowMs: () => this.nowMs,
       drawNonce: () => "0".repeat(32),

@@ -1,0 +1,108 @@
+/** `secret` makes a new secret for a running cluster, and `certificate` prints its authority. @module */
+import { ConnectError, Connection } from "../../client/connection.ts";
+import { isGenerated } from "../../protocol/secret_text.ts";
+import { generateSecret } from "../../transport/secret_proof.ts";
+import { certificatesIn } from "../../transport/tls/authority.ts";
+import { authorityCertificate } from "../../transport/tls/issue.ts";
+import { changeQuietly } from "../cluster/change.ts";
+import { newestConfiguration } from "../cluster/newest.ts";
+import { UsageError, wordCountError } from "../text/arguments.ts";
+import { reportFailure } from "../text/receipt.ts";
+import type { Action, Call, Verb } from "../text/verb.ts";
+
+const CONNECT_MS = 2000;
+
+export const SECRET: Verb = {
+  name: "secret",
+  words: "",
+  summary: "generates the next secret of the cluster",
+  details:
+    `Prints a new secret, once. Nothing changes until you give it to the replicas, but the present authority has signed the new
+one, so that tokens and saved certificates stay valid. To change the secret without an outage:
+
+  1. In each replica's file, rename secret to old_secret, and add the new secret. Restart one replica after the other.
+  2. Give the new secret to the clients. quartet client status shows who still uses the old one.
+  3. Remove old_secret, and restart one replica after the other.
+
+quartet help security has more.
+
+EXAMPLES
+  (umask 077; quartet client secret > secret.new)`,
+  flags: {},
+  isOfShell: true,
+  parse({ words }): Action {
+    if (words.length > 0) throw wordCountError({ name: "secret", words: "no arguments" }, words);
+    return newSecret;
+  },
+};
+
+export const CERTIFICATE: Verb = {
+  name: "certificate",
+  words: "",
+  summary: "prints the certificate of the cluster's authority",
+  details:
+    `Programs such as curl and Prometheus need it to verify the replicas. Do not install it in a browser or in the operating
+system that you use for other things: whoever has the secret can sign a certificate for any name with it.
+
+EXAMPLES
+  quartet client certificate > quartet.pem
+  curl --cacert quartet.pem https://10.0.0.1:8411/healthz`,
+  flags: {},
+  isOfShell: true,
+  parse({ words }): Action {
+    if (words.length > 0) throw wordCountError({ name: "certificate", words: "no arguments" }, words);
+    return async (call) => {
+      const certificate = await authorityOf(call);
+      if (certificate === undefined) {
+        throw new UsageError(
+          "no authority is known: that takes a generated secret, tls_authority, or a token and a cluster with TLS",
+        );
+      }
+      if (call.output.isJson) call.output.json({ ok: true, certificate });
+      else call.output.line(certificate.trimEnd());
+      call.output.note(
+        "give this to single programs; a browser or system that trusts it trusts whoever has the secret",
+      );
+      return 0;
+    };
+  },
+};
+
+async function newSecret(call: Call): Promise<number> {
+  const { output, credentials: { secret: present = "", oldSecret } = {} } = call;
+  if (oldSecret !== undefined) {
+    throw new UsageError("the last change of the secret has not ended; remove old_secret first");
+  }
+  const base = await newestConfiguration(call);
+  if (!base.ok) return reportFailure(base.failure, output);
+  const secret = generateSecret();
+  if (isGenerated(present)) {
+    const certificates = [await authorityCertificate(present), await authorityCertificate(secret, present)];
+    const changed = await changeQuietly(call, base.value, { content: base.value.content, certificates });
+    if (!changed.ok) return reportFailure(changed.failure, output);
+  }
+  if (output.isJson) output.json({ ok: true, secret });
+  else output.line(secret);
+  output.note(
+    `${output.paintErr.green("ok")}  nothing uses this secret yet; quartet client help secret has the steps`,
+  );
+  return 0;
+}
+
+/** The authority of the cluster as PEM: the one that a replica has proven, else the one that it would have with TLS. */
+export async function authorityOf({ caller, credentials = {} }: Call): Promise<string | undefined> {
+  const members = await caller.members();
+  for (const place of members.ok ? members.value : []) {
+    const connection = await Connection.open({ ...credentials, ...place, timeoutMs: CONNECT_MS }).catch(
+      (error) => {
+        if (!(error instanceof ConnectError)) throw error;
+      },
+    );
+    connection?.close();
+    if (connection?.authority) return connection.authority;
+    if (connection) break;
+  }
+  const { secret = "", authority = "" } = credentials;
+  return certificatesIn(authority)[0] ??
+    (isGenerated(secret) ? await authorityCertificate(secret) : undefined);
+}

@@ -1,0 +1,195 @@
+/** `token`: creates, lists and revokes the tokens of applications. @module */
+import { randomBytes } from "node:crypto";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { configOf, membersOf } from "../../config/agreed.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { ConfigStatus } from "../../protocol/reply.ts";
+import type { Grant } from "../../protocol/request.ts";
+import { encodeToken, TOKEN_NAME } from "../../protocol/rights.ts";
+import { bearerOf } from "../../transport/secret_proof.ts";
+import { fingerprintOfCertificate } from "../../transport/tls/authority.ts";
+import { propose } from "../cluster/change.ts";
+import { answered, askConfigurations, newestConfiguration } from "../cluster/newest.ts";
+import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { printable } from "../text/output.ts";
+import { reportFailure } from "../text/receipt.ts";
+import { formatTable } from "../text/table.ts";
+import type { Action, Call, Verb } from "../text/verb.ts";
+import { unexpectedAnswer } from "../view/cluster.ts";
+import { authorityOf } from "./secret.ts";
+
+/** Without `--timeout`, the replicas have this long to take a change. */
+const TIMEOUT_MS = 10_000;
+const POLL_MS = 50;
+
+export const TOKEN: Verb = {
+  name: "token",
+  words: "create|list|revoke [NAME]",
+  summary: "gives applications rights to some keyspaces",
+  details:
+    `create prints a token, once; the cluster keeps only its hash. An application uses it in place of the secret: in QUARTET_TOKEN,
+as the option token of the library, or as Authorization: Bearer TOKEN. It is sent only over TLS or to this machine.
+
+revoke ends the token's connections and watches on every replica. If a replica cannot be reached, the command fails and names
+it; that replica accepts the token until it hears from the others. These commands need the secret. quartet help security has more.
+
+EXAMPLES
+  quartet client token create shop --write carts --read ledger,items
+  quartet client token create prometheus --monitor
+  quartet client token list
+  quartet client token revoke shop`,
+  flags: {
+    read: { value: "KEYSPACES", help: "with create: may get, scan and watch the keys of these keyspaces" },
+    write: { value: "KEYSPACES", help: "with create: may also write and delete them" },
+    monitor: { help: "with create: may see status and metrics, but no keys" },
+  },
+  isOfShell: true,
+  parse({ words, flags }): Action {
+    const [word, name = ""] = words;
+    const command = parseCommand("token", word, ["create", "list", "revoke"]);
+    if (words.length !== (command === "list" ? 1 : 2)) throw wordCountError(this, words);
+    if (command !== "list" && !TOKEN_NAME.test(name)) {
+      throw new UsageError(
+        `"${name}" is no name for a token; allowed: 1 to 32 of a–z, 0–9, - and _, not starting with - or _`,
+      );
+    }
+    const hasRights = Object.keys(this.flags).some((flag) => flags.has(flag));
+    if (hasRights !== (command === "create")) {
+      throw new UsageError(
+        `token ${command} ${
+          hasRights ? "takes none" : "needs at least one"
+        } of --read, --write and --monitor`,
+      );
+    }
+    const [read, write] = ["read", "write"].map((flag) =>
+      flags.get(flag)?.split(",").map((each) => each.trim().toLowerCase()) ?? []
+    );
+    return async (call) => {
+      const base = await wholeConfiguration(call);
+      if (!base.ok) return reportFailure(base.failure, call.output);
+      if (command === "list") return list(call, base.value);
+      if (command === "revoke") return await revoke(call, base.value, name);
+      return await create(call, base.value, {
+        name,
+        rights: { read: read!, write: write!, monitor: flags.has("monitor") },
+      });
+    };
+  },
+};
+
+async function wholeConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
+  const newest = await newestConfiguration(call);
+  if (!newest.ok) return newest;
+  const { result } = await call.caller.ask(newest.value.replica, { op: "config", whole: true });
+  if (!result.ok) return result;
+  return result.value.kind === "config" ? ok(result.value.config) : fail(unexpectedAnswer(result.value.kind));
+}
+
+function list({ output }: Call, { tokens = {} }: ConfigStatus): number {
+  const all = Object.entries(tokens).map(([name, { read, write, monitor }]) => ({
+    name,
+    read,
+    write,
+    monitor,
+  }));
+  const rows = all.map(({ name, read, write, monitor }) =>
+    [name, read.join(), write.join(), monitor ? "yes" : ""].map(printable)
+  );
+  if (output.isJson) output.json({ ok: true, tokens: all });
+  else if (all.length === 0) output.note("no tokens");
+  else for (const line of formatTable([["token", "read", "write", "monitor"], ...rows])) output.line(line);
+  return 0;
+}
+
+async function create(
+  call: Call,
+  base: ConfigStatus,
+  { name, rights }: { readonly name: string; readonly rights: Omit<Grant, "hash"> },
+): Promise<number> {
+  const { output, credentials = {} } = call;
+  const config = configOf(base);
+  const known = config.ok ? [...config.value.keyspaces.keys()] : [];
+  const unknown = [...rights.read, ...rights.write].find((keyspace) => !known.includes(keyspace));
+  if (unknown !== undefined) {
+    throw new UsageError(`there is no keyspace "${unknown}"; known: ${known.join(" ")}`);
+  }
+  if (credentials.secret === undefined) {
+    throw new UsageError(
+      "this cluster has no secret, so anybody may do everything; quartet client secret makes one",
+    );
+  }
+  if (Object.hasOwn(base.tokens ?? {}, name)) {
+    throw new UsageError(`the token ${name} exists; revoke it first, or choose another name`);
+  }
+  const fingerprint = fingerprintOfCertificate(await authorityOf(call) ?? "");
+  const requiresTls = config.ok && config.value.settings.tls === "required";
+  const token = encodeToken({ name, random: randomBytes(32).toString("hex"), fingerprint, requiresTls });
+  const late = await change(call, base, { [name]: { hash: bearerOf(token)!.hash, ...rights } }, {
+    waitsForAll: false,
+  });
+  if (!late.ok) return reportFailure(late.failure, output);
+  if (output.isJson) output.json({ ok: true, name, token });
+  else output.line(token);
+  const limit = fingerprint === undefined
+    ? "; it knows no authority, so it works only on the machines of the replicas"
+    : "";
+  output.note(`${output.paintErr.green("ok")}  this is the only time that the token is shown${limit}`);
+  return 0;
+}
+
+/** A token that is gone already is still checked on all replicas, so that the command can be repeated. */
+async function revoke(call: Call, base: ConfigStatus, name: string): Promise<number> {
+  const { output } = call;
+  const exists = Object.hasOwn(base.tokens ?? {}, name);
+  const late = exists
+    ? await change(call, base, { [name]: null }, { waitsForAll: true })
+    : ok(await lateReplicas(call, base, { waitsForAll: true }));
+  if (!late.ok) return reportFailure(late.failure, output);
+  if (late.value.length > 0) {
+    const message =
+      `${
+        late.value.join(" ")
+      } could not be reached, and may accept the token ${name} until it hears from the ` +
+      "others, which refuse it; repeat this command to check again";
+    return reportFailure({ code: "timeout", message }, output);
+  }
+  if (!exists) {
+    return reportFailure({
+      code: "not_found",
+      message: `no replica has a token ${name}; see quartet client token list`,
+    }, output);
+  }
+  if (output.isJson) output.json({ ok: true, name });
+  else output.note(`${output.paintErr.green("ok")}  no replica accepts the token ${name} any more`);
+  return 0;
+}
+
+/** Returns the members that do not run with the change. */
+async function change(
+  call: Call,
+  base: ConfigStatus,
+  tokens: Record<string, Grant | null>,
+  waiting: { readonly waitsForAll: boolean },
+): Promise<Result<string[], Failure>> {
+  const request = { op: "configure", number: base.number, content: base.content, tokens } as const;
+  const number = await propose(call, base, request, performance.now() + (call.timeoutMs ?? TIMEOUT_MS));
+  return number.ok ? ok(await lateReplicas(call, { ...base, number: number.value }, waiting)) : number;
+}
+
+/** Waits for the members to run a configuration; unless `waitsForAll`, only for those that answer. */
+async function lateReplicas(
+  call: Call,
+  config: ConfigStatus,
+  { waitsForAll }: { readonly waitsForAll: boolean },
+): Promise<string[]> {
+  let late = membersOf(config);
+  for (const endMs = performance.now() + (call.timeoutMs ?? TIMEOUT_MS);;) {
+    const known = answered(await askConfigurations(call));
+    late = late.filter((id) =>
+      !known.some(({ replica, running }) => replica === id && running >= config.number)
+    );
+    const isAwaited = late.some((id) => waitsForAll || known.some(({ replica }) => replica === id));
+    if (!isAwaited || performance.now() > endMs) return late;
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}

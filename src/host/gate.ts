@@ -1,0 +1,74 @@
+/** Checks the requests of token holders, from the wire and from HTTP, before the replica sees them. @module */
+import { fail, ok, type Result } from "../base/failure.ts";
+import type { Backend } from "../http/routes/route.ts";
+import type { Failure } from "../protocol/failure.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+import {
+  type Bearer,
+  grantOf,
+  requestProblem,
+  revoked,
+  rightProblem,
+  type Rules,
+  visibleReply,
+  visibleStatus,
+} from "../protocol/rights.ts";
+
+type Answer = Result<Reply, Failure>;
+
+export class Gate {
+  readonly #rules: Rules;
+  /** The watches that wait, and how to end them. */
+  readonly #watches = new Set<{ readonly bearer: Bearer; readonly done: (answer: Answer) => void }>();
+
+  /** `rules` is the running configuration, which changes in place. */
+  constructor(rules: Rules) {
+    this.#rules = rules;
+  }
+
+  /** Passes a request to `send` if the token allows it, and calls `done` once with what the token may see. */
+  pass(
+    { bearer, request }: { readonly bearer: Bearer; readonly request: Request },
+    send: (done: (answer: Answer) => void) => void,
+    done: (answer: Answer) => void,
+  ): void {
+    const problem = requestProblem(bearer, request, this.#rules);
+    if (problem !== undefined) return done(fail(problem));
+    const watch = request.op === "watch" ? { bearer, done } : undefined;
+    if (watch !== undefined) this.#watches.add(watch);
+    send((answer) => {
+      if (watch !== undefined && !this.#watches.delete(watch)) return;
+      done(answer.ok ? ok(visibleReply(grantOf(bearer, this.#rules), answer.value)) : answer);
+    });
+  }
+
+  /** Ends the watches of tokens that have been revoked. */
+  configure(): void {
+    for (const watch of this.#watches) {
+      if (grantOf(watch.bearer, this.#rules) !== undefined) continue;
+      this.#watches.delete(watch);
+      watch.done(fail(revoked(watch.bearer.name)));
+    }
+  }
+
+  /** The replica as the HTTP routes may use it for one token. */
+  backendFor(bearer: Bearer, backend: Backend): Backend {
+    const pass = (request: Request, send: () => Promise<Answer>): Promise<Answer> =>
+      new Promise((resolve, reject) =>
+        this.pass({ bearer, request }, (done) => void send().then(done, reject), resolve)
+      );
+    const refuse = (): Promise<Result<never, Failure>> =>
+      Promise.resolve(
+        fail(rightProblem(bearer, this.#rules, { right: "secret", what: "a change of the members" })!),
+      );
+    return {
+      ...backend,
+      ask: (request) => pass(request, () => backend.ask(request)),
+      askMember: (member, request, timeoutMs) =>
+        pass(request, () => backend.askMember(member, request, timeoutMs)),
+      status: () => visibleStatus(grantOf(bearer, this.#rules), backend.status()),
+      view: { serve(): void {}, describe: refuse, add: refuse, remove: refuse },
+    };
+  }
+}

@@ -1,0 +1,213 @@
+/**
+ * Tokens, and what their holders may ask and see. Whoever has the secret may do everything.
+ *
+ * ```
+ * quartet-token.NAME.RANDOM[.FINGERPRINT[.tls]]
+ * ```
+ * The fingerprint identifies the authority of the cluster, and `tls` says that the cluster requires TLS.
+ * @module
+ */
+import type { Failure } from "./failure.ts";
+import type { ConfigStatus, Reply, Status } from "./reply.ts";
+import { type Grant, isWrite, type Request } from "./request.ts";
+
+export const TOKEN_PREFIX = "quartet-token.";
+
+export const TOKEN_NAME = /^[a-z0-9][a-z0-9_-]{0,31}$/;
+
+export interface Token {
+  readonly name: string;
+  /** 64 hex digits. The cluster knows only their hash. */
+  readonly random: string;
+  readonly fingerprint?: string | undefined;
+  readonly requiresTls: boolean;
+}
+
+export function encodeToken({ name, random, fingerprint, requiresTls }: Token): string {
+  return `${TOKEN_PREFIX}${name}.${random}${
+    fingerprint ? `.${fingerprint}${requiresTls ? ".tls" : ""}` : ""
+  }`;
+}
+
+/** Undefined if the text is no whole token. */
+export function parseToken(text: string): Token | undefined {
+  const [, name = "", random = "", fingerprint, tls] =
+    /^quartet-token\.([^.]+)\.([0-9a-f]{64})(?:\.([0-9a-f]{32})(\.tls)?)?$/.exec(text) ?? [];
+  return TOKEN_NAME.test(name) ? { name, random, fingerprint, requiresTls: tls !== undefined } : undefined;
+}
+
+/** Whether untrusted JSON is a grant. */
+export function isGrant(value: unknown): value is Grant {
+  const { hash, read, write, monitor } = Object(value);
+  const isNames = (names: unknown): boolean =>
+    Array.isArray(names) && names.every((name) => typeof name === "string");
+  return typeof hash === "string" && isNames(read) && isNames(write) && typeof monitor === "boolean";
+}
+
+/** Whoever has shown a token. The token may be revoked at any time afterwards. */
+export interface Bearer {
+  readonly name: string;
+  readonly hash: string;
+}
+
+/** The part of a configuration that decides about rights. */
+export interface Rules {
+  readonly defaultKeyspace: string;
+  readonly keyspaces: ReadonlyMap<string, unknown>;
+  readonly agreement?: { readonly tokens?: Readonly<Record<string, Grant>> | undefined };
+}
+
+/** `read` and `write` are for one keyspace. Every token is a `member` of the cluster's users, and none has the `secret`. */
+export type Right = "member" | "read" | "write" | "monitor" | "secret";
+
+/** The right that each request needs. A transaction that writes needs `write`. */
+export const REQUEST_RIGHTS: Readonly<Record<Request["op"], Right>> = {
+  ...{ get: "read", get_many: "read", scan: "read", watch: "read", inspect: "read", txn: "read" },
+  ...{ put: "write", put_many: "write", delete: "write", increment: "write", register: "write" },
+  // Without `monitor`, the answers have only the members and the token's own keyspaces.
+  ...{ status: "member", config: "member" },
+  ...{ transfer: "secret", repair: "secret", compact: "secret" },
+  ...{ configure: "secret", vote: "secret", fault: "secret" },
+};
+
+/** The right that each HTTP route needs before the requests that it makes are checked, by path or by method and path. */
+const ROUTE_RIGHTS: Readonly<Record<string, Right>> = {
+  "/v1/keyspaces/{keyspace}/keys": "member",
+  "/v1/keyspaces/{keyspace}/keys/{key}": "member",
+  "/v1/keyspaces/{keyspace}/keys/{key}/expire": "member",
+  "/v1/keyspaces/{keyspace}/keys/{key}/increment": "member",
+  "/v1/keyspaces/{keyspace}/copies/{key}": "member",
+  "/v1/keyspaces/{keyspace}/watch": "member",
+  "/v1/keyspaces/{keyspace}/txn": "member",
+  "/v1/keyspaces/{keyspace}/register": "member",
+  "/v1/batch": "member",
+  "/items/{key}": "member",
+  "/kv-store/{key}": "member",
+  "/kv-store/get_node_details": "member",
+  "/kv-store/get_all_replicas": "member",
+  "GET /peers": "member",
+  "/peers/healthcheck": "member",
+  "/v1/status": "monitor",
+  "/v1/cluster": "monitor",
+  "/metrics": "monitor",
+};
+
+export function routeRight(method: string, path: string): Right {
+  return ROUTE_RIGHTS[`${method} ${path}`] ?? ROUTE_RIGHTS[path] ?? "secret";
+}
+
+/** What a token grants now; undefined if it is unknown or revoked. */
+export function grantOf(
+  { name, hash }: Bearer,
+  { agreement: { tokens = {} } = {} }: Rules,
+): Grant | undefined {
+  return Object.hasOwn(tokens, name) && tokens[name]!.hash === hash ? tokens[name] : undefined;
+}
+
+export function revoked(name: string): Failure {
+  return {
+    code: "unauthorized",
+    message: `the token ${name} is unknown or revoked; quartet client token create makes a new one`,
+  };
+}
+
+/** Why a token lacks a right; undefined if it has it. `what` names the request or route. */
+export function rightProblem(
+  bearer: Bearer,
+  rules: Rules,
+  { right, what, keyspace = "" }: {
+    readonly right: Right;
+    readonly what: string;
+    readonly keyspace?: string;
+  },
+): Failure | undefined {
+  const grant = grantOf(bearer, rules);
+  if (grant === undefined) return revoked(bearer.name);
+  const writes = grant.write.includes(keyspace);
+  const has = {
+    member: true,
+    read: writes || grant.read.includes(keyspace),
+    write: writes,
+    monitor: grant.monitor,
+    secret: false,
+  };
+  if (has[right]) return undefined;
+  const needed = right === "secret"
+    ? "the secret of the cluster"
+    : `the right ${right}${right === "monitor" ? "" : ` for the keyspace ${JSON.stringify(keyspace)}`}`;
+  return { code: "forbidden", message: `the token ${bearer.name} may not do this: ${what} needs ${needed}` };
+}
+
+/** Why a token may not make a request; undefined if it may. */
+export function requestProblem(bearer: Bearer, request: Request, rules: Rules): Failure | undefined {
+  const listed = Object.hasOwn(REQUEST_RIGHTS, request.op) ? REQUEST_RIGHTS[request.op] : "secret";
+  const right = request.op === "config" && request.whole
+    ? "secret"
+    : listed === "read" && isWrite(request)
+    ? "write"
+    : listed;
+  const keyspace = ("keyspace" in request ? request.keyspace : undefined) ?? rules.defaultKeyspace;
+  // The library registers before its first write.
+  const what = request.op === "register" ? "a write" : request.op;
+  const problem = rightProblem(bearer, rules, { right, what, keyspace });
+  if (problem !== undefined || right === "member" || rules.keyspaces.has(keyspace)) return problem;
+  // The replica's own refusal would list all keyspaces.
+  return { code: "unknown_keyspace", message: `there is no keyspace ${JSON.stringify(keyspace)}` };
+}
+
+/** What a token may see of a reply. */
+export function visibleReply(grant: Grant | undefined, reply: Reply): Reply {
+  if (reply.kind === "status") return { ...reply, status: visibleStatus(grant, reply.status) };
+  return reply.kind === "config" && !grant?.monitor
+    ? { ...reply, config: ownConfig(grant, reply.config) }
+    : reply;
+}
+
+export function visibleStatus(grant: Grant | undefined, status: Status): Status {
+  if (grant?.monitor) return status;
+  const { id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms } = status;
+  const peers = status.peers.map(({ id, address, alive, recovering }) => ({
+    id,
+    address,
+    alive,
+    recovering,
+    hints: 0,
+    hint_bytes: 0,
+  }));
+  return {
+    id,
+    cluster,
+    epoch,
+    version,
+    ready,
+    recovering,
+    disk_full,
+    uptime_ms,
+    wall_ms,
+    peers,
+    counters: {},
+  };
+}
+
+function ownConfig(
+  grant: Grant | undefined,
+  { replica, number, running, content, restores = {} }: ConfigStatus,
+): ConfigStatus {
+  const own = <T>(table: Readonly<Record<string, T>>): Record<string, T> =>
+    Object.fromEntries(
+      Object.entries(table).filter(([name]) => grant?.read.includes(name) || grant?.write.includes(name)),
+    );
+  const keyspace = own(content.keyspace as Record<string, unknown>);
+  const names = Object.keys(keyspace);
+  const default_keyspace = names.find((name) => name === content.default_keyspace) ?? names[0];
+  const { cluster, replica: members, settings } = content;
+  return {
+    ...{
+      replica,
+      number,
+      running,
+      content: { cluster, default_keyspace, replica: members, keyspace, settings },
+    },
+    ...(Object.keys(own(restores)).length > 0 && { restores: own(restores) }),
+  };
+}

@@ -1,0 +1,62 @@
+/** The beginning of a connection for the side that has dialled: the replica's hello, and any change to TLS. @module */
+import { fail, ok, type Result } from "../base/failure.ts";
+import type { Failure } from "../protocol/failure.ts";
+import { parseJson } from "./codec/fields.ts";
+import type { Line } from "./codec/ndjson.ts";
+import type { LineChannel, Socket } from "./connection/line_channel.ts";
+import { parseServerHello, type ServerHello } from "./hello.ts";
+
+/** A TLS handshake that has begun. */
+export interface Securing {
+  readonly socket: Socket;
+  /** The certificate of the authority that is trusted, as PEM. */
+  readonly authority: string;
+  readonly ended: Promise<Failure | undefined>;
+}
+
+export interface Greeter {
+  /** Makes the channel of the connection. A later one replaces the earlier, which must not be closed. */
+  channelOver(socket: Socket): LineChannel;
+  /** See `tls/dial.ts`. */
+  secure(socket: Socket, hello: ServerHello): Result<Securing | undefined, Failure>;
+}
+
+export interface Greeting {
+  readonly channel: LineChannel;
+  /** The first line, as from `nextLine`. With TLS, it is the hello that the replica has repeated. */
+  readonly first: unknown;
+  /** The lines that have arrived after it. */
+  readonly rest: Line[];
+  /** Set if the connection is encrypted. */
+  readonly authority?: string;
+}
+
+export async function greet(socket: Socket, greeter: Greeter): Promise<Result<Greeting, Failure>> {
+  const plain = await greetingOn(greeter.channelOver(socket));
+  const hello = parseServerHello(plain.first);
+  const securing = hello.ok ? greeter.secure(socket, hello.value) : ok(undefined);
+  if (!securing.ok) return securing;
+  if (securing.value === undefined) return ok(plain);
+  const channel = greeter.channelOver(securing.value.socket);
+  const failure = await securing.value.ended;
+  return failure ? fail(failure) : ok({ ...await greetingOn(channel), authority: securing.value.authority });
+}
+
+async function greetingOn(channel: LineChannel): Promise<Greeting> {
+  const rest: Line[] = [];
+  return { channel, first: await nextLine(channel, rest), rest };
+}
+
+/**
+ * Parses the next line, taken from `lines` or else read from the connection. Returns null if the line is not
+ * JSON, and undefined if the input has ended.
+ */
+export async function nextLine(channel: LineChannel, lines: Line[]): Promise<unknown> {
+  while (lines.length === 0) {
+    const input = await channel.read();
+    lines.push(...input.lines);
+    if (input.state !== "open" && lines.length === 0) return undefined;
+  }
+  const line = lines.shift();
+  return typeof line === "string" ? parseJson(line) ?? null : null;
+}

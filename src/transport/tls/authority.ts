@@ -1,0 +1,70 @@
+/**
+ * The authority that follows from a generated secret, and the fingerprints by which clients recognize authorities.
+ *
+ * A fingerprint covers only the public key. So each process can make its own certificate for the authority, and a
+ * client can take that certificate from a replica that it does not trust yet.
+ * @module
+ */
+import { Buffer } from "node:buffer";
+import {
+  createECDH,
+  createHash,
+  createPublicKey,
+  hkdfSync,
+  type KeyObject,
+  X509Certificate,
+} from "node:crypto";
+
+/** The name in every certificate of a derived authority. No public authority signs it, and it holds behind any NAT. */
+export const REPLICA_NAME = "replica.quartet.invalid";
+
+/** The name of a derived authority begins with this. */
+export const AUTHORITY_NAME = "CN=quartet authority";
+
+/** The key pair of the authority of a secret. Changing this derivation would invalidate all tokens. */
+export function authorityKey(secret: string): JsonWebKey {
+  const curve = createECDH("prime256v1");
+  const scalar = Buffer.from(hkdfSync("sha256", secret, "quartet", "authority 1", 32));
+  // Keeps the number below the order of the curve.
+  scalar[0]! &= 0x7f;
+  curve.setPrivateKey(scalar);
+  const point = curve.getPublicKey();
+  const [x, y, d] = [point.subarray(1, 33), point.subarray(33), scalar].map((bytes) =>
+    bytes.toString("base64url")
+  );
+  return { kty: "EC", crv: "P-256", x, y, d };
+}
+
+export function fingerprintOfSecret(secret: string): string {
+  const { d: _private, ...key } = authorityKey(secret);
+  return fingerprintOf(createPublicKey({ key, format: "jwk" }));
+}
+
+/** Undefined if the text is no certificate. */
+export function fingerprintOfCertificate(pem: string): string | undefined {
+  try {
+    return fingerprintOf(new X509Certificate(pem).publicKey);
+  } catch {
+    // The text may come from anybody.
+    return undefined;
+  }
+}
+
+function fingerprintOf(key: KeyObject): string {
+  return createHash("sha256").update(key.export({ type: "spki", format: "der" })).digest("hex").slice(0, 32);
+}
+
+/** The certificates in a PEM file. */
+export function certificatesIn(text: string): string[] {
+  return (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((pem) =>
+    `${pem}\n`
+  );
+}
+
+/** Why TLS cannot be used in this program; undefined if it can. Earlier versions of Deno trust any authority. */
+export function runtimeProblem(
+  version = (globalThis as { Deno?: { version: { deno: string } } }).Deno?.version.deno,
+): string | undefined {
+  if (version === undefined || !/^(1\.|2\.[0-7]\.)/.test(version)) return undefined;
+  return `this program runs on Deno ${version}, whose TLS is unfit; use one that runs on Deno 2.8.3 or later`;
+}

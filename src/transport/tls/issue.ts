@@ -1,0 +1,98 @@
+/** Issues the certificates of authorities that follow from secrets, as PEM. @module */
+import { Buffer } from "node:buffer";
+import { AUTHORITY_NAME, authorityKey, fingerprintOfSecret, REPLICA_NAME } from "./authority.ts";
+
+const KEY = { name: "ECDSA", namedCurve: "P-256" };
+const DAY_MS = 86_400_000;
+
+/** A replica's certificate is valid this long before and after it is issued, so that wrong clocks do no harm. */
+const VALID_MS = 30 * DAY_MS;
+
+type Library = typeof import("@peculiar/x509");
+
+/** The library is loaded on first use, because that takes a third of the time to start. */
+async function library(): Promise<Library> {
+  await import("reflect-metadata");
+  return await import("@peculiar/x509");
+}
+
+interface Party {
+  readonly name: string;
+  readonly publicKey: CryptoKey;
+  readonly privateKey: CryptoKey;
+}
+
+/** The certificate of a secret's authority. With `signer`, the authority of that secret vouches for it. */
+export async function authorityCertificate(secret: string, signer = secret): Promise<string> {
+  const { BasicConstraintsExtension, KeyUsageFlags, KeyUsagesExtension } = await library();
+  const extensions = [
+    new BasicConstraintsExtension(true, undefined, true),
+    new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
+  ];
+  const times = { notBefore: new Date("2020-01-01"), notAfter: new Date("2120-01-01") };
+  return await sign(await authorityOf(secret), await authorityOf(signer), { extensions, ...times });
+}
+
+/** A new key, and its certificate for these host names and addresses. */
+export async function replicaCertificate(
+  secret: string,
+  { id, hosts, nowMs }: { readonly id: string; readonly hosts: readonly string[]; readonly nowMs: number },
+): Promise<{ readonly certificate: string; readonly key: string }> {
+  const x509 = await library();
+  // deno-lint-ignore no-boolean-literal-for-arguments
+  const keys = await crypto.subtle.generateKey(KEY, true, ["sign", "verify"]);
+  const names = [...new Set([REPLICA_NAME, ...hosts])].map((
+    value,
+  ) => ({ type: /^[\d.]+$|:/.test(value) ? "ip" : "dns", value } as const));
+  const certificate = await sign({ name: `CN=quartet replica ${id}`, ...keys }, await authorityOf(secret), {
+    notBefore: new Date(nowMs - VALID_MS),
+    notAfter: new Date(nowMs + VALID_MS),
+    extensions: [
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      new x509.SubjectAlternativeNameExtension(names),
+    ],
+  });
+  const der = Buffer.from(await crypto.subtle.exportKey("pkcs8", keys.privateKey));
+  return { certificate, key: `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n` };
+}
+
+async function authorityOf(secret: string): Promise<Party> {
+  const whole = authorityKey(secret);
+  const { d: _private, ...open } = whole;
+  const isExtractable = true;
+  return {
+    name: `${AUTHORITY_NAME} ${fingerprintOfSecret(secret).slice(0, 16)}`,
+    publicKey: await crypto.subtle.importKey("jwk", open, KEY, isExtractable, ["verify"]),
+    privateKey: await crypto.subtle.importKey("jwk", whole, KEY, !isExtractable, ["sign"]),
+  };
+}
+
+async function sign(
+  subject: Party,
+  issuer: Party,
+  fields: {
+    readonly notBefore: Date;
+    readonly notAfter: Date;
+    readonly extensions: InstanceType<Library["Extension"]>[];
+  },
+): Promise<string> {
+  const { AuthorityKeyIdentifierExtension, SubjectKeyIdentifierExtension, X509CertificateGenerator } =
+    await library();
+  const certificate = await X509CertificateGenerator.create({
+    ...fields,
+    ...{
+      subject: subject.name,
+      issuer: issuer.name,
+      publicKey: subject.publicKey,
+      signingKey: issuer.privateKey,
+    },
+    signingAlgorithm: { name: "ECDSA", hash: "SHA-256" },
+    extensions: [
+      ...fields.extensions,
+      await SubjectKeyIdentifierExtension.create(subject.publicKey),
+      await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
+    ],
+  });
+  return `${certificate.toString("pem")}\n`;
+}

@@ -1,0 +1,95 @@
+/**
+ * The platform's TLS over any bytes: the caller feeds in what arrives, and carries what is to be sent.
+ *
+ * `Deno.listenTls` cannot share a port with plain connections, nor change its certificate. And a `TLSSocket` of Deno
+ * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
+ * @module
+ */
+import { Duplex } from "node:stream";
+import { connect, type SecureContext, TLSSocket } from "node:tls";
+
+export type { SecureContext };
+
+/** The first byte of a TLS handshake. No line of JSON and no HTTP request begins with it. */
+export const HANDSHAKE_BYTE = 0x16;
+
+/** A server with its certificate, or a client with the authority and the name that it expects. */
+export type Side = { readonly context: SecureContext } | {
+  readonly authority: string;
+  readonly name: string;
+};
+
+export interface StreamPorts {
+  /** Writes all bytes to the real socket. */
+  send(bytes: Uint8Array): Promise<void>;
+  onData(bytes: Uint8Array): void;
+  /** Called once, with an error unless the other side has only ended its output. */
+  onEnd(error?: unknown): void;
+  onSecure(): void;
+}
+
+export class TlsStream {
+  readonly #ports: StreamPorts;
+  readonly #inner: Duplex;
+  readonly #tls: TLSSocket;
+  /** Resolves when all encrypted bytes so far have been sent. */
+  #sent: Promise<void> = Promise.resolve();
+  #isEnded = false;
+
+  constructor(side: Side, ports: StreamPorts) {
+    this.#ports = ports;
+    this.#inner = new Duplex({
+      read(): void {},
+      write: (bytes: Uint8Array, _encoding, done) => {
+        this.#sent = this.#sent.then(() => ports.send(bytes));
+        this.#sent.then(() => done(), done);
+      },
+    });
+    const socket = this.#inner as ConstructorParameters<typeof TLSSocket>[0];
+    if ("context" in side) {
+      this.#tls = new TLSSocket(socket, { isServer: true, secureContext: side.context });
+    } else {
+      const isAddress = /^[\d.]+$|:/.test(side.name);
+      this.#tls = connect({
+        socket,
+        ca: side.authority,
+        host: side.name,
+        ...(!isAddress && { servername: side.name }),
+      });
+    }
+    this.#tls.once("context" in side ? "secure" : "secureConnect", ports.onSecure);
+    this.#tls.on("data", ports.onData).on("end", () => this.#end()).on("error", (error) => this.#end(error));
+    this.#inner.on("error", (error) => this.#end(error));
+  }
+
+  /** Takes bytes from the real socket, or null at their end. Requires: the caller does not change them. */
+  feed(bytes: Uint8Array | null): void {
+    if (bytes !== null) return void this.#inner.push(bytes);
+    // What has arrived is decrypted first.
+    setTimeout(() => this.#end());
+  }
+
+  /** Resolves when the real socket has taken the encrypted bytes. */
+  write(bytes: Uint8Array): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.#tls.write(bytes, (error) => error ? reject(error) : resolve(this.#sent))
+    );
+  }
+
+  /** Tells the other side that the output ends here, and then calls `done`. Later calls do nothing. */
+  end(done: () => void): void {
+    if (!this.#tls.writableEnded) this.#tls.end(() => this.#sent.then(done, done));
+  }
+
+  destroy(): void {
+    this.#tls.destroy();
+    this.#inner.destroy();
+    this.#end(new Error("the connection was closed"));
+  }
+
+  #end(error?: unknown): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#ports.onEnd(error);
+  }
+}

@@ -1,0 +1,97 @@
+/** What a client trusts: a replica is played by a server that says in its hello whatever it likes. @module */
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { createSecureContext } from "node:tls";
+import { decodeText, encodeText } from "../../src/base/bytes.ts";
+import { type ConnectError, Connection } from "../../src/client/connection.ts";
+import type { Credentials } from "../../src/config/cluster.ts";
+import { encodeToken } from "../../src/protocol/rights.ts";
+import { encodeHello, encodeWelcome, type TlsOffer } from "../../src/transport/hello.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
+import { fingerprintOfSecret, runtimeProblem } from "../../src/transport/tls/authority.ts";
+import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
+import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
+
+const [OURS, THEIRS] = [generateSecret(), generateSecret()];
+const RANDOM = "ab".repeat(32);
+const TOKEN = encodeToken({
+  name: "shop",
+  random: RANDOM,
+  fingerprint: fingerprintOfSecret(OURS),
+  requiresTls: true,
+});
+
+interface Server {
+  /** The secrets whose authorities it names in its hello, and signs its certificate with. */
+  readonly claims?: string;
+  readonly signer?: string;
+  readonly issuedMs?: number;
+}
+
+/** Connects to such a server. Returns the failure if any, and all that the server could read. */
+async function meet(credentials: Credentials, { claims, signer = THEIRS, issuedMs = Date.now() }: Server) {
+  const { certificate, key } = await replicaCertificate(signer, { id: "r1", hosts: [], nowMs: issuedMs });
+  const tls: TlsOffer | undefined = claims === undefined
+    ? undefined
+    : { authorities: [await authorityCertificate(claims)], until_ms: issuedMs + 1000_000 };
+  const hello = {
+    cluster: "test",
+    id: "r1",
+    epoch: "ab",
+    nonce: "0".repeat(32),
+    auth: true,
+    line_bytes_max: 9999,
+    tls,
+  };
+  const line = encodeText(`${encodeHello(hello)}\n`);
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const serving = listener.accept().then(async (plain) => {
+    const context = createSecureContext({ cert: certificate, key });
+    const socket: AcceptedSocket = new AcceptedSocket(plain, context, () => void socket.write(line));
+    const buffer = new Uint8Array(4096);
+    await socket.write(line);
+    const count = await socket.read(buffer).catch(() => null);
+    if (count !== null) await socket.write(encodeText(`${encodeWelcome({})}\n`));
+    return { socket, heard: decodeText(buffer.subarray(0, count ?? 0)) };
+  });
+  const failure = await Connection.open({
+    host: "127.0.0.1",
+    port: listener.addr.port,
+    timeoutMs: 20_000,
+    ...credentials,
+  })
+    .then((connection) => void connection.close(), (error: ConnectError) => error.message);
+  const { socket, heard } = await serving;
+  socket.close();
+  return { failure, heard };
+}
+
+Deno.test("tls: a token is shown to a replica of its authority", async () => {
+  const { failure, heard } = await meet({ secret: TOKEN }, { claims: OURS, signer: OURS });
+  assertEquals(failure, undefined);
+  assertStringIncludes(heard, RANDOM);
+});
+
+Deno.test("tls: a client that requires TLS tells nothing to any other server", async () => {
+  const cases: [Server, string][] = [
+    [{}, "r1 offers no TLS"],
+    [{ claims: THEIRS }, "from another authority"],
+    [{ claims: OURS }, "not signed by its authority"],
+    [{ claims: OURS, signer: OURS, issuedMs: Date.now() - 40 * 86_400_000 }, "has expired"],
+  ];
+  for (const credentials of [{ secret: TOKEN }, { secret: OURS, requiresTls: true }]) {
+    for (const [server, problem] of cases) {
+      const { failure, heard } = await meet(credentials, server);
+      assertStringIncludes(failure ?? "connected", problem);
+      assertEquals(heard, "");
+    }
+  }
+});
+
+Deno.test("tls: a runtime that trusts any authority is refused", () => {
+  assertStringIncludes(runtimeProblem("2.7.11")!, "Deno 2.8.3 or later");
+  assertEquals(["2.8.3", "2.10.0", "3.0.0"].map((version) => runtimeProblem(version)), [
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});
