@@ -13,6 +13,7 @@ import http from "./http.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
+import security from "./security.md" with { type: "text" };
 import tour from "./tour.md" with { type: "text" };
 import troubleshooting from "./troubleshooting.md" with { type: "text" };
 
@@ -30,6 +31,7 @@ const PAGES: ReadonlyMap<string, string> = new Map(Object.entries({
   guarantees,
   configuration,
   operation,
+  security,
   backup,
   client,
   applications,

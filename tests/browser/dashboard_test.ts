@@ -115,7 +115,7 @@ browserTest("With a secret, the dashboard asks for it, and keeps it only for the
       await page.press("#secret_text", "Enter");
     };
     await give("wrong");
-    await page.locator("#secret_problem", { hasText: "The secret is wrong." })
+    await page.locator("#secret_problem", { hasText: "neither the secret nor a token" })
       .waitFor();
     await give(SECRET);
     await page.locator("#live", { hasText: "1 of 1 replicas are ready" })

@@ -28,7 +28,10 @@ interface Server {
 }
 
 /** Connects to such a server. Returns the failure if any, and all that the server could read. */
-async function meet(credentials: Credentials, { claims, signer = THEIRS, issuedMs = Date.now() }: Server) {
+async function meet(
+  credentials: Credentials,
+  { claims, signer = THEIRS, issuedMs = Date.now() }: Server,
+): Promise<{ failure: string | undefined; heard: string }> {
   const { certificate, key } = await replicaCertificate(signer, { id: "r1", hosts: [], nowMs: issuedMs });
   const tls: TlsOffer | undefined = claims === undefined
     ? undefined

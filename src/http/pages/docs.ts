@@ -121,7 +121,7 @@ fetch("/openapi.json").then((answer) => answer.json()).then((api) => {
   if (api.security) {
     const input = make("input", { type: "password", autocomplete: "off", ariaLabel: "secret" });
     input.addEventListener("input", () => secret = input.value);
-    main.append(make("p", {}, "This cluster has a secret. The page sends it with your requests and does not store it:", input));
+    main.append(make("p", {}, "Enter a token or the secret. The page sends it with your requests and does not store it:", input));
   }
   for (const [path, methods] of Object.entries(api.paths)) {
     for (const [method, operation] of Object.entries(methods)) main.append(operationOf(path, method, operation, api.components.schemas));

@@ -30,8 +30,9 @@ export async function ask(method, target, body, timeoutMs = TIMEOUT_MS) {
       signal: AbortSignal.timeout(timeoutMs),
     });
     const json = await response.json();
-    if (response.status === 401) askForSecret(secret !== null);
-    return { status: response.status, isOk: response.ok, json };
+    const isLocked = response.status === 401 || response.status === 403 && target === "/v1/cluster";
+    if (isLocked) askForSecret(secret !== null);
+    return { status: response.status, isOk: response.ok, isLocked, json };
   } catch (error) {
     return { status: 0, isOk: false, json: { error: { code: "no answer", message: error.message } } };
   }
@@ -40,7 +41,10 @@ export async function ask(method, target, body, timeoutMs = TIMEOUT_MS) {
 function askForSecret(isWrong) {
   const form = at("secret");
   if (!form.hidden) return;
-  setText(at("secret_problem"), isWrong ? "The secret is wrong." : "");
+  setText(
+    at("secret_problem"),
+    isWrong ? "This is neither the secret nor a token with the right monitor." : "",
+  );
   form.hidden = false;
   at("secret_text").focus();
 }

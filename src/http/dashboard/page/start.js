@@ -24,13 +24,13 @@ async function refresh() {
   const answer = await ask("GET", "/v1/cluster", undefined, ANSWER_MS);
   isAsking = false;
   // Without the secret, further requests would fail too.
-  if (answer.status !== 401) {
+  if (!answer.isLocked) {
     timer = setTimeout(refresh, Math.max(0, INTERVAL_MS - (performance.now() - begunMs)));
   }
   show(answer);
 }
 
-function show({ isOk, status, json }) {
+function show({ isOk, isLocked, json }) {
   document.body.classList.toggle("silent", !isOk);
   if (isOk) {
     answeredMs = performance.now();
@@ -41,7 +41,7 @@ function show({ isOk, status, json }) {
   }
   set(at("live"), "className", "bad");
   const silence = `no status for ${durationText(performance.now() - answeredMs)}: try another replica`;
-  setText(at("live"), status === 401 ? "this page needs the secret of the cluster" : silence);
+  setText(at("live"), isLocked ? "this page needs a token or the secret" : silence);
 }
 
 at("heal_all").addEventListener("click", () => healAll(replicas));
