@@ -36,7 +36,9 @@ async function bench(options: BenchOptions): Promise<number> {
   const before = compareName === undefined ? undefined : loadResults(compareName);
   const server = peer && await PEERS[peer].version(options);
   const libraries = options.isLibrary ? await installLibraries() : undefined;
-  const peerVersion = libraries && peer ? `${server} (client: ${libraries[peer]})` : server;
+  const peerVersion = libraries && peer && peer !== "plain"
+    ? `${server} (client: ${libraries[peer]})`
+    : server;
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
   const whyNoSyncs = options.isSyncCounted ? await whyNoStrace() : undefined;
   if (whyNoSyncs !== undefined) throw new UsageError(`--syncs needs strace, but ${whyNoSyncs}`);
@@ -87,7 +89,7 @@ async function main(args: readonly string[]): Promise<number> {
     return await bench(options);
   }
   for (const { version } of Object.values(PEERS)) await version(options);
-  for (const peer of Object.keys(PEERS)) {
+  for (const peer of ["redis", "etcd"]) {
     const [saveName, compareName] = [options.saveName, options.compareName].map((name) =>
       name && `${name}-${peer}`
     );

@@ -9,7 +9,10 @@ import { type Operation, operationName } from "./dialects.ts";
 export type BenchOptions = Readonly<ReturnType<typeof parseBenchOptions>>;
 
 const FLAGS: Flags = {
-  peer: { value: "NAME", help: "compare with three servers of redis or etcd" },
+  peer: {
+    value: "NAME",
+    help: "compare with three servers of redis or etcd; plain: compare TLS with no TLS",
+  },
   library: { help: "use the client libraries on Node; without --peer, compare with both stores" },
   ops: { value: "OP,OP", help: "put or get, with or without a level, or mix; default: put-TWO,get-ONE,mix" },
   clients: { value: "N,N", help: "number of clients, one run per number; default: 1,16,64,256 (--http: 64)" },
@@ -71,7 +74,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
   const operations = OPERATIONS.filter(({ op }) => op === "put" || mode !== "fill");
   const operationOf = (name: string): Operation | undefined =>
     operations.find((each) => operationName(each).toLowerCase() === name.toLowerCase());
-  const peer = choice("peer", ["redis", "etcd"]);
+  const peer = choice("peer", ["redis", "etcd", "plain"]);
   const operationNames =
     valueOf("ops", operations.map(operationName).join(", "), (name) => operationOf(name) !== undefined) ??
       (mode === "fill"
@@ -84,6 +87,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     throw new UsageError("--connections with --peer redis: with Redis, each client needs its own connection");
   }
   const isLibrary = flags.has("library");
+  if (peer === "plain" && !isLibrary) throw new UsageError("--peer plain needs --library, which speaks TLS");
   const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
   if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
@@ -143,5 +147,6 @@ explains the columns. Progress goes to stderr.
   deno task bench --peer redis --compare latest
   deno task bench --peer etcd --syncs
   deno task bench --library
+  deno task bench --library --peer plain
   deno task bench --fill 5000000
   deno task bench --start --binary dist/quartet`;

@@ -2,6 +2,7 @@
 import { join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 import type { Status } from "../../src/protocol/reply.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { ClusterClient } from "../../tests/harness/cluster_client.ts";
 import { pickPlaces, type Place } from "../../tests/harness/cluster_toml.ts";
 import { eventually } from "../../tests/harness/eventually.ts";
@@ -25,6 +26,10 @@ type LoadOptions = Pick<BenchOptions, "generatorCount" | "isLibrary">;
 export const PEERS = {
   redis: { version: redisVersion, start: startRedis },
   etcd: { version: etcdVersion, start: startEtcd },
+  plain: {
+    version: () => Promise.resolve("quartet without TLS"),
+    start: (options: BenchOptions) => startQuartet({ ...options, peer: undefined }),
+  },
 };
 
 const ETCD_PACKAGES = "etcd-server golang-go golang-etcd-server-dev";
@@ -41,11 +46,13 @@ export interface Quartet extends System {
   readonly cluster: LocalCluster;
 }
 
-/** Starts a cluster. Resolves when all replicas see each other. */
+/** Starts a cluster, with TLS if the peer is `plain`. Resolves when all replicas see each other. */
 export async function startQuartet(options: BenchOptions): Promise<Quartet> {
   const { binary: launcher, replicaCount: replicas } = options;
   const hasLedger = options.operations.some(({ level }) => level === undefined);
+  const secret = options.peer === "plain" ? generateSecret() : undefined;
   const cluster = await LocalCluster.create({
+    ...(secret && { top: { secret }, settings: { tls: "required" } }),
     replicas,
     launcher,
     http: true,
@@ -54,8 +61,8 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
       ...(hasLedger && { [LEDGER]: { mode: "strong", keys: "text", replication: 3 } }),
     },
   });
-  const client = new ClusterClient(cluster);
-  const load = startLoad(options);
+  const client = new ClusterClient({ places: cluster.places, secret });
+  const load = startLoad(options, secret);
   const ending = disposable(async () => {
     client[Symbol.dispose]();
     await load[Symbol.asyncDispose]();
@@ -78,9 +85,9 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
   };
 }
 
-function startLoad({ generatorCount, isLibrary }: LoadOptions): LoadProcesses {
+function startLoad({ generatorCount, isLibrary }: LoadOptions, secret = ""): LoadProcesses {
   return isLibrary
-    ? new LoadProcesses(generatorCount, "node", [LIBRARY_LOAD])
+    ? new LoadProcesses(generatorCount, "node", [LIBRARY_LOAD, secret])
     : new LoadProcesses(generatorCount);
 }
 

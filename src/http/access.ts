@@ -100,7 +100,7 @@ export class Access {
     const message = bearer === undefined
       ? `the cluster's secret ${
         text === undefined ? "is missing" : "is wrong"
-      }; send Authorization: Bearer SECRET, or a token`
+      }; send Authorization: Bearer SECRET`
       : isExposed
       ? `the token ${bearer.name} has crossed the network without TLS; revoke it, and use https`
       : revoked(bearer.name).message;

@@ -187,7 +187,7 @@ Deno.test("Each problem has the path, the value and the allowed values", () => {
     [{ settings: 7 }, "settings: 7 is not a table"],
     [
       { replicas: [] },
-      "replicas: unknown key; known here: cluster, secret, secret_file, faults, replica, keyspace, default_keyspace, http_keyspace, settings",
+      "replicas: unknown key; known here: cluster, secret, secret_file, old_secret, old_secret_file, tls_certificate, tls_key, tls_authority, faults, replica, keyspace, default_keyspace, http_keyspace, settings",
     ],
   ];
   for (const [changes, problem] of cases) assertEquals(problems(changes)[0], problem);

@@ -13,8 +13,12 @@ const TIMEOUT_MS = 3000;
 export class ClusterClient implements Disposable {
   readonly #caller: Caller;
 
-  constructor({ places }: { readonly places: readonly Place[] }, timeoutMs = TIMEOUT_MS, cluster = "test") {
-    const link = new TcpLink({ cluster });
+  constructor(
+    { places, secret }: { readonly places: readonly Place[]; readonly secret?: string },
+    timeoutMs = TIMEOUT_MS,
+    cluster = "test",
+  ) {
+    const link = new TcpLink({ cluster, secret });
     this.#caller = new Caller({ link, replicas: places, areAllMembers: true, timeoutMs });
   }
 

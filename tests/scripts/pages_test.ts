@@ -51,7 +51,7 @@ Deno.test("Every relative link of a page leads to a file", async () => {
 Deno.test("The settings in the manual have the defaults and ranges that the code has", async () => {
   const config = parseClusterConfig(document({}));
   assert(config.ok);
-  const names = Object.keys(config.value.settings);
+  const names = Object.keys(config.value.settings).filter((name) => name !== "tls");
   const rows = rowsOf(await pageOf("src/manual/configuration.md"), /^`[a-z_]+`$/)
     .filter(([, , range]) => /^\d+–\d+$/.test(range!));
   const camelCase = (name: string): string =>

@@ -25,7 +25,12 @@ const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library 
   quartet({ places, level }): Promise<Library> {
     const quartet: { connect: typeof connect } = require("./quartet/lib/client.js");
     const addresses = places.map(({ host, port }) => `${host}:${port}`);
-    return quartet.connect({ addresses, keyspace: level ? KEYSPACE : LEDGER, level });
+    return quartet.connect({
+      addresses,
+      secret: process.argv[2] || undefined,
+      keyspace: level ? KEYSPACE : LEDGER,
+      level,
+    });
   },
 
   /** The writes of one turn of the event loop share one `WAIT`. */

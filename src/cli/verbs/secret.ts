@@ -20,8 +20,9 @@ export const SECRET: Verb = {
     `Prints a new secret, once. Nothing changes until you give it to the replicas, but the present authority has signed the new
 one, so that tokens and saved certificates stay valid. To change the secret without an outage:
 
-  1. In each replica's file, rename secret to old_secret, and add the new secret. Restart one replica after the other.
-  2. Give the new secret to the clients. quartet client status shows who still uses the old one.
+  1. In each replica's file, rename secret to old_secret, and add the new
+     secret. Restart one replica after the other.
+  2. Give the new secret to the clients. status shows who uses the old one.
   3. Remove old_secret, and restart one replica after the other.
 
 quartet help security has more.

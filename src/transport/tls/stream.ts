@@ -35,6 +35,7 @@ export class TlsStream {
   /** Resolves when all encrypted bytes so far have been sent. */
   #sent: Promise<void> = Promise.resolve();
   #isEnded = false;
+  #ending: ReturnType<typeof setTimeout> | undefined;
 
   constructor(side: Side, ports: StreamPorts) {
     this.#ports = ports;
@@ -66,7 +67,7 @@ export class TlsStream {
   feed(bytes: Uint8Array | null): void {
     if (bytes !== null) return void this.#inner.push(bytes);
     // What has arrived is decrypted first.
-    setTimeout(() => this.#end());
+    if (!this.#isEnded) this.#ending ??= setTimeout(() => this.#end());
   }
 
   /** Resolves when the real socket has taken the encrypted bytes. */
@@ -90,6 +91,7 @@ export class TlsStream {
   #end(error?: unknown): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    clearTimeout(this.#ending);
     this.#ports.onEnd(error);
   }
 }

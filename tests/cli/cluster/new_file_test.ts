@@ -36,7 +36,7 @@ Deno.test("client init prints the file with --stdout, and refuses a wrong number
     [[], "cluster.toml already exists, and was not changed"],
     [["--replicas", "0"], "--replicas 0: not a number of replicas; allowed: 1 to 64"],
     [["--replicas", "65"], "--replicas 65: not a number of replicas; allowed: 1 to 64"],
-    [["here"], "init takes no arguments, but 1 argument was given"],
+    [["5"], "write --replicas 5"],
     [["--connect", "127.0.0.1:1"], "init takes no --connect"],
   ];
   for (const [args, expected] of cases) {
