@@ -4,7 +4,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { type ClusterConfig, isLoopback, type TlsFiles } from "../config/cluster.ts";
 import { isGenerated } from "../protocol/secret_text.ts";
 import type { TlsOffer } from "../transport/hello.ts";
-import { certificatesIn, runtimeProblem } from "../transport/tls/authority.ts";
+import { ancestorsOf, certificatesIn, runtimeProblem } from "../transport/tls/authority.ts";
 import { authorityCertificate, replicaCertificate } from "../transport/tls/issue.ts";
 import { reasonOf } from "./disk_error.ts";
 
@@ -33,6 +33,7 @@ export class Certificates {
     | undefined;
   /** What the current certificate was issued for. */
   #issued = "";
+  #isUnsigned = false;
   #refreshing: Promise<void> = Promise.resolve();
 
   private constructor(config: ClusterConfig, id: string) {
@@ -66,6 +67,9 @@ export class Certificates {
   /** What the operator must know while TLS is on. */
   get warning(): string | undefined {
     if (this.#config.settings.tls === "off") return undefined;
+    if (this.#isUnsigned) {
+      return "the secret is not from quartet client secret, so tokens and saved certificates end with old_secret";
+    }
     const untilMs = this.#current?.untilMs ?? Infinity;
     const soon = `the certificate of ${this.#id} expires on ${
       untilMs < Infinity && new Date(untilMs).toISOString()
@@ -111,15 +115,26 @@ export class Certificates {
   /** Undefined if the current certificate is still good. */
   async #issue(secret: string): Promise<Papers | undefined> {
     const { host, http, httpHosts = [] } = this.#config.members.find(({ id }) => id === this.#id)!;
-    const own = [host, http?.host ?? host];
-    const hosts = [...own, ...httpHosts, ...own.some(isLoopback) ? ["localhost"] : []];
+    const listening = [host, http?.host ?? host];
+    const hosts = [...listening, ...httpHosts, ...listening.some(isLoopback) ? ["localhost"] : []];
     const earlier = this.#config.agreement?.certificates ?? [];
     const issued = JSON.stringify([hosts, earlier, Math.floor(Date.now() / RENEW_MS)]);
     if (issued === this.#issued) return undefined;
     const authority = await authorityCertificate(secret);
+    const { oldSecret = "" } = this.#config;
+    // This replica may have been down when the cluster agreed on the signature.
+    this.#isUnsigned = isGenerated(oldSecret) && ancestorsOf(authority, earlier).length === 0;
+    const own = this.#isUnsigned
+      ? [await authorityCertificate(oldSecret), await authorityCertificate(secret, oldSecret)]
+      : [];
     const { certificate, key } = await replicaCertificate(secret, { id: this.#id, hosts, nowMs: Date.now() });
     this.#issued = issued;
-    return { key, ...withAncestors({ chain: [certificate], authorities: [authority] }, earlier) };
+    const ancestors = ancestorsOf(authority, [...earlier, ...own]);
+    return {
+      key,
+      chain: [certificate, ...ancestors.map(({ vouching }) => vouching)],
+      authorities: [authority, ...ancestors.map(({ own }) => own)],
+    };
   }
 
   #read(files: TlsFiles): Papers {
@@ -157,18 +172,4 @@ export class Certificates {
     if (problem !== undefined) throw new Error(`the certificate ${pathOf("certificate")} ${problem}`);
     return { key, chain: certificatesIn(chainText), authorities: certificatesIn(authorityText) };
   }
-}
-
-/** Adds the earlier authorities that have vouched for the last one, and the certificates by which they did. */
-function withAncestors(papers: Omit<Papers, "key">, earlier: readonly string[]): Omit<Papers, "key"> {
-  const parsed = earlier.map((pem) => ({ pem, certificate: new X509Certificate(pem) }));
-  const find = (name: string, { isOwn }: { readonly isOwn: boolean }): typeof parsed[0] | undefined =>
-    parsed.find(({ certificate: { subject, issuer } }) => subject === name && (issuer === subject) === isOwn);
-  const vouching = find(new X509Certificate(papers.authorities.at(-1)!).subject, { isOwn: false });
-  const ancestor = vouching && find(vouching.certificate.issuer, { isOwn: true });
-  if (ancestor === undefined || papers.chain.includes(vouching!.pem)) return papers;
-  return withAncestors({
-    chain: [...papers.chain, vouching!.pem],
-    authorities: [...papers.authorities, ancestor.pem],
-  }, earlier);
 }

@@ -14,7 +14,7 @@ import {
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import { AUTHORITIES_KEPT, TOKENS_MAX } from "../protocol/limits.ts";
+import { TOKENS_MAX } from "../protocol/limits.ts";
 import type { Grant } from "../protocol/request.ts";
 import { droppedAfter, droppedProblem, stillDropped, withDropped } from "./dropped.ts";
 import { keyspacesOf } from "./keyspace.ts";
@@ -182,11 +182,10 @@ function besideContent(
   change: Change,
   { keyspaces }: ClusterConfig,
 ): Pick<Agreed, "restores" | "tokens" | "certificates"> {
-  const certificates = [...new Set([...agreed.certificates ?? [], ...change.certificates ?? []])];
   return {
     restores: withoutNull({ ...agreed.restores, ...change.restores }, (name) => keyspaces.has(name)),
     tokens: withoutNull({ ...agreed.tokens, ...change.tokens }),
-    certificates: certificates.length === 0 ? undefined : certificates.slice(-2 * AUTHORITIES_KEPT),
+    certificates: change.certificates ?? agreed.certificates,
   };
 }
 

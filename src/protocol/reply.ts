@@ -398,6 +398,8 @@ export interface ConfigStatus {
   readonly dropped?: Readonly<Record<string, Dropped>>;
   /** The keyspaces with an incomplete restore, each with a name for what is being restored. */
   readonly restores?: Readonly<Record<string, string>>;
+  /** For a token: the default keyspace of the cluster, if the token has no right for it, so that `content` lacks it. */
+  readonly foreign_default?: string;
   /** Only with `whole`; see `Agreed`. */
   readonly tokens?: Readonly<Record<string, Grant>>;
   readonly certificates?: readonly string[];

@@ -237,7 +237,7 @@ export type ConfigRequest =
     readonly restores?: Readonly<Record<string, string | null>>;
     /** Tokens that are created, or with null revoked. */
     readonly tokens?: Readonly<Record<string, Grant | null>>;
-    /** Certificates that are added. */
+    /** Replaces `ConfigStatus.certificates`. */
     readonly certificates?: readonly string[];
     /** Makes the change without a majority. */
     readonly force?: true;

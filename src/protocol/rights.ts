@@ -123,11 +123,10 @@ export function rightProblem(
 ): Failure | undefined {
   const grant = grantOf(bearer, rules);
   if (grant === undefined) return revoked(bearer.name);
-  const writes = grant.write.includes(keyspace);
   const has = {
     member: true,
-    read: writes || grant.read.includes(keyspace),
-    write: writes,
+    read: mayRead(grant, keyspace),
+    write: grant.write.includes(keyspace),
     monitor: grant.monitor,
     secret: false,
   };
@@ -165,49 +164,43 @@ export function visibleReply(grant: Grant | undefined, reply: Reply): Reply {
 
 export function visibleStatus(grant: Grant | undefined, status: Status): Status {
   if (grant?.monitor) return status;
-  const { id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms } = status;
-  const peers = status.peers.map(({ id, address, alive, recovering }) => ({
-    id,
-    address,
-    alive,
-    recovering,
-    hints: 0,
-    hint_bytes: 0,
-  }));
+  const { id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms, digest = {} } =
+    status;
+  const hints = { hints: 0, hint_bytes: 0 };
   return {
-    id,
-    cluster,
-    epoch,
-    version,
-    ready,
-    recovering,
-    disk_full,
-    uptime_ms,
-    wall_ms,
-    peers,
-    counters: {},
+    ...{ id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms, counters: {} },
+    peers: status.peers.map(({ id, address, alive, recovering }) => ({
+      id,
+      address,
+      alive,
+      recovering,
+      ...hints,
+    })),
+    digest: only(digest, (name) => name === "members" || mayRead(grant, name.replace("keyspace.", ""))),
+    groups: status.groups?.filter(({ keyspace }) => mayRead(grant, keyspace)),
   };
 }
 
 function ownConfig(
   grant: Grant | undefined,
-  { replica, number, running, content, restores = {} }: ConfigStatus,
+  { replica, number, running, format, content, restores = {} }: ConfigStatus,
 ): ConfigStatus {
-  const own = <T>(table: Readonly<Record<string, T>>): Record<string, T> =>
-    Object.fromEntries(
-      Object.entries(table).filter(([name]) => grant?.read.includes(name) || grant?.write.includes(name)),
-    );
-  const keyspace = own(content.keyspace as Record<string, unknown>);
-  const names = Object.keys(keyspace);
-  const default_keyspace = names.find((name) => name === content.default_keyspace) ?? names[0];
-  const { cluster, replica: members, settings } = content;
+  const isOwn = (name: string): boolean => mayRead(grant, name);
+  const all = content.keyspace as Record<string, unknown>;
+  const keyspace = only(all, isOwn);
+  const { cluster, replica: members, settings, default_keyspace: usual = Object.keys(all)[0] } = content;
+  const foreign_default = isOwn(String(usual)) ? undefined : String(usual);
+  const default_keyspace = foreign_default ? Object.keys(keyspace)[0] : usual;
   return {
-    ...{
-      replica,
-      number,
-      running,
-      content: { cluster, default_keyspace, replica: members, keyspace, settings },
-    },
-    ...(Object.keys(own(restores)).length > 0 && { restores: own(restores) }),
+    ...{ replica, number, running, format, foreign_default, restores: only(restores, isOwn) },
+    content: { cluster, default_keyspace, replica: members, keyspace, settings },
   };
+}
+
+function mayRead(grant: Grant | undefined, keyspace: string): boolean {
+  return grant !== undefined && (grant.read.includes(keyspace) || grant.write.includes(keyspace));
+}
+
+function only<T>(table: Readonly<Record<string, T>>, isShown: (name: string) => boolean): Record<string, T> {
+  return Object.fromEntries(Object.entries(table).filter(([name]) => isShown(name)));
 }

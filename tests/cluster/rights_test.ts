@@ -265,3 +265,25 @@ clusterTest("rights: a revocation ends connections and watches, and names a repl
     "no replica has a token shop",
   );
 });
+
+clusterTest(
+  "rights: a token for another keyspace than the default one can use it, but must name it",
+  CLUSTER,
+  async (cluster) => {
+    const [{ host, port }] = cluster.places as [Place];
+    const token = await create(cluster, "shop --read ledger");
+    const exitOf = async (line: string): Promise<number> =>
+      (await runQuartet(["client", "--connect", `${host}:${port}`, ...line.split(" ")], "", {
+        QUARTET_TOKEN: token,
+      })).code;
+    const lines = [
+      "count",
+      "count --keyspace ledger",
+      "locate a --keyspace ledger",
+      "inspect a --keyspace main",
+    ];
+    assertEquals(await Promise.all(lines.map(exitOf)), [2, 0, 0, 8]);
+    await using kv = await connect({ addresses: `${host}:${port}`, token, keyspace: "ledger" });
+    assert((await kv.transaction({ then: [{ op: "get", key: KEY }] })).succeeded);
+  },
+);

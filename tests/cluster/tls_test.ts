@@ -107,6 +107,12 @@ clusterTest(
     await edit(cluster, (text) => text.replace(/old_secret.*\n/, ""));
     await restartAll();
     assertEquals((await withOld()).code, 8);
+    for (let unused = 0; unused < 5; unused++) await run(cluster, "secret");
+    const asHolder = await runQuartet(["client", "--config", cluster.config, "secret"], "", {
+      QUARTET_TOKEN: token,
+    });
+    assertEquals([asHolder.code, asHolder.stdout], [8, ""]);
+    assertStringIncludes(await run(cluster, "setting tls off", 2), "set it to preferred first");
     assertEquals(await statusAt("https", "/v1/status"), 200, "the token and the saved certificate survive");
 
     ending.abort();

@@ -214,12 +214,15 @@ async function planChange(
   });
 }
 
-/** Why TLS cannot be switched on. */
+/** Why the setting `tls` cannot change in this way. */
 function tlsProblem(
   before: ClusterConfig,
   after: ClusterConfig,
   statuses: readonly Status[],
 ): string | undefined {
+  if (before.settings.tls === "required" && after.settings.tls === "off") {
+    return 'with tls = "off", tokens and cluster files that require TLS cannot connect; if you want that, set it to preferred first';
+  }
   if (TLS_MODES.indexOf(after.settings.tls) <= TLS_MODES.indexOf(before.settings.tls)) return undefined;
   const unable = statuses.find(({ security }) => security?.problem !== undefined);
   return unable && `${unable.id}: ${unable.security!.problem}`;

@@ -54,3 +54,12 @@ export async function askConfigurations(
 export function answered(answers: readonly Result<ConfigStatus, Failure>[]): ConfigStatus[] {
   return answers.flatMap((answer) => answer.ok ? [answer.value] : []);
 }
+
+/** The newest configuration with its tokens and certificates. Needs the secret. */
+export async function wholeConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
+  const newest = await newestConfiguration(call);
+  if (!newest.ok) return newest;
+  const { result } = await call.caller.ask(newest.value.replica, { op: "config", whole: true });
+  if (!result.ok) return result;
+  return result.value.kind === "config" ? ok(result.value.config) : fail(unexpectedAnswer(result.value.kind));
+}

@@ -59,7 +59,9 @@ EXAMPLES
         await findHolders({ caller, config }, members, keyspace),
       );
       const isAnyUp = view.failures.size === 0 || view.failures.size < countOfAsked(view);
-      const refusal = [...view.failures.values()].find(({ code }) => ERRORS[code].exit === 2);
+      const refusal = [...view.failures.values()].find(({ code }) =>
+        ERRORS[code].exit === 2 || code === "forbidden"
+      );
       // If all replicas fail, and at least one refuses the request, one error is enough.
       if (refusal !== undefined && !isAnyUp) {
         const code = reportFailure(refusal, output);

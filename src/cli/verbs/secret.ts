@@ -1,16 +1,19 @@
 /** `secret` makes a new secret for a running cluster, and `certificate` prints its authority. @module */
+import { X509Certificate } from "node:crypto";
 import { ConnectError, Connection } from "../../client/connection.ts";
+import { AUTHORITIES_KEPT } from "../../protocol/limits.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
 import { generateSecret } from "../../transport/secret_proof.ts";
-import { certificatesIn } from "../../transport/tls/authority.ts";
+import { ancestorsOf, certificatesIn, fingerprintOfCertificate } from "../../transport/tls/authority.ts";
 import { authorityCertificate } from "../../transport/tls/issue.ts";
 import { changeQuietly } from "../cluster/change.ts";
-import { newestConfiguration } from "../cluster/newest.ts";
+import { wholeConfiguration } from "../cluster/newest.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
 const CONNECT_MS = 2000;
+const UNUSED_MAX = 4;
 
 export const SECRET: Verb = {
   name: "secret",
@@ -74,11 +77,21 @@ async function newSecret(call: Call): Promise<number> {
   if (oldSecret !== undefined) {
     throw new UsageError("the last change of the secret has not ended; remove old_secret first");
   }
-  const base = await newestConfiguration(call);
+  const base = await wholeConfiguration(call);
   if (!base.ok) return reportFailure(base.failure, output);
   const secret = generateSecret();
   if (isGenerated(present)) {
-    const certificates = [await authorityCertificate(present), await authorityCertificate(secret, present)];
+    const [own, before] = [await authorityCertificate(present), base.value.certificates ?? []];
+    const inUse = ancestorsOf(own, before).slice(0, AUTHORITIES_KEPT).flatMap((
+      { own, vouching },
+    ) => [own, vouching]);
+    // The secrets of the last runs stay usable too.
+    const unused = before.slice(-UNUSED_MAX).filter((pem) =>
+      new X509Certificate(pem).issuer === new X509Certificate(own).subject
+    );
+    const certificates = [
+      ...new Set([...inUse, own, ...unused, await authorityCertificate(secret, present)]),
+    ];
     const changed = await changeQuietly(call, base.value, { content: base.value.content, certificates });
     if (!changed.ok) return reportFailure(changed.failure, output);
   }
@@ -93,6 +106,7 @@ async function newSecret(call: Call): Promise<number> {
 /** The authority of the cluster as PEM: the one that a replica has proven, else the one that it would have with TLS. */
 export async function authorityOf({ caller, credentials = {} }: Call): Promise<string | undefined> {
   const members = await caller.members();
+  const proven: string[] = [];
   for (const place of members.ok ? members.value : []) {
     const connection = await Connection.open({ ...credentials, ...place, timeoutMs: CONNECT_MS }).catch(
       (error) => {
@@ -100,9 +114,14 @@ export async function authorityOf({ caller, credentials = {} }: Call): Promise<s
       },
     );
     connection?.close();
-    if (connection?.authority) return connection.authority;
-    if (connection) break;
+    if (connection?.authority) proven.push(connection.authority);
   }
+  if (new Set(proven.map(fingerprintOfCertificate)).size > 1) {
+    throw new UsageError(
+      "the replicas have different authorities; restart all of them with the new secret first",
+    );
+  }
+  if (proven.length > 0) return proven[0];
   const { secret = "", authority = "" } = credentials;
   return certificatesIn(authority)[0] ??
     (isGenerated(secret) ? await authorityCertificate(secret) : undefined);

@@ -68,7 +68,8 @@ EXAMPLES
         ]);
         for (const line of page) output.line(line);
       }
-      if (!isAnyUp && !output.isJson && caller.wayOut !== undefined) {
+      const isRefused = views.some(({ result }) => !result.ok && result.failure.code === "unauthorized");
+      if (!isAnyUp && !isRefused && !output.isJson && caller.wayOut !== undefined) {
         output.note(`no replica answers; ${caller.wayOut}`);
       }
       return isAnyUp ? 0 : ERRORS.unavailable.exit;

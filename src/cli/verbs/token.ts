@@ -1,6 +1,6 @@
 /** `token`: creates, lists and revokes the tokens of applications. @module */
 import { randomBytes } from "node:crypto";
-import { fail, ok, type Result } from "../../base/failure.ts";
+import { ok, type Result } from "../../base/failure.ts";
 import { configOf, membersOf } from "../../config/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
@@ -9,13 +9,12 @@ import { encodeToken, TOKEN_NAME } from "../../protocol/rights.ts";
 import { bearerOf } from "../../transport/secret_proof.ts";
 import { fingerprintOfCertificate } from "../../transport/tls/authority.ts";
 import { propose } from "../cluster/change.ts";
-import { answered, askConfigurations, newestConfiguration } from "../cluster/newest.ts";
+import { answered, askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
 import { printable } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { unexpectedAnswer } from "../view/cluster.ts";
 import { authorityOf } from "./secret.ts";
 
 /** Without `--timeout`, the replicas have this long to take a change. */
@@ -76,14 +75,6 @@ EXAMPLES
     };
   },
 };
-
-async function wholeConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
-  const newest = await newestConfiguration(call);
-  if (!newest.ok) return newest;
-  const { result } = await call.caller.ask(newest.value.replica, { op: "config", whole: true });
-  if (!result.ok) return result;
-  return result.value.kind === "config" ? ok(result.value.config) : fail(unexpectedAnswer(result.value.kind));
-}
 
 function list({ output }: Call, { tokens = {} }: ConfigStatus): number {
   const all = Object.entries(tokens).map(([name, { read, write, monitor }]) => ({

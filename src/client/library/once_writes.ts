@@ -10,7 +10,12 @@ import type { Level } from "../../protocol/level.ts";
 import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
 import { OnceWindow } from "../../protocol/once_window.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { IncrementRequest, KeyRequest, TransactionRequest } from "../../protocol/request.ts";
+import {
+  type IncrementRequest,
+  isWrite,
+  type KeyRequest,
+  type TransactionRequest,
+} from "../../protocol/request.ts";
 import type { Calls, Limits } from "./calls.ts";
 
 /**
@@ -55,6 +60,8 @@ export class OnceWrites {
     level: Level | undefined,
     done: (answer: Result<Reply, Failure>) => void,
   ): void {
+    // A transaction that only reads may happen twice, and needs no right to write.
+    if (!isWrite(request)) return this.#calls.start(request, limits, done);
     const registration = this.#registrationIn(request.keyspace ?? "");
     if (registration.isStrong === false) this.#calls.start(atLevel(request, level), limits, done);
     else void this.#sendOnce(registration, request, limits, level).then(done);

@@ -61,6 +61,25 @@ export function certificatesIn(text: string): string[] {
   );
 }
 
+/** An earlier authority: its own certificate, and the one by which it has vouched for its successor. */
+export interface Ancestor {
+  readonly own: string;
+  readonly vouching: string;
+}
+
+/** The authorities before this one, the nearest first, as far as they are among `certificates`. */
+export function ancestorsOf(authority: string, certificates: readonly string[]): Ancestor[] {
+  const find = (name: string, isOwn: boolean): string | undefined =>
+    certificates.find((pem) => {
+      const { subject, issuer } = new X509Certificate(pem);
+      return subject === name && (issuer === subject) === isOwn;
+    });
+  const isOwn = true;
+  const vouching = find(new X509Certificate(authority).subject, !isOwn);
+  const own = vouching && find(new X509Certificate(vouching).issuer, isOwn);
+  return own ? [{ own, vouching }, ...ancestorsOf(own, certificates.filter((pem) => pem !== vouching))] : [];
+}
+
 /** Why TLS cannot be used in this program; undefined if it can. Earlier versions of Deno trust any authority. */
 export function runtimeProblem(
   version = (globalThis as { Deno?: { version: { deno: string } } }).Deno?.version.deno,

@@ -54,7 +54,7 @@ export function secure(
     : unfit ??
       (known.length > 0
         ? `the certificate of ${id} is from another authority; check the address, and the secret, token or authority`
-        : `${id} needs TLS, and its authority is unknown here; use a token, its generated secret, or its authority's file`);
+        : `${id} needs TLS, and its authority is unknown here; use a new token, its generated secret, or its authority's file`);
   return fail({ code: "unauthorized", message });
 }
 

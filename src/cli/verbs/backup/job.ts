@@ -153,7 +153,9 @@ export class Job {
   }
 
   /** The keyspace with this name, by default that of the call. Throws if there is none. */
-  keyspace(name = this.call.keyspace ?? this.config.defaultKeyspace): KeyspaceConfig {
+  keyspace(
+    name = this.call.keyspace ?? this.agreed.foreign_default ?? this.config.defaultKeyspace,
+  ): KeyspaceConfig {
     const found = this.config.keyspaces.get(name);
     if (found !== undefined) return found;
     const message = `there is no keyspace "${name}"; known: ${[...this.config.keyspaces.keys()].join(" ")}`;
