@@ -10,6 +10,7 @@ import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { fingerprintOfSecret, runtimeProblem } from "../../src/transport/tls/authority.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
+import { TlsStream } from "../../src/transport/tls/stream.ts";
 
 const [OURS, THEIRS] = [generateSecret(), generateSecret()];
 const RANDOM = "ab".repeat(32);
@@ -86,6 +87,32 @@ Deno.test("tls: a client that requires TLS tells nothing to any other server", a
       const { failure, heard } = await meet(credentials, server);
       assertStringIncludes(failure ?? "connected", problem);
       assertEquals(heard, "");
+    }
+  }
+});
+
+Deno.test("tls: a handshake that is garbage, or is given up at once, ends only its own stream", async () => {
+  const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
+  const sides = [
+    { context: createSecureContext({ cert: certificate, key }) },
+    { authority: await authorityCertificate(OURS), name: "r1" },
+  ];
+  for (const side of sides) {
+    for (const isGivenUp of [false, true]) {
+      const { promise, resolve: onEnd } = Promise.withResolvers<unknown>();
+      const stream = new TlsStream(side, {
+        send: () => Promise.resolve(),
+        onData() {},
+        onSecure() {},
+        onEnd,
+      });
+      stream.feed(Uint8Array.of(0x16, 3, 1, 0, 8, 9, 9, 9, 9, 9, 9, 9, 9));
+      if (isGivenUp) stream.destroy();
+      else stream.feed(null);
+      await promise;
+      stream.destroy();
+      // An error of the runtime would now end the process.
+      await new Promise((resolve) => setTimeout(resolve));
     }
   }
 });

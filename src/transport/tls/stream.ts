@@ -5,6 +5,7 @@
  * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
  * @module
  */
+import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
 import { connect, type SecureContext, TLSSocket } from "node:tls";
 
@@ -34,6 +35,7 @@ export class TlsStream {
   readonly #tls: TLSSocket;
   /** Resolves when all encrypted bytes so far have been sent. */
   #sent: Promise<void> = Promise.resolve();
+  #isStarted = false;
   #isEnded = false;
   #ending: ReturnType<typeof setTimeout> | undefined;
 
@@ -61,10 +63,13 @@ export class TlsStream {
     this.#tls.once("context" in side ? "secure" : "secureConnect", ports.onSecure);
     this.#tls.on("data", ports.onData).on("end", () => this.#end()).on("error", (error) => this.#end(error));
     this.#inner.on("error", (error) => this.#end(error));
+    nextTick(() => this.#isStarted = true);
   }
 
   /** Takes bytes from the real socket, or null at their end. Requires: the caller does not change them. */
   feed(bytes: Uint8Array | null): void {
+    // Deno starts a server in the next tick, and throws an uncaught error if garbage has arrived before.
+    if (!this.#isStarted) return nextTick(() => this.feed(bytes));
     if (bytes !== null) return void this.#inner.push(bytes);
     // What has arrived is decrypted first.
     if (!this.#isEnded) this.#ending ??= setTimeout(() => this.#end());
