@@ -102,8 +102,8 @@ Deno.test("tls: a handshake that is garbage, or is given up at once, ends only i
       const { promise, resolve: onEnd } = Promise.withResolvers<unknown>();
       const stream = new TlsStream(side, {
         send: () => Promise.resolve(),
-        onData() {},
-        onSecure() {},
+        onData: () => {},
+        onSecure: () => {},
         onEnd,
       });
       stream.feed(Uint8Array.of(0x16, 3, 1, 0, 8, 9, 9, 9, 9, 9, 9, 9, 9));
