@@ -1,7 +1,7 @@
 /** Starts the servers of quartet, Redis and etcd. All servers sync their logs before answering. @module */
 import { join } from "@std/path";
 import { UsageError } from "../../src/cli/text/arguments.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { ClusterClient } from "../../tests/harness/cluster_client.ts";
 import { pickPlaces, type Place } from "../../tests/harness/cluster_toml.ts";

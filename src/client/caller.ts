@@ -1,7 +1,7 @@
 /** Runs the `Client` from `client.ts` with a clock, and knows the addresses of the replicas. @module */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
 import { Client, type Link, type Outcome } from "./client.ts";
 import type { Clock } from "./clock.ts";

@@ -1,5 +1,5 @@
 /** Checks a change of the settings against the data that the replicas already store. @module */
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import { segmentBytesFor, type Settings } from "./cluster.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Measures the resources that a replica uses: memory, files, disk space. @module */
 import { join } from "@std/path";
 import { statfsSync } from "node:fs";
-import type { MachineStatus } from "../protocol/reply.ts";
+import type { MachineStatus } from "../protocol/status.ts";
 import { logNumbers } from "../storage/log/wal.ts";
 
 /**

@@ -9,7 +9,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { MachineStatus } from "../protocol/reply.ts";
+import type { MachineStatus } from "../protocol/status.ts";
 import type { MemoryUse } from "../replica/core/memory_guard.ts";
 import { memoryLimit } from "./memory_limits.ts";
 

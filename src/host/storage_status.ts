@@ -1,5 +1,5 @@
 /** The storage engine's part of `status`. @module */
-import type { StorageStatus } from "../protocol/reply.ts";
+import type { StorageStatus } from "../protocol/status.ts";
 import type { EngineCounters } from "../storage/engine.ts";
 import type { EngineSize } from "../storage/engine_size.ts";
 

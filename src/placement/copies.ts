@@ -6,7 +6,7 @@
 import type { Agreed } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import { type Keyspace, keyspacesOf } from "./keyspace.ts";
 
 /** A number of keys, and the bytes of these keys and their records. */

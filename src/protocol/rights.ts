@@ -8,7 +8,8 @@
  * @module
  */
 import type { Failure } from "./failure.ts";
-import type { ConfigStatus, Reply, Status } from "./reply.ts";
+import type { ConfigStatus, Reply } from "./reply.ts";
+import type { Status } from "./status.ts";
 import { type Grant, isWrite, type Request } from "./request.ts";
 
 export const TOKEN_PREFIX = "quartet-token.";

@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import type { RaftWitness } from "../consensus/raft_options.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { DiskSpace, Entropy, Log, StoreView } from "../ports.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import type { ConfigurationStart } from "./configuration/stored.ts";
 import type { MemoryUse } from "./core/memory_guard.ts";
 import type { Leaves } from "./merkle/leaves.ts";

@@ -19,7 +19,7 @@ import { CEILING_KEY, DATA_RANGE, decodeStamp, KEYS_KEY } from "../placement/sto
 import { entriesOf } from "../placement/store_pages.ts";
 import type { Now, StoreWrite } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import { originOf } from "../versions/version.ts";
 import { Configuration } from "./configuration/configuration.ts";

@@ -13,7 +13,7 @@ import {
   TRACES_MAX,
   TRANSACTIONS_VERSION,
 } from "../protocol/limits.ts";
-import type { Status } from "../protocol/reply.ts";
+import type { Status } from "../protocol/status.ts";
 import {
   type ConfigRequest,
   type Expectation,

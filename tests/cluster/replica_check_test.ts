@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { join } from "@std/path";
 import { ROOT } from "../../scripts/repository.ts";
 import { StartError } from "../../src/cli/local/replica_process.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import { unless, WHY_NOT_LINUX, whyNoMount } from "../harness/abilities.ts";
 import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";

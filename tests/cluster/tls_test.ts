@@ -5,7 +5,7 @@ import { connect } from "../../src/client/library/connect.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Certificates } from "../../src/host/certificates.ts";
-import type { SecurityStatus } from "../../src/protocol/reply.ts";
+import type { SecurityStatus } from "../../src/protocol/status.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { requiredInCi, whyNoProgram } from "../harness/abilities.ts";

@@ -3,7 +3,8 @@ import type { Result } from "../../src/base/failure.ts";
 import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
-import type { Held, Reply, Status } from "../../src/protocol/reply.ts";
+import type { Held, Reply } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
 import type { Place } from "./cluster_toml.ts";
 

@@ -25,7 +25,7 @@ import { snapshotOf } from "../../src/cli/workload/ends.ts";
 import type { ClusterConfig, Member } from "../../src/config/cluster.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../../src/config/keyspace.ts";
 import { FAULT_MS_MAX } from "../../src/protocol/limits.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import type { FaultRequest, WireKey } from "../../src/protocol/request.ts";
 import { type KeyRequest, recordOperation } from "../../src/sim/clients/record.ts";
 import { ActiveFaults } from "../../src/sim/faults/active_faults.ts";

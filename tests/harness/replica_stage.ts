@@ -18,7 +18,8 @@ import { dataKey } from "../../src/placement/store_keys.ts";
 import type { Log, Store } from "../../src/ports.ts";
 import { type Failure, isDefinite } from "../../src/protocol/failure.ts";
 import type { Level } from "../../src/protocol/level.ts";
-import type { Reply, Status } from "../../src/protocol/reply.ts";
+import type { Reply } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
 import {
   type ConfigurationStart,

@@ -1,7 +1,7 @@
 /** Tests of the storage engine's part of `status`. @module */
 import { assertEquals } from "@std/assert";
 import { storageStatus } from "../../src/host/storage_status.ts";
-import type { StorageStatus } from "../../src/protocol/reply.ts";
+import type { StorageStatus } from "../../src/protocol/status.ts";
 
 const NEW = {
   memoryBytes: 0,

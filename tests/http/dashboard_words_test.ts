@@ -18,7 +18,7 @@ import { rateRows, ratesByKeyspace } from "../../src/cli/view/rates.ts";
 import { countText, ratesOf } from "../../src/http/dashboard/page/rates.js";
 import * as words from "../../src/http/dashboard/page/words.js";
 import type { ActiveFault } from "../../src/protocol/fault.ts";
-import type { GroupStatus, PeerStatus, Status } from "../../src/protocol/reply.ts";
+import type { GroupStatus, PeerStatus, Status } from "../../src/protocol/status.ts";
 import type { TraceStep } from "../../src/protocol/trace.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../src/replica/core/request_meter.ts";
 

@@ -7,7 +7,7 @@ import { assert, assertEquals } from "@std/assert";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { copyProgress, heldCounters, plannedCopies } from "../../src/placement/copies.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import { stampOf } from "../../src/versions/stamp.ts";
 import { configOf, STAGE_WALL_MS, type StageOptions } from "../harness/replica_stage.ts";
 import { StagedCluster } from "../harness/staged_cluster.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { Level } from "../../src/protocol/level.ts";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { sized } from "../harness/sized.ts";

@@ -1,6 +1,6 @@
 /** The times that the manual promises, with the default settings, in simulated time. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Status } from "../../src/protocol/reply.ts";
+import type { Status } from "../../src/protocol/status.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { sized } from "../harness/sized.ts";
 

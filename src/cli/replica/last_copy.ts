@@ -3,7 +3,7 @@ import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupRange } from "../../placement/store_keys.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { MANIFEST } from "../../storage/manifest.ts";

@@ -4,7 +4,7 @@ import { ConnectError, Connection } from "../../client/connection.ts";
 import { type ClusterConfig, credentialsOf, type Member, placeText } from "../../config/cluster.ts";
 import { configIn } from "../../host/older_peers.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { digestProblem, versionProblem } from "../../transport/handshake.ts";
 import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";

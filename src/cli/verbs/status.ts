@@ -1,7 +1,7 @@
 /** `status`: shows the state of every replica in tables. @module */
 import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { type Paint, printable } from "../text/output.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";

@@ -3,7 +3,7 @@
  * the reason why the group has no leader.
  * @module
  */
-import type { GroupStatus } from "../../protocol/reply.ts";
+import type { GroupStatus } from "../../protocol/status.ts";
 import { printable } from "../text/output.ts";
 import { statusesIn, type StatusView } from "./cluster.ts";
 import { shortDuration } from "./pairs.ts";

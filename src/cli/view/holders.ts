@@ -7,7 +7,7 @@ import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { PARTITIONERS } from "../../membership/partitioner.ts";
 import { Keyspace } from "../../placement/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, LEVELS, STRONG_LEVELS } from "../../protocol/level.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import type { WireKey } from "../../protocol/request.ts";
 
 /** A replica's configuration digest: one string for the members, and one for each keyspace. */

@@ -2,7 +2,7 @@
 import { counted } from "../../base/counted.ts";
 import { buildText } from "../../base/quartet_version.ts";
 import { spanText } from "../../base/span_text.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { referenceClockMs } from "../../replica/core/clock_watch.ts";
 import { printable } from "../text/output.ts";
 

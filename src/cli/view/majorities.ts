@@ -1,7 +1,7 @@
 /** Finds the keyspaces that would lose their majority without some replicas. @module */
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 
 /** One line for each keyspace in which some key has no majority of working replicas without `stopping`. */
 export function majorityProblems(

@@ -1,6 +1,6 @@
 /** The warnings and tables that `status` and `top` share. @module */
 import { buildText } from "../../base/quartet_version.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { type Paint, printable } from "../text/output.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
 import { statusesIn, type StatusView } from "./cluster.ts";

@@ -3,7 +3,7 @@
  * replica reaches the member, and when their copies were last equal.
  * @module
  */
-import type { PeerStatus } from "../../protocol/reply.ts";
+import type { PeerStatus } from "../../protocol/status.ts";
 import { printable } from "../text/output.ts";
 import { statusesIn, type StatusView } from "./cluster.ts";
 

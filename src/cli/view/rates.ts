@@ -1,5 +1,5 @@
 /** Computes request rates, failure rates and latencies from two status samples of each replica. @module */
-import type { RequestStatus, Status } from "../../protocol/reply.ts";
+import type { RequestStatus, Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import { printable } from "../text/output.ts";
 

@@ -6,7 +6,7 @@
 import { encodeDiskLoss, encodeFault } from "../../checker/history/encoder.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 import { explainSilence } from "../view/cluster.ts";
 import { faultText } from "../view/faults.ts";

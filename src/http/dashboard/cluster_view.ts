@@ -6,7 +6,7 @@
 import { placeText } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";

@@ -1,5 +1,6 @@
 /** `/metrics`: the metrics of this replica for Prometheus. @module */
-import type { GroupStatus, PeerStatus, Status, StorageStatus } from "../../protocol/reply.ts";
+import type { Shape } from "../../protocol/shape.ts";
+import { type GroupStatus, type PeerStatus, ROLES, STATUS, type Status } from "../../protocol/status.ts";
 import { type ReplicaMetrics, REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
 import type { HostMetrics } from "../routes/route.ts";
 import { type Labels, MetricsText } from "./metrics_text.ts";
@@ -163,7 +164,7 @@ export function metricsPage(status: Status, metrics: ReplicaMetrics & HostMetric
   requests(text, metrics);
   counters(text, status.counters);
   gauges(text, status, metrics);
-  if (status.storage !== undefined) store(text, status.storage);
+  described(text, STATUS, [{ labels: {}, value: status }]);
   peers(text, status.peers, metrics.peerQueueBytes);
   groups(text, status.groups ?? []);
   return String(text);
@@ -221,21 +222,9 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
   const gauge = (name: string, help: string, value: number | undefined): void => {
     if (value !== undefined) text.single(name, "gauge", help, value);
   };
-  const { machine, counters: { copied_keys, copied_bytes, copied_ms } } = status;
-  gauge("quartet_ready", "1 if the replica serves requests.", Number(status.ready));
-  gauge(
-    "quartet_recovering",
-    "1 while the answers of this replica do not count towards any level.",
-    Number(status.recovering),
-  );
-  gauge(
-    "quartet_disk_full",
-    "1 while writes are rejected because the disk is full.",
-    Number(status.disk_full),
-  );
+  const { counters: { copied_keys, copied_bytes, copied_ms } } = status;
   text.family("quartet_warning", "gauge", "1 for each active warning.");
   for (const { name } of status.warnings ?? []) text.sample("quartet_warning", { name }, 1);
-  gauge("quartet_uptime_seconds", "Time since the start of the replica.", status.uptime_ms / 1000);
   gauge(
     "quartet_store_waiting_bytes",
     "Bytes of keys and values that are not on disk yet.",
@@ -263,10 +252,6 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
     metrics.httpInternalErrors,
   );
   gauge("quartet_http_held_bytes", "Memory held for HTTP clients.", metrics.httpHeldBytes);
-  gauge("process_resident_memory_bytes", "Memory of the process (RSS).", machine?.memory_bytes);
-  gauge("quartet_heap_bytes", "Memory used by the JavaScript heap.", machine?.heap_bytes);
-  gauge("quartet_memory_limit_bytes", "The memory limit of the process.", machine?.memory_limit_bytes);
-  gauge("quartet_heap_limit_bytes", "The limit of the JavaScript heap.", machine?.heap_limit_bytes);
   gauge("quartet_copied_keys", "Keys that this replica copied in the last move of keys.", copied_keys);
   gauge("quartet_copied_bytes", "Size of the keys in quartet_copied_keys.", copied_bytes);
   gauge(
@@ -274,49 +259,39 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
     "Time that it took to copy the keys in quartet_copied_keys.",
     copied_ms === undefined ? undefined : copied_ms / 1000,
   );
-  gauge("quartet_data_bytes", "Size of the data directory.", machine?.data_bytes);
-  gauge("quartet_log_segments", "WAL segments in the data directory.", machine?.segments);
-  gauge("quartet_disk_bytes", "Size of the file system with the data directory.", machine?.disk_bytes);
-  gauge(
-    "quartet_disk_free_bytes",
-    "Free space of the file system with the data directory.",
-    machine?.disk_free_bytes,
-  );
 }
 
-/** Adds the metrics of the storage engine. */
-function store(text: MetricsText, storage: StorageStatus): void {
-  const { levels, memory_bytes, debt_bytes, stalled, compactions, stalls, written_bytes } = storage;
-  text.family("quartet_store_tables", "gauge", "Tables, by level.");
-  for (const [level, { tables }] of levels.entries()) {
-    text.sample("quartet_store_tables", { level: String(level) }, tables);
+/** Adds the metrics that the description of the status names, for all values of one shape. */
+function described(
+  text: MetricsText,
+  { metrics = [], schema, fields = {}, item, label }: Shape<unknown>,
+  samples: readonly { readonly labels: Labels; readonly value: unknown }[],
+): void {
+  if (samples.length === 0) return;
+  for (const name of metrics) {
+    const help = String(schema.description).replace(/^whether/, "1 if");
+    text.family(
+      name,
+      name.endsWith("_total") ? "counter" : "gauge",
+      `${help[0]!.toUpperCase()}${help.slice(1)}.`,
+    );
+    for (const { labels, value } of samples) {
+      text.sample(name, labels, Number(value) / (name.endsWith("_seconds") ? 1000 : 1));
+    }
   }
-  text.family("quartet_store_table_bytes", "gauge", "Size of the tables, by level.");
-  for (const [level, { bytes }] of levels.entries()) {
-    text.sample("quartet_store_table_bytes", { level: String(level) }, bytes);
+  for (const [name, shape] of Object.entries(fields)) {
+    const parts = samples.map(({ labels, value }) => ({ labels, value: Object(value)[name] }));
+    described(text, shape, parts.filter(({ value }) => value !== undefined));
   }
-  const single = text.single.bind(text);
-  single("quartet_store_memory_bytes", "gauge", "Memory of memtables, snapshots and caches.", memory_bytes);
-  single("quartet_store_debt_bytes", "gauge", "Bytes that pending compactions have to write.", debt_bytes);
-  single(
-    "quartet_store_stalled",
-    "gauge",
-    "1 while writes wait for a flush or a compaction.",
-    Number(stalled),
+  if (item === undefined || label === undefined) return;
+  const [name, field] = label;
+  const items = samples.flatMap(({ labels, value }) =>
+    (value as Labels[]).map((each, index) => ({
+      labels: { ...labels, [name]: field === undefined ? String(index) : each[field]! },
+      value: each,
+    }))
   );
-  single("quartet_store_compactions_total", "counter", "Compactions of tables.", compactions);
-  single(
-    "quartet_store_stalls_total",
-    "counter",
-    "Times that writes had to wait for a flush or a compaction.",
-    stalls,
-  );
-  single(
-    "quartet_store_written_bytes_total",
-    "counter",
-    "Bytes written to the WAL and to tables. Divide by quartet_log_bytes_total to get the write amplification.",
-    written_bytes,
-  );
+  described(text, item, items);
 }
 
 /** Returns a function that adds a gauge with one sample for each peer or group that has a value. */
@@ -340,47 +315,10 @@ function peers(
   queueBytes: Readonly<Record<string, number>>,
 ): void {
   const family = gaugeOfEach(text, all, ({ id }) => ({ peer: id }));
-  family("quartet_peer_alive", "1 if this replica considers the peer alive.", ({ alive }) => Number(alive));
-  family(
-    "quartet_peer_recovering",
-    "1 while the answers of the peer do not count towards any level.",
-    (peer) => Number(peer.recovering),
-  );
-  family(
-    "quartet_clock_offset_seconds",
-    "The wall clock of the peer minus that of this replica.",
-    ({ clock_offset_ms }) => clock_offset_ms === undefined ? undefined : clock_offset_ms / 1000,
-  );
-  family(
-    "quartet_peer_heard_age_seconds",
-    "Time since bytes last arrived from the peer.",
-    ({ heard_ms_ago }) => heard_ms_ago === undefined ? undefined : heard_ms_ago / 1000,
-  );
-  family(
-    "quartet_anti_entropy_agreement_age_seconds",
-    "Time since the start of the last anti-entropy pass that left the keys shared with the peer in sync, in keyspaces with anti_entropy.",
-    ({ agreed_ms_ago }) => agreed_ms_ago === undefined ? undefined : agreed_ms_ago / 1000,
-  );
-  family(
-    "quartet_anti_entropy_peer_differing_keys",
-    "Keys that differed in the last complete comparison, in keyspaces with anti_entropy.",
-    ({ differed }) => differed,
-  );
-  family(
-    "quartet_anti_entropy_differing_keys",
-    "The same as quartet_anti_entropy_peer_differing_keys.",
-    ({ differed }) => differed,
-  );
   family(
     "quartet_anti_entropy_left",
     "Ranges and keys that the running anti-entropy pass still has to compare; 0 if no pass is running.",
     ({ repair }) => repair?.left ?? 0,
-  );
-  family("quartet_hints_waiting", "Pending hints for the peer.", ({ hints }) => hints);
-  family(
-    "quartet_hint_waiting_bytes",
-    "Size of the pending hints for the peer.",
-    ({ hint_bytes }) => hint_bytes,
   );
   family(
     "quartet_peer_queue_bytes",
@@ -388,8 +326,6 @@ function peers(
     ({ id }) => queueBytes[id],
   );
 }
-
-const ROLES: readonly GroupStatus["role"][] = ["outside", "follower", "pre_candidate", "candidate", "leader"];
 
 /** Adds the metrics of the Raft group of each strong keyspace that has a copy on this replica. */
 function groups(text: MetricsText, all: readonly GroupStatus[]): void {
@@ -409,19 +345,6 @@ function groups(text: MetricsText, all: readonly GroupStatus[]): void {
     "quartet_group_has_leader",
     "1 if this replica knows the leader.",
     ({ leader }) => Number(leader !== undefined),
-  );
-  family("quartet_group_term", "The current Raft term.", ({ term }) => term);
-  family("quartet_group_commit_index", "The index of the last committed entry.", ({ commit }) => commit);
-  family(
-    "quartet_group_applied_index",
-    "The index of the last entry that this replica applied.",
-    ({ applied }) => applied,
-  );
-  family("quartet_group_log_entries", "Entries in the log of this replica.", ({ log }) => log);
-  family(
-    "quartet_group_elected_age_seconds",
-    "Time since the last election that this replica saw.",
-    ({ elected }) => elected === undefined ? undefined : elected.ms_ago / 1000,
   );
   text.family(
     "quartet_group_follower_lag_entries",

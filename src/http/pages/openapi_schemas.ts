@@ -3,6 +3,7 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { BATCH_COUNT_MAX } from "../../protocol/limits.ts";
 import type { OperationResult, Page, PageEntry, Receipt, Sibling } from "../../protocol/reply.ts";
+import { FAULTS, STATUS } from "../../protocol/status.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import {
@@ -19,7 +20,6 @@ import {
   TTL_MS,
 } from "./openapi_fields.ts";
 import { schemaOf } from "./openapi_responses.ts";
-import { FAULTS, STATUS } from "./openapi_status.ts";
 
 const text = { type: "string" };
 const count = { type: "integer", minimum: 0 };
@@ -267,7 +267,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
   },
   Error: object({ error: schemaOf("Failure") }),
   Failure: object(FAILURE),
-  Status: object(STATUS),
+  Status: STATUS.schema,
   Cluster: object({
     cluster: text,
     asked: { ...text, description: "the replica that sends this response" },
@@ -291,7 +291,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
         "http?": text,
         "status?": schemaOf("Status"),
         "error?": schemaOf("Failure"),
-        "faults?": FAULTS,
+        "faults?": FAULTS.schema,
       }),
     },
   }),
@@ -323,7 +323,7 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     }),
     "for_ms?": { ...count, description: "the duration of the fault in milliseconds; default: 60000" },
   }, { additionalProperties: false }),
-  Faults: object({ replica: text, faults: FAULTS }),
+  Faults: object({ replica: text, faults: FAULTS.schema }),
   Health: object({ status: { const: "up" } }),
   Readiness: object({ ready: boolean, "reason?": text, "disk_full?": { const: true } }),
   Peers: object({

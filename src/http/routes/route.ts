@@ -2,7 +2,8 @@
 import type { Result } from "../../base/failure.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Reply, Status } from "../../protocol/reply.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Bearer } from "../../protocol/rights.ts";
 import type { ReplicaMetrics } from "../../replica/core/request_meter.ts";

@@ -28,7 +28,7 @@ import type { ConfigurationReport } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import type { GroupStatus } from "../../protocol/reply.ts";
+import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import type { Known } from "../messages/configuration.ts";
 

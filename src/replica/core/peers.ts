@@ -9,7 +9,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { memberKey } from "../../placement/store_keys.ts";
 import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
-import type { PeerStatus } from "../../protocol/reply.ts";
+import type { PeerStatus } from "../../protocol/status.ts";
 import { originOf } from "../../versions/version.ts";
 import { ClockReadings, type TtlStart } from "./clock_readings.ts";
 import { ClockWatch } from "./clock_watch.ts";

@@ -8,7 +8,7 @@ import { PassingMap } from "../../base/passing_map.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, LEVELS } from "../../protocol/level.ts";
-import type { RequestStatus } from "../../protocol/reply.ts";
+import type { RequestStatus } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { RequestId } from "./event.ts";
 

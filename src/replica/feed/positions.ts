@@ -28,7 +28,7 @@ import type { CompleteFields, Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CURSORS_KEY, SPANS_KEY } from "../../placement/store_keys.ts";
 import type { StoreReader } from "../../ports.ts";
-import type { PeerStatus } from "../../protocol/reply.ts";
+import type { PeerStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { type Origin, originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";

@@ -9,7 +9,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import { REPAIR_REQUESTS_MAX } from "../../protocol/limits.ts";
-import type { PeerStatus } from "../../protocol/reply.ts";
+import type { PeerStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";

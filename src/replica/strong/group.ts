@@ -17,7 +17,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
 import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
-import type { GroupStatus } from "../../protocol/reply.ts";
+import type { GroupStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Doubt } from "../repair/lineage.ts";
 import type { Command, Decision, Proposal } from "../messages/command.ts";

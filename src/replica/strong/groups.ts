@@ -5,7 +5,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { groupKey } from "../../placement/store_keys.ts";
 import type { Entropy, Log, StoreWrite } from "../../ports.ts";
-import type { Status } from "../../protocol/reply.ts";
+import type { Status } from "../../protocol/status.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../messages/command.ts";

@@ -3,7 +3,7 @@ import type { MemberName } from "../../consensus/messages.ts";
 import type { ElectionCause } from "../../consensus/election_timer.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { GroupStatus } from "../../protocol/reply.ts";
+import type { GroupStatus } from "../../protocol/status.ts";
 import type { Command } from "../messages/command.ts";
 import { replicaOf } from "./members.ts";
 

@@ -20,7 +20,7 @@ import type { Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Log } from "../../ports.ts";
-import type { TombstoneStatus } from "../../protocol/reply.ts";
+import type { TombstoneStatus } from "../../protocol/status.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";

@@ -22,7 +22,8 @@ import {
   type StoreWrite,
 } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { GroupStatus, Reply, Status } from "../../protocol/reply.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import type { GroupStatus, Status } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
 import {
   CONFIGURATION_FILE,

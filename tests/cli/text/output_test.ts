@@ -8,7 +8,7 @@ import { holdingsLines, summaryText } from "../../../src/cli/verbs/inspect.ts";
 import { statusLines } from "../../../src/cli/verbs/status.ts";
 import type { HoldingsView, StatusView } from "../../../src/cli/view/cluster.ts";
 import { KeyHolders, placementIn } from "../../../src/cli/view/holders.ts";
-import type { PeerStatus, Status } from "../../../src/protocol/reply.ts";
+import type { PeerStatus, Status } from "../../../src/protocol/status.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = pc.createColors(false);

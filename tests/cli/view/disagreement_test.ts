@@ -1,7 +1,7 @@
 /** Tests of `src/cli/view/disagreement.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { disagreements } from "../../../src/cli/view/disagreement.ts";
-import type { PeerStatus, Status } from "../../../src/protocol/reply.ts";
+import type { PeerStatus, Status } from "../../../src/protocol/status.ts";
 
 function statusOf(id: string, peers: readonly Partial<PeerStatus>[], more: Partial<Status> = {}): Status {
   return {

@@ -1,7 +1,7 @@
 /** Tests of the changes that `watch-leader` reports. @module */
 import { assertEquals } from "@std/assert";
 import { type GroupView, LeaderWatch } from "../../../src/cli/view/leader_watch.ts";
-import type { GroupStatus } from "../../../src/protocol/reply.ts";
+import type { GroupStatus } from "../../../src/protocol/status.ts";
 
 function viewAt(ms: number, id: string, role: GroupStatus["role"], term: number, electedMs = 0): GroupView {
   return {

@@ -1,7 +1,7 @@
 /** Tests of `src/cli/view/majorities.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { majorityProblems } from "../../../src/cli/view/majorities.ts";
-import type { Status } from "../../../src/protocol/reply.ts";
+import type { Status } from "../../../src/protocol/status.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
 const cluster = new StagedCluster({

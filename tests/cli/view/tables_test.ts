@@ -7,7 +7,7 @@ import { pageLines } from "../../../src/cli/verbs/status.ts";
 import type { StatusView } from "../../../src/cli/view/cluster.ts";
 import { groupRows, leaderless } from "../../../src/cli/view/groups.ts";
 import { bytesText, clockLeadMs, clockText } from "../../../src/cli/view/machines.ts";
-import type { GroupStatus, PeerStatus, Status } from "../../../src/protocol/reply.ts";
+import type { GroupStatus, PeerStatus, Status } from "../../../src/protocol/status.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = pc.createColors(false);

@@ -1,6 +1,6 @@
 /** Tests of strong keyspaces under rare faults of disks and directories, on whole replicas. @module */
 import { assert, assertEquals, assertMatch, assertNotEquals } from "@std/assert";
-import type { GroupStatus } from "../../../src/protocol/reply.ts";
+import type { GroupStatus } from "../../../src/protocol/status.ts";
 import type { Once, Request } from "../../../src/protocol/request.ts";
 import { writesForLost } from "../../../src/placement/lost_keys.ts";
 import { dataRange } from "../../../src/placement/store_keys.ts";

@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { groupKey } from "../../../src/placement/store_keys.ts";
-import type { GroupStatus } from "../../../src/protocol/reply.ts";
+import type { GroupStatus } from "../../../src/protocol/status.ts";
 import { Founding } from "../../../src/replica/strong/founding.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";

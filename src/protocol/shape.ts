@@ -1,0 +1,94 @@
+/** Describes JSON once, for its type, its validator, its schema in the OpenAPI document, and its metrics. @module */
+
+export interface Shape<T> {
+  is(value: unknown): value is T;
+  /** The JSON Schema. */
+  readonly schema: Readonly<Record<string, unknown>>;
+  /** The names under which `/metrics` shows a number or a boolean. */
+  readonly metrics?: readonly string[];
+  readonly fields?: Fields;
+  /** Of a list: its items, and for metrics the label that tells them apart, with the field that has its value. */
+  readonly item?: Shape<unknown>;
+  readonly label?: readonly [label: string, field?: string];
+}
+
+/** The fields of an object. A `?` after a name marks an optional one. */
+type Fields = Readonly<Record<string, Shape<unknown>>>;
+
+export type TypeOf<S> = S extends Shape<infer T> ? T : never;
+
+type Flat<T> = { readonly [Name in keyof T]: T[Name] };
+type ObjectOf<F> = Flat<
+  & { [Name in keyof F as Name extends `${string}?` ? never : Name]: TypeOf<F[Name]> }
+  & { [Name in keyof F as Name extends `${infer Bare}?` ? Bare : never]?: TypeOf<F[Name]> }
+>;
+
+type Scalar<T> = (description?: string, ...metrics: string[]) => Shape<T>;
+
+/** A kind of value that has no parts. */
+export function scalar<T>(schema: Shape<T>["schema"], is: (value: unknown) => boolean): Scalar<T> {
+  return (description, ...metrics) => ({
+    is: is as Shape<T>["is"],
+    schema: { ...schema, description },
+    metrics,
+  });
+}
+
+export const text: Scalar<string> = scalar({ type: "string" }, (value) => typeof value === "string");
+export const number: Scalar<number> = scalar({ type: "number" }, (value) => typeof value === "number");
+export const flag: Scalar<boolean> = scalar({ type: "boolean" }, (value) => typeof value === "boolean");
+export const count: Scalar<number> = scalar(
+  { type: "integer", minimum: 0 },
+  (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+);
+
+/** Printable ASCII without spaces, which is safe to show. */
+export const word: Scalar<string> = scalar(
+  { type: "string" },
+  (value) => typeof value === "string" && /^[!-~]{1,300}$/.test(value),
+);
+
+export function oneOf<const T>(values: readonly T[], description?: string): Shape<T> {
+  return scalar<T>({ enum: values }, (value) => values.includes(value as T))(description);
+}
+
+export function list<T>(
+  item: Shape<T>,
+  description?: string,
+  label?: Shape<T>["label"],
+): Shape<readonly T[]> {
+  return {
+    is: (value): value is T[] => Array.isArray(value) && value.every((each) => item.is(each)),
+    schema: { type: "array", items: item.schema, description },
+    item,
+    label,
+  };
+}
+
+/** An object with any names. */
+export function table<T>(item: Shape<T>, description: string): Shape<Readonly<Record<string, T>>> {
+  return scalar<Record<string, T>>(
+    { type: "object", additionalProperties: item.schema },
+    (value) => isObject(value) && Object.values(value).every((each) => item.is(each)),
+  )(description);
+}
+
+/** An object with these fields. It may have others, from a later version. */
+export function record<F extends Fields>(fields: F, description?: string): Shape<ObjectOf<F>> {
+  const all = Object.entries(fields).map(([name, shape]) => [name.replace("?", ""), shape] as const);
+  const required = Object.keys(fields).filter((name) => !name.endsWith("?"));
+  const properties = Object.fromEntries(all.map(([name, { schema }]) => [name, schema]));
+  return {
+    is: (value): value is ObjectOf<F> =>
+      isObject(value) &&
+      all.every(([name, shape]) =>
+        value[name] === undefined ? !required.includes(name) : shape.is(value[name])
+      ),
+    schema: { type: "object", properties, required, description },
+    fields: Object.fromEntries(all),
+  };
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,179 @@
+/**
+ * The status of a replica. Its type, validator, OpenAPI schema and metrics follow from this description. Wire format:
+ * only append, and make new fields optional.
+ *
+ * The names after a description are those of its metric. One that ends with `_seconds` converts milliseconds, and one
+ * that ends with `_total` is a counter.
+ * @module
+ */
+import type { ActiveFault } from "./fault.ts";
+import { count, flag, list, number, oneOf, record, scalar, table, text, type TypeOf, word } from "./shape.ts";
+
+const PEER = record({
+  id: word(),
+  address: word(),
+  alive: flag("whether this replica considers the peer alive", "quartet_peer_alive"),
+  "changed_ms_ago?": number("time since `alive` last changed, or since the start"),
+  "reached_by?": list(
+    word(),
+    "live replicas that reach the peer although this one does not: only a link is broken",
+  ),
+  "heard_ms_ago?": number("time since bytes last arrived from the peer", "quartet_peer_heard_age_seconds"),
+  "clock_offset_ms?": number(
+    "the wall clock of the peer minus that of this replica",
+    "quartet_clock_offset_seconds",
+  ),
+  recovering: flag("whether the answers of the peer count towards no level", "quartet_peer_recovering"),
+  hints: count("pending hints for the peer", "quartet_hints_waiting"),
+  hint_bytes: count("size of the pending hints for the peer", "quartet_hint_waiting_bytes"),
+  "agreed_ms_ago?": number(
+    "time since the start of the last anti-entropy pass that left the keys shared with the peer equal",
+    "quartet_anti_entropy_agreement_age_seconds",
+  ),
+  "differed?": count(
+    "keys that differed in the last comparison with the peer",
+    "quartet_anti_entropy_peer_differing_keys",
+    "quartet_anti_entropy_differing_keys",
+  ),
+  "compared?": oneOf(["some", "none"], "the shared keyspaces that anti-entropy compares; absent if all"),
+  "complete_told?": count("the end of a range of stamps in which the peer has all writes of this replica"),
+  "complete_heard?": count("the end of a range of stamps in which this replica has all writes of the peer"),
+  "repair?": record({ keyspace: word(), moved: count(), left: count() }, "a comparison in progress"),
+});
+
+const MACHINE = record({
+  memory_bytes: count("memory of the process (RSS)", "process_resident_memory_bytes"),
+  heap_bytes: count("memory used by the JavaScript heap", "quartet_heap_bytes"),
+  data_bytes: count("size of the data directory", "quartet_data_bytes"),
+  segments: count("segments of the write-ahead log", "quartet_log_segments"),
+  "disk_bytes?": count("size of the file system with the data directory", "quartet_disk_bytes"),
+  "disk_free_bytes?": count("free space of that file system", "quartet_disk_free_bytes"),
+  "memory_limit_bytes?": count("the memory limit of the process", "quartet_memory_limit_bytes"),
+  "heap_limit_bytes?": count("the limit of the JavaScript heap", "quartet_heap_limit_bytes"),
+});
+
+const SECURITY = record({
+  tls: word("off, preferred or required"),
+  plain: count("incoming connections without TLS, also over HTTP", "quartet_plain_connections"),
+  "problem?": text("why the replica has no usable certificate"),
+  "old_secret?": list(text(), "the peers and hosts that have used the old secret in the last ten minutes"),
+});
+
+const STORAGE = record({
+  levels: list(
+    record({
+      tables: count("tables, by level", "quartet_store_tables"),
+      bytes: count("size of the tables, by level", "quartet_store_table_bytes"),
+    }),
+    "level 0 has the newest tables",
+    ["level"],
+  ),
+  "entry_bytes_max?": count(
+    "size of the largest key with its value, for which `segment_bytes` must have room",
+  ),
+  memory_bytes: count("memory of memtables, snapshots and caches", "quartet_store_memory_bytes"),
+  debt_bytes: count("bytes that pending compactions have to write", "quartet_store_debt_bytes"),
+  stalled: flag("whether writes wait for a flush or a compaction", "quartet_store_stalled"),
+  flushes: count("memtables written to tables since the start"),
+  compactions: count("compactions of tables", "quartet_store_compactions_total"),
+  stalls: count("times that writes had to wait for a flush or a compaction", "quartet_store_stalls_total"),
+  written_bytes: count(
+    "bytes written to the write-ahead log and to tables",
+    "quartet_store_written_bytes_total",
+  ),
+  "write_amplification?": number(
+    "`written_bytes` divided by the bytes of the log; absent before the first write",
+  ),
+  "space_amplification?": number(
+    "size of all tables divided by that of the last level; absent with only level 0",
+  ),
+}, "the storage engine");
+
+const TOMBSTONES = record({
+  keyspace: word(),
+  held: count("keys with a tombstone"),
+  collected: count("tombstones removed since the start"),
+  "proven_wall_ms?": number("all copies have all writes from before this time"),
+  held_back_by: list(word(), "replicas that must be live and complete before more tombstones are removed"),
+});
+
+export const ROLES = ["outside", "follower", "pre_candidate", "candidate", "leader"] as const;
+
+const GROUP = record({
+  keyspace: word(),
+  role: oneOf(ROLES, "`outside`: no member of the group yet"),
+  voter: flag("whether the replica has a vote with its present data directory"),
+  "leader?": text(),
+  term: count("the current Raft term", "quartet_group_term"),
+  commit: count("the index of the last committed entry", "quartet_group_commit_index"),
+  applied: count("the index of the last entry that this replica applied", "quartet_group_applied_index"),
+  last: count("the index of the last entry in the log"),
+  log: count("entries in the log of this replica", "quartet_group_log_entries"),
+  members: list(record({
+    id: word(),
+    "learner?": oneOf([true], "the member receives the log, but has no vote yet"),
+    "match?": number("on the leader: the last entry on the disk of the member"),
+    "heard_ms_ago?": number("on the leader: time since the last answer of the member"),
+  })),
+  "elected?": record({
+    leader: word(),
+    term: count(),
+    ms_ago: number("time since the last election that this replica saw", "quartet_group_elected_age_seconds"),
+    "cause?": text("known only to the winner"),
+  }, "the last election"),
+  "waits_for?": list(word(), "with `outside`: the replicas that must be up before the group can start"),
+});
+
+const REQUESTS = record({
+  keyspace: word(),
+  ok: count("requests that were answered, also with `not_found` or, without siblings, `conflict`"),
+  failed: count(),
+  times: list(count(), "the number of requests in each bucket of `request_time_bounds_ms` in `/v1/cluster`"),
+});
+
+/** The codec checks the fields of each kind of fault. */
+export const FAULTS = list(
+  scalar<ActiveFault>({ type: "object" }, (value) => typeof value === "object")(),
+  "active faults, each with its `kind` and the time that is left in `left_ms`; only with `faults = true`",
+);
+
+export const STATUS = record({
+  id: word(),
+  cluster: word(),
+  epoch: word("identifies the data directory"),
+  version: text("the version of the program"),
+  "commit?": text("the commit of the program, with + if its files differed from it"),
+  ready: flag("whether the replica serves requests", "quartet_ready"),
+  recovering: flag(
+    "whether the replica may lack data, so that its answers count towards no level",
+    "quartet_recovering",
+  ),
+  "reason?": text("why the replica does not count or vote, and what to do"),
+  disk_full: flag("whether writes are refused because the disk is full", "quartet_disk_full"),
+  uptime_ms: number("time since the start of the replica", "quartet_uptime_seconds"),
+  "wall_ms?": number("the clock of the replica"),
+  "digest?": table(text(), "the part of the configuration that must be equal on all replicas"),
+  "machine?": MACHINE,
+  "security?": SECURITY,
+  "storage?": STORAGE,
+  "warnings?": list(record({ name: word(), text: text() }), "problems that need an operator"),
+  "faults?": FAULTS,
+  peers: list(PEER, "the other replicas", ["peer", "id"]),
+  "tombstones?": list(TOMBSTONES, "the removal of tombstones, by keyspace"),
+  "groups?": list(GROUP, "the Raft groups of the strong keyspaces on this replica", ["keyspace", "keyspace"]),
+  "requests?": list(REQUESTS, "client requests with a level since the start, by keyspace"),
+  counters: table(
+    number(),
+    "counts since the start, by name; `held_keys_NAME` and `held_bytes_NAME` estimate the replica's share of a " +
+      "keyspace, and `copied_keys`, `copied_bytes` and `copied_ms` describe the last move",
+  ),
+});
+
+export type Status = TypeOf<typeof STATUS>;
+export type PeerStatus = TypeOf<typeof PEER>;
+export type MachineStatus = TypeOf<typeof MACHINE>;
+export type SecurityStatus = TypeOf<typeof SECURITY>;
+export type StorageStatus = TypeOf<typeof STORAGE>;
+export type TombstoneStatus = TypeOf<typeof TOMBSTONES>;
+export type GroupStatus = TypeOf<typeof GROUP>;
+export type RequestStatus = TypeOf<typeof REQUESTS>;
