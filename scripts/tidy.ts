@@ -114,6 +114,7 @@ const IMPORTS: ImportTable = {
   backup: ["base", "protocol", "config", "client/library"],
   "backup/files": ["backup", "transport/codec", "host/deno_disk.ts", "host/disk_error.ts"],
   manual: [],
+  view: ["base", "versions", "protocol", "config", "placement", "replica/core"],
   http: [
     "base",
     "protocol",
@@ -123,6 +124,7 @@ const IMPORTS: ImportTable = {
     "client/watch.ts",
     "client/expire.ts",
     "manual",
+    "view",
   ],
   "http/dashboard": ["http", "placement"],
   cli: ["*"],
@@ -137,6 +139,7 @@ const EDGES = [
   "host",
   "http",
   "cli",
+  "view",
   "config/file",
   "backup/files",
   "client/connection.ts",

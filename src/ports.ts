@@ -148,6 +148,8 @@ export interface StoreSnapshot extends StoreReader {
 export interface StoreView extends StoreReader {
   /** Takes a snapshot. Requires: the caller calls `end` on it. */
   snapshot(): StoreSnapshot;
+  /** Searches for a key without the cache of values, and says what each place answered. Empty if there is no table. */
+  explain?(key: ByteString): string[];
 }
 
 /** Writes a derived entry, or removes it if `value` is undefined. */

@@ -12,7 +12,8 @@ import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
 import { EXIT_MISUSE, EXIT_OUTPUT_LOST } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
-import { Output, OutputLostError, printable, writeAll, writeNote } from "./text/output.ts";
+import { Output, OutputLostError, writeAll, writeNote } from "./text/output.ts";
+import { printable } from "../base/printable.ts";
 import { findVerb, VERBS } from "./verb_table.ts";
 
 function topPage(): string {

@@ -27,6 +27,7 @@ import { RESOLVE } from "./verbs/data/resolve.ts";
 import { KEYS, SCAN } from "./verbs/data/scan.ts";
 import { WATCH } from "./verbs/data/watch.ts";
 import { TXN } from "./verbs/data/txn.ts";
+import { SHOW } from "./verbs/show.ts";
 import { STATUS } from "./verbs/status.ts";
 import { CERTIFICATE, SECRET } from "./verbs/secret.ts";
 import { TOKEN } from "./verbs/token.ts";
@@ -58,6 +59,7 @@ export const VERBS: readonly Verb[] = [
   TOP,
   INSPECT,
   LOCATE,
+  SHOW,
   REPAIR,
   COMPACT,
   WAIT,

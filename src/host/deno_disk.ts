@@ -10,6 +10,7 @@ import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
 import { CorruptionError } from "../storage/corruption.ts";
 import { codeOf, DiskError, isDiskFull, reasonOf } from "./disk_error.ts";
 import { diskRoom } from "./machine_gauge.ts";
+import { Recent } from "../base/recent.ts";
 import { SyncPace } from "./sync_pace.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
@@ -26,6 +27,8 @@ export class DirectoryLostError extends Error {
 export class DenoDisk implements Disk {
   readonly directory: string;
   readonly pace = new SyncPace();
+  /** The durations of the syncs of files. */
+  readonly syncsMs = new Recent();
   /** The locked file, which stays open. Why: closing the file would release the lock. */
   #lock: { readonly name: string; readonly file: Deno.FsFile; readonly inode: string } | undefined;
   /** The inode of the directory at the time of locking. */
@@ -280,15 +283,16 @@ class DenoDiskFile implements DiskFile {
     const { pace } = this.#disk;
     const mayBlock = pace.mayBlock(this.#unsyncedBytes);
     this.#unsyncedBytes = 0;
+    const beganMs = performance.now();
     try {
-      if (mayBlock) {
-        const beganMs = performance.now();
-        this.#file.syncDataSync();
-        pace.onBlocked(performance.now() - beganMs);
-      } else await this.#file.syncData();
+      if (mayBlock) this.#file.syncDataSync();
+      else await this.#file.syncData();
     } catch (cause) {
       this.#disk.failSync(cause);
     }
+    const nowMs = performance.now();
+    if (mayBlock) pace.onBlocked(nowMs - beganMs);
+    this.#disk.syncsMs.add(nowMs - beganMs, nowMs);
     // The directory is checked after the sync. Why: even synced data is lost if its directory is removed.
     this.#disk.requireKept();
   }

@@ -217,7 +217,7 @@ export class Host {
 
   #newReplica(): Replica {
     const { config, start, id, dataDirectory, log, acceptLoss = [], isRestored = false } = this.#options;
-    const { engine, leaves, epoch } = this.#store;
+    const { engine, leaves, epoch, disk } = this.#store;
     const commit = runningCommit();
     const gauge = new MachineGauge(dataDirectory);
     return new Replica({
@@ -241,7 +241,11 @@ export class Host {
       hostStatus: () => ({
         ...(commit !== undefined && { commit }),
         digest: digestOf(config),
-        machine: { ...gauge.status(performance.now()), ...this.#memory.limits() },
+        machine: {
+          ...gauge.status(performance.now()),
+          ...this.#memory.limits(),
+          sync_ms: disk.syncsMs.mean(performance.now()),
+        },
         security: this.#security(),
         storage: storageStatus(engine.size, engine.counters),
         ...(this.#faults && { faults: this.#faults.list() }),

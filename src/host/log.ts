@@ -19,16 +19,27 @@ export function formatLogLine(
   return line;
 }
 
+/** The same as one JSON object. */
+function formatJsonLine(...[at, level, message, fields]: Parameters<typeof formatLogLine>): string {
+  const own = { time: at.toISOString(), level, message };
+  // The three own fields come first, and no other replaces them.
+  return JSON.stringify({ ...own, ...fields, ...own });
+}
+
+export const LOG_FORMATS = { text: formatLogLine, json: formatJsonLine };
+
 /** Writes entries to a file or to stderr. */
 export class HostLog implements Log {
   readonly #path: string | undefined;
+  readonly #format: typeof formatLogLine;
   #file: Deno.FsFile | undefined;
 
   /**
    * Appends to `path`, or writes to stderr. A new file is readable only by its owner, except on Windows.
    * Throws errors of `Deno.openSync`.
    */
-  constructor(path?: string) {
+  constructor(path?: string, format = formatLogLine) {
+    this.#format = format;
     this.#path = path;
     this.#file = path === undefined ? undefined : openToAppend(path);
   }
@@ -55,7 +66,7 @@ export class HostLog implements Log {
   }
 
   write(level: LogLevel, text: string, fields?: Readonly<Record<string, string | number | undefined>>): void {
-    const bytes = encoder.encode(formatLogLine(new Date(), level, text, fields) + "\n");
+    const bytes = encoder.encode(this.#format(new Date(), level, text, fields) + "\n");
     const sink = this.#file ?? Deno.stderr;
     try {
       for (let at = 0; at < bytes.length;) at += sink.writeSync(bytes.subarray(at));

@@ -5,7 +5,8 @@ import type { EngineSize } from "../storage/engine_size.ts";
 
 /** The status of a store, from its size and its counters. */
 export function storageStatus(
-  { levels, entryBytesMax, memoryBytes, debtBytes, isStalled, writtenBytes }: EngineSize,
+  { levels, entryBytesMax, memoryBytes, memtableBytes, memtableBytesMax, debtBytes, isStalled, writtenBytes }:
+    EngineSize,
   { flushes, compactions, stalls, loggedBytes }: Pick<
     EngineCounters,
     "flushes" | "compactions" | "stalls" | "loggedBytes"
@@ -17,6 +18,8 @@ export function storageStatus(
     levels,
     entry_bytes_max: entryBytesMax,
     memory_bytes: memoryBytes,
+    memtable_bytes: memtableBytes,
+    memtable_bytes_max: Math.round(memtableBytesMax),
     debt_bytes: Math.round(debtBytes),
     stalled: isStalled,
     flushes,

@@ -238,6 +238,12 @@ export class FailureDetector {
     return heardMs === undefined ? undefined : nowMs - heardMs;
   }
 
+  /** What gossip knows of the peer, for `status`. */
+  gossipOf(id: string, nowMs: number): { readonly count: number; readonly age_ms: number } | undefined {
+    const count = this.#gossip?.countOf(id);
+    return count ? { count, age_ms: Math.round(this.#gossip!.ageMs(id, nowMs)) } : undefined;
+  }
+
   /** Whether the link to the peer is up. */
   isLinked(id: string): boolean {
     return this.#peers.get(id)?.isLinked ?? false;

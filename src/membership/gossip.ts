@@ -92,6 +92,11 @@ export class Gossip {
     return nowMs - this.madeMs(id);
   }
 
+  /** A member's newest known count; 0 if none is known. */
+  countOf(id: ReplicaId): number {
+    return this.#counts[this.#indexes.get(id) ?? -1] ?? 0;
+  }
+
   /** When a member made its newest known count; `-Infinity` if no count is known. */
   madeMs(id: ReplicaId): number {
     return this.#madeMs[this.#indexes.get(id) ?? -1] ?? -Infinity;

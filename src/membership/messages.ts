@@ -44,6 +44,8 @@ export interface Heartbeat {
    * members.
    */
   readonly lives?: Lives;
+  /** See `round_trip.ts`. */
+  readonly times?: readonly number[];
   /** What the sender's directory has reached on disk. Absent until the sender has stored a start. */
   readonly start?: Start;
   /** The last `start` that the sender has accepted from the receiver (HAZARD H32). */

@@ -167,7 +167,12 @@ export class Keyspace {
 
   /** The preference list of a key: its replicas, the primary first. */
   preferenceOf(key: ByteString): readonly ReplicaId[] {
-    return this.#placement.lists[this.#placement.indexOf(this.cellOf(key))]!;
+    return this.preferenceOfCell(this.cellOf(key));
+  }
+
+  /** Equal lists are the same array. */
+  preferenceOfCell(cell: number): readonly ReplicaId[] {
+    return this.#placement.lists[this.#placement.indexOf(cell)]!;
   }
 
   /**

@@ -46,6 +46,8 @@ export interface Receipt {
 export interface Sibling extends VersionName {
   /** The value; absent for a delete. */
   readonly value?: string;
+  /** Only for `inspect` with `clocks`: the vector clock of the writes that the writer had seen. */
+  readonly seen?: Readonly<Record<string, number>>;
 }
 
 /** One replica's copy of a key. */
@@ -125,6 +127,8 @@ export interface RepairedPeer {
   /** Number of keys that differed. `keys` lists the first ones, up to a limit. */
   readonly differing: number;
   readonly keys: readonly { readonly keyspace: string; readonly key: WireKey }[];
+  /** The first ranges of cells in which the Merkle trees differed, from `begin` to before `end`. */
+  readonly cells?: readonly { readonly keyspace: string; readonly begin: number; readonly end: number }[];
   /** Keys sent to the peer, and local keys that changed because of versions from the peer. */
   readonly sent: number;
   readonly received: number;

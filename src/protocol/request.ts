@@ -113,6 +113,8 @@ export type Request =
   /** Reads the local data of the receiving replica: the given `keys`, or the page that follows `after`. */
   | {
     readonly op: "inspect";
+    /** Also return `seen` of each version. */
+    readonly clocks?: true;
     readonly keyspace?: string;
     readonly keys?: readonly WireKey[];
     readonly after?: WireKey;

@@ -90,6 +90,7 @@ const ROUTE_RIGHTS: Readonly<Record<string, Right>> = {
   "/peers/healthcheck": "member",
   "/v1/status": "monitor",
   "/v1/cluster": "monitor",
+  "/v1/show": "monitor",
   "/metrics": "monitor",
 };
 

@@ -23,6 +23,14 @@ const PEER = record({
     "the wall clock of the peer minus that of this replica",
     "quartet_clock_offset_seconds",
   ),
+  "round_trip_ms?": number(
+    "the shortest of the last three round trips to the peer",
+    "quartet_peer_round_trip_seconds",
+  ),
+  "gossip?": record(
+    { count: count(), age_ms: number() },
+    "the newest heartbeat count of the peer that gossip has brought",
+  ),
   recovering: flag("whether the answers of the peer count towards no level", "quartet_peer_recovering"),
   hints: count("pending hints for the peer", "quartet_hints_waiting"),
   hint_bytes: count("size of the pending hints for the peer", "quartet_hint_waiting_bytes"),
@@ -46,6 +54,7 @@ const MACHINE = record({
   heap_bytes: count("memory used by the JavaScript heap", "quartet_heap_bytes"),
   data_bytes: count("size of the data directory", "quartet_data_bytes"),
   segments: count("segments of the write-ahead log", "quartet_log_segments"),
+  "sync_ms?": number("mean time of the syncs in the last seconds, if there were any", "quartet_sync_seconds"),
   "disk_bytes?": count("size of the file system with the data directory", "quartet_disk_bytes"),
   "disk_free_bytes?": count("free space of that file system", "quartet_disk_free_bytes"),
   "memory_limit_bytes?": count("the memory limit of the process", "quartet_memory_limit_bytes"),
@@ -72,6 +81,8 @@ const STORAGE = record({
     "size of the largest key with its value, for which `segment_bytes` must have room",
   ),
   memory_bytes: count("memory of memtables, snapshots and caches", "quartet_store_memory_bytes"),
+  "memtable_bytes?": count("memory of the current memtable", "quartet_store_memtable_bytes"),
+  "memtable_bytes_max?": count("the size at which it is written to a table"),
   debt_bytes: count("bytes that pending compactions have to write", "quartet_store_debt_bytes"),
   stalled: flag("whether writes wait for a flush or a compaction", "quartet_store_stalled"),
   flushes: count("memtables written to tables since the start"),
@@ -131,6 +142,14 @@ const REQUESTS = record({
   times: list(count(), "the number of requests in each bucket of `request_time_bounds_ms` in `/v1/cluster`"),
 });
 
+const UNSERVED = record({
+  keyspace: word(),
+  levels: list(word()),
+  "some_keys?": oneOf([true], "other keys have more live replicas"),
+  "default_level?": oneOf([true], "requests that name no level fail too"),
+  reason: text(),
+});
+
 /** The codec checks the fields of each kind of fault. */
 export const FAULTS = list(
   scalar<ActiveFault>({ type: "object" }, (value) => typeof value === "object")(),
@@ -157,6 +176,19 @@ export const STATUS = record({
   "security?": SECURITY,
   "storage?": STORAGE,
   "warnings?": list(record({ name: word(), text: text() }), "problems that need an operator"),
+  "symptoms?": list(
+    record({ name: word(), text: text() }),
+    "warnings that follow from measurements, and are not logged",
+  ),
+  "unserved?": list(
+    UNSERVED,
+    "the keyspaces in which this replica cannot coordinate requests at some levels",
+  ),
+  "failures?": record(
+    { count: count(), code: word() },
+    "the requests that the cluster could not serve in the last seconds",
+  ),
+  "events?": list(record({ wall_ms: number(), text: text() }), "the last elections, deaths and changes"),
   "faults?": FAULTS,
   peers: list(PEER, "the other replicas", ["peer", "id"]),
   "tombstones?": list(TOMBSTONES, "the removal of tombstones, by keyspace"),

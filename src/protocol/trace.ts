@@ -20,6 +20,7 @@ export type TraceWord =
   | "stored"
   | "owed_kept"
   | "acked"
+  | "searched"
   | "answered"
   | "refused"
   | "died"

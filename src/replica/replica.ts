@@ -48,6 +48,8 @@ import { FeedLog } from "./feed/feed_log.ts";
 import { Floors } from "./feed/floors.ts";
 import { KeptFloors } from "./feed/kept_floors.ts";
 import { Positions } from "./feed/positions.ts";
+import { healthOf } from "./health.ts";
+import { Journal } from "./journal.ts";
 import type { ReadMessage, WriteMessage } from "./messages/copies.ts";
 import { Filling } from "./repair/filling.ts";
 import { Lineage } from "./repair/lineage.ts";
@@ -71,6 +73,7 @@ const WORK_MS = 200;
 /** One replica. */
 export class Replica {
   readonly #options: ReplicaOptions;
+  readonly #log: Journal;
   readonly #queue = new EffectQueue();
   readonly #counters = new Counters();
   readonly #topology: Topology;
@@ -104,7 +107,9 @@ export class Replica {
   #lastRound: number;
 
   constructor(options: ReplicaOptions) {
-    const { config, id, epoch, log } = options;
+    const { config, id, epoch } = options;
+    const log = this.#log = new Journal(options.log, () => this.#queue.now);
+    this.#queue.meter.onSlow = (request) => log.onSlow(request);
     assert(config.members.some((member) => member.id === id), () => `${id} is not a member`);
     this.#options = options;
     const queue = this.#queue;
@@ -288,7 +293,7 @@ export class Replica {
       core: this.#core,
       start,
       entropy: this.#options.entropy,
-      log: this.#options.log,
+      log: this.#log,
       keyspaces: this.#topology.keyspaces,
       life: () => this.#lineage.life,
       standing: () => this.#filling.standing,
@@ -450,7 +455,10 @@ export class Replica {
       this.#recover();
     }
     const { returned, died } = this.#core.peers.tick();
-    for (const id of returned) this.#repairs.onReturned(id);
+    for (const id of returned) {
+      this.#log.onPeer(id, "up");
+      this.#repairs.onReturned(id);
+    }
     for (const id of died) this.#onDied(id);
     this.#lineage.tick();
     this.#writes.tick();
@@ -524,6 +532,7 @@ export class Replica {
   }
 
   #onDied(id: ReplicaId): void {
+    this.#log.onPeer(id, "down");
     this.#frames.onDied(id);
     this.#core.questions.onDied(id);
     this.#groups.onDied(id);
@@ -629,7 +638,7 @@ export class Replica {
     const { config, id, epoch, version } = this.#options;
     const { peers } = this.#core;
     const warnings = this.#core.warnings.list();
-    return {
+    const status = {
       id,
       cluster: config.cluster,
       epoch,
@@ -650,12 +659,15 @@ export class Replica {
       ...this.#collecting.status(),
       ...this.#groups.status(),
       requests: this.#queue.meter.byKeyspace(),
+      ...this.#queue.meter.failures(this.#queue.now.monotonicMs),
+      ...(this.#log.events.length > 0 && { events: [...this.#log.events] }),
       counters: {
         ...this.#counters.all(),
         keys_filled: this.#filling.keysFilled,
         ...this.#options.gauges?.(),
       },
     };
+    return { ...status, ...healthOf(status, this.#topology.keyspaces.values(), config.settings) };
   }
 }
 

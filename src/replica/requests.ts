@@ -203,7 +203,7 @@ export class Requests {
   ): void {
     const { keyspace, key, level, causal } = target;
     // The trace begins first. Why: the refusals below include the trace too.
-    const trace = "trace" in request && request.trace ? this.#trace(id, keyspace, level) : undefined;
+    const trace = this.#trace(id, request, target, { mayForward });
     const { refusal } = this;
     if (refusal !== undefined) {
       mark("requests: request refused while starting, or after a rejection");
@@ -280,8 +280,19 @@ export class Requests {
     return this.#parts.keyspaces.get(request.keyspace ?? this.#core.config.defaultKeyspace);
   }
 
-  #trace(id: RequestId, keyspace: Keyspace, level: Level): Trace {
-    const trace = this.#core.queue.traces.begin(id, this.#core.config.settings.requestTimeoutMs);
+  #trace(
+    id: RequestId,
+    request: StrongRequest,
+    { keyspace, level }: Target,
+    { mayForward }: { mayForward: boolean },
+  ): Trace | undefined {
+    const { traces } = this.#core.queue;
+    const isSample = !("trace" in request && request.trace);
+    // A traced get at ONE would leave its fast path.
+    const isWorthSampling = mayForward &&
+      (LOGGED.includes(request.op) || request.op === "get" && level !== "ONE");
+    if (isSample && !(traces.isSampleDue && isWorthSampling)) return undefined;
+    const trace = traces.begin(id, this.#core.config.settings.requestTimeoutMs, { isSample });
     const required = requiredCount(level, keyspace.copies);
     trace.step("received", { replica: this.#core.selfId, level, required });
     return trace;
@@ -450,6 +461,7 @@ export class Requests {
       keys: request.keys === undefined ? undefined : keys,
       after,
       limit,
+      hasClocks: request.clocks,
     });
   }
 }

@@ -12,6 +12,9 @@ export interface EngineSize {
   readonly entryBytesMax: number;
   /** Memory used by the current and frozen memtables, the caches, and the old values that snapshots keep. */
   readonly memoryBytes: number;
+  /** Memory of the current memtable, and the size at which it is written to a table. */
+  readonly memtableBytes: number;
+  readonly memtableBytesMax: number;
   /** Approximate number of bytes that pending compactions will write. */
   readonly debtBytes: number;
   /** Whether writes must wait until a memtable is written to a table or a compaction ends. */
@@ -22,7 +25,7 @@ export interface EngineSize {
 
 /** The current size of a store. `loggedBytes` is the number of bytes written to its WAL. */
 export function sizeOf(
-  { levels, entryBytesMax, memoryBytes }: Entries,
+  { levels, entryBytesMax, memoryBytes, memtableBytes, memtableBytesMax }: Entries,
   { debtBytes, isStalled, counters }: Maintenance,
   loggedBytes: number,
 ): EngineSize {
@@ -34,6 +37,8 @@ export function sizeOf(
     dataBytes: levels.all.reduce((sum, { footer }) => sum + footer.dataBytes, 0),
     entryBytesMax,
     memoryBytes,
+    memtableBytes,
+    memtableBytesMax,
     debtBytes,
     isStalled,
     writtenBytes: loggedBytes + counters.flushedBytes + counters.compactedBytes,

@@ -136,6 +136,13 @@ export class Entries implements StoreView {
     return value === DELETED ? undefined : value;
   }
 
+  /** See `StoreView`. Throws `CorruptionError`. */
+  explain(key: ByteString): string[] {
+    if (this.levels.all.length === 0) return [];
+    const isNew = (this.#memtable.get(key) ?? this.#frozen?.get(key)) !== undefined;
+    return isNew ? ["the memtable: found"] : ["the memtable: not there", ...this.levels.explain(key)];
+  }
+
   #older(key: ByteString): Uint8Array | undefined {
     const held = this.#frozen?.get(key) ?? this.#values.get(key);
     if (held !== undefined) return held;

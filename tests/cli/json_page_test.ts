@@ -12,7 +12,7 @@ import { verdictObject } from "../../src/cli/judge/check.ts";
 import { scoreObject, type ScoreRow } from "../../src/cli/judge/score_report.ts";
 import { runObject } from "../../src/cli/judge/sim.ts";
 import { type Finding, findingsObject } from "../../src/cli/replica/finding.ts";
-import { printable } from "../../src/cli/text/output.ts";
+import { printable } from "../../src/base/printable.ts";
 import { failureObject, replyObject } from "../../src/cli/text/receipt.ts";
 import { type FaultAnswer, faultsObject } from "../../src/cli/verbs/fault.ts";
 import { compactObject } from "../../src/cli/verbs/compact.ts";
@@ -23,7 +23,8 @@ import { type HolderState, locationObject } from "../../src/cli/verbs/locate.ts"
 import { type RepairAnswer, repairObject } from "../../src/cli/verbs/repair.ts";
 import { statusObject } from "../../src/cli/verbs/status.ts";
 import type { MoveView } from "../../src/cli/view/change_plan.ts";
-import type { HoldingsView, StatusView } from "../../src/cli/view/cluster.ts";
+import type { HoldingsView } from "../../src/cli/view/cluster.ts";
+import type { StatusView } from "../../src/view/statuses.ts";
 import { KeyHolders, keyspaceOf, type PlacementConfig } from "../../src/cli/view/holders.ts";
 import { keyPlaceOf } from "../../src/cli/view/key_place.ts";
 import type { Comparison } from "../../src/cli/workload/ends.ts";

@@ -31,7 +31,8 @@ import { answered, askConfigurations, newestConfiguration, newestOf } from "./ne
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
-import { askStatuses, statusesIn, type StatusView, unexpectedAnswer } from "../view/cluster.ts";
+import { askStatuses, unexpectedAnswer } from "../view/cluster.ts";
+import { statusesIn, type StatusView } from "../../view/statuses.ts";
 import { missingForUp } from "../verbs/wait.ts";
 
 /** Default for `--timeout`: the time that a change has to take effect. Copying much data may take longer. */

@@ -8,7 +8,7 @@ const HTTP_PORT = 8411;
 /** The replication factor, if there are enough replicas. */
 const COPIES = 3;
 
-/** How to make a cluster file. With `hasFaults`, clients may inject faults. With a `secret`, TLS is required. */
+/** How to make a cluster file. With `hasFaults`, clients may inject faults, and it has the keyspaces of the manual. With a `secret`, TLS is required. */
 export interface NewFile {
   readonly hasFaults: boolean;
   /** The machine of each replica, and perhaps its port; by default this machine. */
@@ -58,7 +58,7 @@ default_level = "QUORUM"          # copies that must answer: ONE, TWO, THREE, QU
 mode = "strong"                   # linearizable, with compare-and-set: needs a majority of its replicas
 keys = "text"
 replication = ${copies}
-
+${hasFaults ? exampleKeyspaces(copies) : ""}
 [settings]
 ${
     secret === undefined
@@ -68,5 +68,26 @@ ${
 # failure_timeout_ms = 1000       # a replica that is silent for this long counts as down
 # value_bytes_max = 1048576       # the largest value, up to 16 MiB
 # memory_bytes_max = 0            # memory limit of a replica; 0: the memory of the machine
+`;
+}
+
+/** The other keyspaces that the examples of the manual use. */
+function exampleKeyspaces(copies: number): string {
+  return `
+[keyspace.ranges]
+keys = "byte"
+partitioner = "byte-ordered"      # each replica has a range of the keys
+replication = ${copies}
+
+[keyspace.items]
+keys = "text"
+partitioner = "consistent-hash"
+replication = ${copies}
+
+[keyspace.carts]
+keys = "text"
+partitioner = "consistent-hash"
+replication = ${copies}
+siblings = true
 `;
 }

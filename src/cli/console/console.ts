@@ -1,7 +1,8 @@
 /** The interactive console: prompt, line editing, history, completion and Ctrl-C for a session. @module */
 import process from "node:process";
 import { clearScreenDown, createInterface, cursorTo, type Interface, moveCursor } from "node:readline";
-import { Output, printable, widthOfTerminal } from "../text/output.ts";
+import { Output, widthOfTerminal } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { wrapLine } from "../text/table.ts";
 import { ALIASES, LINE_VERBS } from "../verb_table.ts";
 import { complete, flagValue, type Grammar } from "./completer.ts";

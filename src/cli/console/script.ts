@@ -1,6 +1,7 @@
 /** Runs the commands on stdin in order. Without `--keep-going`, stops at the first failure. @module */
 import { UsageError } from "../text/arguments.ts";
-import { Output, printable } from "../text/output.ts";
+import { Output } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { cut } from "../text/table.ts";
 import { commandsOf, LINE_LENGTH_MAX, splitLines } from "./commands.ts";
 import type { Session } from "./session.ts";

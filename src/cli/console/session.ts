@@ -7,7 +7,8 @@ import type { Request } from "../../protocol/request.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, type Flags, parseArguments, parseTimeoutMs, UsageError } from "../text/arguments.ts";
 import { reportUsage } from "../text/exit_codes.ts";
-import { type Output, type Paint, printable } from "../text/output.ts";
+import type { Output, Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { EXIT_STOPPED } from "../text/stop_signal.ts";
 import type { Verb } from "../text/verb.ts";
 import {

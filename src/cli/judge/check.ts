@@ -7,7 +7,8 @@ import { renderTimeline } from "../../checker/timeline/timeline.ts";
 import type { Verdict } from "../../checker/verdict.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { nearestOf } from "../../base/nearest.ts";
-import { type Output, printable } from "../text/output.ts";
+import type { Output } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { orUsageError, readText, writeTimeline } from "./named_file.ts";
 

@@ -3,7 +3,7 @@ import { parseJsonInput } from "../../base/json_input.ts";
 import { escapeText } from "../../checker/timeline/markup.ts";
 import { messageCount, type Score } from "../../sim/scenario/score.ts";
 import { CAUSES } from "../../sim/scenario/score_meter.ts";
-import { printable } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { formatTable } from "../text/table.ts";
 
 /** A table with a row for each scenario, followed by the problems of the scenarios that fail. */

@@ -2,7 +2,7 @@
  * Checks whether an address is free to listen on. If not, tries to name the process that uses the address.
  * @module
  */
-import { printable } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { attempt, listProcesses, type OsProcess } from "./os_process.ts";
 
 const COMMAND_LENGTH_MAX = 80;

@@ -5,7 +5,7 @@ import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.t
 import { DirectoryLostError } from "../../host/deno_disk.ts";
 import { DiskError, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { HttpAddressError } from "../../host/host_options.ts";
-import { HostLog } from "../../host/log.ts";
+import { HostLog, LOG_FORMATS } from "../../host/log.ts";
 import { TooFewFilesError } from "../../host/open_files.ts";
 import { describeHalt, type ProcessOptions, reopenOnHangup, runProcess } from "../../host/process.ts";
 import { DiskFullError } from "../../ports.ts";
@@ -18,7 +18,7 @@ import { defaultFile } from "../cluster/default_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { findSecret, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
 import { localCommand } from "../local/local_command.ts";
-import { type Arguments, parseArguments, UsageError } from "../text/arguments.ts";
+import { type Arguments, parseArguments, parseCommand, UsageError } from "../text/arguments.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import { showHelp } from "../text/help_text.ts";
@@ -244,7 +244,7 @@ async function runReplica(
     ? { problem: undefined }
     : await Certificates.open(config, id);
   if (problem !== undefined) throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem}`);
-  const log = openLog(flags.get("log"));
+  const log = openLog(flags);
   reopenOnHangup(log);
   onLog?.(log);
   try {
@@ -292,9 +292,11 @@ function acceptedLoss(flags: Arguments["flags"], { keyspaces }: ClusterConfig): 
   throw new UsageError(`--accept-loss ${wrong}: not a ${isRebuilt ? "" : "strong "}keyspace; ${known}`);
 }
 
-function openLog(path: string | undefined): HostLog {
+function openLog(flags: Arguments["flags"]): HostLog {
+  const path = flags.get("log");
+  const format = parseCommand("--log-format", flags.get("log-format") ?? "text", ["text", "json"]);
   try {
-    return new HostLog(path);
+    return new HostLog(path, LOG_FORMATS[format]);
   } catch (cause) {
     throw new UsageError(
       `--log ${path}: cannot be written: ${cause instanceof Error ? cause.message : cause}`,

@@ -16,7 +16,7 @@ import { CorruptionError } from "../../storage/corruption.ts";
 import { checkOwner, DirectoryError, IDENTITY_FILES, LOCK_FILE } from "../../storage/identity.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { isOpenToOthers, modeText } from "../../config/file/secret.ts";
-import { bytesText } from "../view/machines.ts";
+import { bytesText } from "../../view/machines.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, type Topic, warning } from "./finding.ts";
 
 /** The number of log segments that a replica needs space for: the current one and the next. */

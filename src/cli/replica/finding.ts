@@ -1,7 +1,8 @@
 /** Results of `quartet replica --check` and `verify`: one line each, with the fix for a problem. @module */
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
-import { type Paint, printable } from "../text/output.ts";
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 
 /** Subject of a finding. */
 export type Topic =

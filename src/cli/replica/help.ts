@@ -13,6 +13,7 @@ export const REPLICA_FLAGS: Flags = {
   id: { value: "ID", help: "id of this replica in the cluster file" },
   data: { value: "DIR", help: "data directory (default: data/ID beside the cluster file)" },
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
+  "log-format": { value: "FORMAT", help: "text (the default), or json for one object on each line" },
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
   detach: { help: "with --local: run in the background", short: "d" },
   from: {

@@ -5,7 +5,8 @@
  */
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import type { UsageError } from "./arguments.ts";
-import { type Output, printable } from "./output.ts";
+import type { Output } from "./output.ts";
+import { printable } from "../../base/printable.ts";
 import { EXIT_STOPPED } from "./stop_signal.ts";
 
 /** Exit code if the result or a history could not be written, for example because the disk is full. */

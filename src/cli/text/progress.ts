@@ -1,8 +1,8 @@
 /** One line on a terminal that shows how far long work has come. @module */
-import { bytesText } from "../view/machines.ts";
+import { bytesText } from "../../view/machines.ts";
 import { type Output, writeAll } from "./output.ts";
 import { cut } from "./table.ts";
-import { durationText } from "./time.ts";
+import { durationText } from "../../view/time.ts";
 
 const DRAW_MS = 200;
 

@@ -6,9 +6,11 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { type Output, type Paint, printable } from "./output.ts";
+import type { Output, Paint } from "./output.ts";
+import { printable } from "../../base/printable.ts";
 import { joinParts } from "./table.ts";
-import { ageText, expiryText, momentText } from "./time.ts";
+import { replicaOf, versionText } from "../../view/steps.ts";
+import { ageText, expiryText, momentText } from "../../view/time.ts";
 
 /** Options for formatting a receipt, the summary line that is printed after a request. */
 export interface ReceiptOptions {
@@ -84,9 +86,6 @@ function coordinatorText(id: string): string {
 }
 
 /** Extracts the replica id from a version's origin, such as `r1` from `r1.9f3a07c2`. */
-function replicaOf(origin: string): string {
-  return printable(origin.split(".")[0]!);
-}
 
 /**
  * Parts of a receipt: `written 12:03:04.123 (3 s ago) by r1`, `version …`, and `expires …` or `expired …` if
@@ -104,11 +103,6 @@ function writtenParts(
     `version ${stamp}`,
     ...expiry,
   ];
-}
-
-/** A version as text, such as `3611882619131904 r1`: the stamp, and the replica that assigned it. */
-export function versionText({ stamp, origin }: Pick<VersionName, "stamp" | "origin">): string {
-  return `${stamp} ${replicaOf(origin)}`;
 }
 
 /**

@@ -2,9 +2,9 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply, Sibling } from "../../protocol/reply.ts";
-import { printable } from "./output.ts";
+import { printable } from "../../base/printable.ts";
 import { formatTable } from "./table.ts";
-import { ageText, expiryText, momentText } from "./time.ts";
+import { ageText, expiryText, momentText } from "../../view/time.ts";
 
 /** The versions that a get found. */
 export interface Found {

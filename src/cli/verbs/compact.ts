@@ -4,11 +4,11 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { printable } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { unexpectedAnswer } from "../view/cluster.ts";
-import { bytesText } from "../view/machines.ts";
+import { bytesText } from "../../view/machines.ts";
 
 /** Without `--timeout`, each replica has this long to answer. */
 const TIMEOUT_MS = 10 * 60_000;

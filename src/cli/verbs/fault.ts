@@ -7,12 +7,12 @@ import { FAULT_MS_DEFAULT, FAULT_MS_MAX } from "../../protocol/limits.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, parseDurationMs, UsageError, wordCountError } from "../text/arguments.ts";
-import { printable } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { unexpectedAnswer } from "../view/cluster.ts";
-import { faultRows } from "../view/faults.ts";
+import { faultRows } from "../../view/faults.ts";
 import { type FaultAction, type FaultPlanner, parseFaultAction, parseFaultPlan } from "./fault_words.ts";
 
 /** `fault KIND [IDS…]` */

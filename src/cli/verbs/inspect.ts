@@ -4,10 +4,12 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Held } from "../../protocol/reply.ts";
 import { noteAdvice } from "../cluster/advice.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Paint, printable } from "../text/output.ts";
-import { failureObject, reportFailure, versionText } from "../text/receipt.ts";
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
+import { failureObject, reportFailure } from "../text/receipt.ts";
+import { versionText } from "../../view/steps.ts";
 import { cut, formatTable, widthOf } from "../text/table.ts";
-import { expiryText } from "../text/time.ts";
+import { expiryText } from "../../view/time.ts";
 import type { Action, Verb } from "../text/verb.ts";
 import { askHoldings, findHolders, type HoldingsView, type KeyView, pickReplicas } from "../view/cluster.ts";
 

@@ -5,13 +5,14 @@ import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { parseDurationMs, wordCountError } from "../text/arguments.ts";
-import { type Paint, printable } from "../text/output.ts";
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { replyObject, reportFailure } from "../text/receipt.ts";
 import { pauseFor, StopSignal } from "../text/stop_signal.ts";
-import { durationText, momentText } from "../text/time.ts";
+import { durationText, momentText } from "../../view/time.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { askDigest, askStatuses } from "../view/cluster.ts";
-import { groupsIn, leaderOf } from "../view/groups.ts";
+import { groupsIn, leaderOf } from "../../view/groups.ts";
 import { keyspacesIn } from "../view/holders.ts";
 import { type GroupView, type LeaderChange, LeaderWatch } from "../view/leader_watch.ts";
 

@@ -5,7 +5,8 @@ import { reportFailure } from "../text/receipt.ts";
 import { Screen, stopAtQ } from "../text/screen.ts";
 import { pauseFor, StopSignal } from "../text/stop_signal.ts";
 import type { Call } from "../text/verb.ts";
-import { askStatuses, explainSilence, type StatusView } from "../view/cluster.ts";
+import { askStatuses, explainSilence } from "../view/cluster.ts";
+import type { StatusView } from "../../view/statuses.ts";
 
 /** Default time between two refreshes. */
 const EVERY_MS = 1000;

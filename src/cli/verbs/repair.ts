@@ -6,12 +6,13 @@ import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
 import type { RepairedPeer } from "../../protocol/reply.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, wordCountError } from "../text/arguments.ts";
-import { type Output, printable } from "../text/output.ts";
+import type { Output } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { cut, formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { unexpectedAnswer } from "../view/cluster.ts";
-import { bytesText } from "../view/machines.ts";
+import { bytesText } from "../../view/machines.ts";
 
 /** The maximum number and width of differing keys printed per replica pair. `--json` may print more. */
 const NAMED_KEYS_MAX = 8;

@@ -3,18 +3,21 @@ import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Status } from "../../protocol/status.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { type Paint, printable } from "../text/output.ts";
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { formatTable, widthOf, wrapLine } from "../text/table.ts";
-import { durationText } from "../text/time.ts";
+import { durationText } from "../../view/time.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
 import { findMove } from "../cluster/change.ts";
 import { answered, askConfigurations } from "../cluster/newest.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { moveLines, type MoveView } from "../view/change_plan.ts";
-import { askStatuses, explainSilence, statusesIn, type StatusView } from "../view/cluster.ts";
-import { clusterTables, headedTable, joinTables, warningLines } from "../view/page.ts";
+import { askStatuses, explainSilence } from "../view/cluster.ts";
+import { healthIn } from "../../view/health.ts";
+import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
+import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
 
 /** The `status` verb. */
 export const STATUS: Verb = {
@@ -28,24 +31,34 @@ export const STATUS: Verb = {
   sees           whether each replica reaches the others (up, DOWN, or CUT if others reach it), and for how long
   equal to       when the copies of two replicas were last equal, and how many keys differed before
   group          for each strong keyspace the leader, its term and when it was elected; the last committed and applied entry of its log, the number of entries kept, and the last entry that each follower has on disk
+  round trip     the time of a message to another replica and back, and of a sync to disk in the last seconds
   on tombstones  deletes that are kept until all replicas have them
   on tls         the setting, the incoming connections without TLS, and who has used the old secret in the last ten minutes
   on version     version, clock, memory, data (size, log segments, tables) and free disk space; a clock is compared with the median of the clocks that the replica sees
   on fault       faults injected with the fault verb
 
-Warnings and the progress of any key move follow the first table. Members, keyspaces or versions that differ between replicas cause
-a warning too. The last lines name cluster files that differ from the agreed configuration.
+The verdict follows the first table: healthy, degraded, or failing if requests at the default level of a keyspace fail. Below it are
+the problems, such as levels that cannot be served, and the progress of any key move. The last lines name cluster files that differ
+from the agreed configuration.
 
 --watch refreshes the tables every second until q or Ctrl-C. With --json it prints one object for each refresh.
 
 EXAMPLES
   quartet client status
+  quartet client status --check
   quartet client status --watch
   quartet client --connect 127.0.0.1:7411 status
   quartet client --json status`,
-  flags: { watch: { help: "refresh until q or Ctrl-C" }, ...REFRESH_FLAGS },
+  flags: {
+    check: { help: "exit with 5 unless the cluster is healthy" },
+    watch: { help: "refresh until q or Ctrl-C" },
+    ...REFRESH_FLAGS,
+  },
   parse({ words, flags }: Arguments): Action {
     if (words.length > 0) throw new UsageError(`status takes no arguments, but "${words[0]}" was given`);
+    if (flags.has("watch") && flags.has("check")) {
+      throw new UsageError("status takes --watch or --check, not both");
+    }
     if (flags.has("watch")) return (call) => watch(call, refreshTimes(flags));
     const foreign = Object.keys(REFRESH_FLAGS).find((name) => flags.has(name));
     if (foreign !== undefined) throw new UsageError(`--${foreign} needs --watch`);
@@ -72,7 +85,9 @@ EXAMPLES
       if (!isAnyUp && !isRefused && !output.isJson && caller.wayOut !== undefined) {
         output.note(`no replica answers; ${caller.wayOut}`);
       }
-      return isAnyUp ? 0 : ERRORS.unavailable.exit;
+      return (flags.has("check") ? healthIn(views).state === "healthy" : isAnyUp)
+        ? 0
+        : ERRORS.unavailable.exit;
     };
   },
 };
@@ -127,14 +142,15 @@ export function pageLines(
 ): string[] {
   const style = { paint, widthMax };
   const statuses = statusesIn(views);
-  const { links, agreement, groups, machines, faults } = clusterTables(views, style);
+  const { links, agreement, groups, timing, machines, faults } = clusterTables(views, style);
   return joinTables([
     statusLines(views, paint, widthMax),
-    warningLines(statuses, style),
+    healthLines(views, style),
     move === undefined ? [] : moveLines(move).map((line) => wrapLine(printable(line), widthMax)),
     links,
     agreement,
     groups,
+    timing,
     headedTable(tombstoneRows(statuses), style),
     headedTable(securityRows(statuses), style),
     machines,
@@ -228,24 +244,6 @@ function fittingRows(
   return fitting;
 }
 
-/** The state of a replica, such as `ready`, `starting` or `recovering, disk full`. */
-export function stateOf(status: Status): string {
-  const states = [
-    ...(status.ready
-      ? []
-      : [status.warnings?.some(({ name }) => name === "rejected") ? "rejected" : "starting"]),
-    ...(status.recovering ? ["recovering"] : []),
-    ...(status.disk_full ? ["disk full"] : []),
-  ];
-  return states.join(", ") || "ready";
-}
-
-/** The hints that a replica keeps for each peer, such as `3 for r2, 1 for r4`. */
-export function hintsText({ peers }: Status): string {
-  const waiting = peers.filter(({ hints }) => hints > 0);
-  return waiting.map(({ id, hints }) => `${hints} for ${printable(id)}`).join(", ") || "none";
-}
-
 /** The peers that a replica reaches, such as `r2 r3, not r4`. */
 function seesText({ peers }: Status): string {
   const alive = peers.filter((peer) => peer.alive).map((peer) => peer.id).join(" ") || "none";
@@ -261,6 +259,7 @@ export function statusObject(
 ): Record<string, unknown> {
   return {
     ok: isAnyUp,
+    health: healthIn(views),
     ...(move && { move }),
     replicas: views.map(({ replica: { id, host, port }, result }) => ({
       id,

@@ -11,7 +11,7 @@ import { fingerprintOfCertificate } from "../../transport/tls/authority.ts";
 import { propose } from "../cluster/change.ts";
 import { answered, askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
-import { printable } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";

@@ -1,15 +1,16 @@
 /** `top`: shows an overview of the cluster, by default refreshed every second. @module */
 import { placeText } from "../../config/cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { type Paint, printable } from "../text/output.ts";
-import { durationText, momentText } from "../text/time.ts";
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
+import { durationText, momentText } from "../../view/time.ts";
 import type { Action, Verb } from "../text/verb.ts";
-import { statusesIn, type StatusView } from "../view/cluster.ts";
-import { bytesText } from "../view/machines.ts";
-import { clusterTables, headedTable, joinTables, warningLines } from "../view/page.ts";
-import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../view/rates.ts";
+import { statusesIn, type StatusView } from "../../view/statuses.ts";
+import { bytesText } from "../../view/machines.ts";
+import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
+import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
 import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
-import { hintsText, stateOf } from "./status.ts";
+import { hintsText, stateOf } from "../../view/statuses.ts";
 
 /** The `top` verb. */
 export const TOP: Verb = {
@@ -20,7 +21,7 @@ export const TOP: Verb = {
 
   replica   state, uptime, client requests per second, memory, data, and the hints it keeps for others
   keyspace  client requests and failed requests per second, and the median and 99th percentile of the latency (p50, p99)
-  warnings and injected faults, then the tables of status
+  problems and injected faults, then the tables of status
 
 A request that ends with not_found or conflict does not count as failed, except a put that is refused because of
 siblings_max. Press q or Ctrl-C to quit.
@@ -62,30 +63,29 @@ function topLines(
 ): string[] {
   const style = { paint, widthMax: size?.columns };
   const statuses = statusesIn(views);
-  const { links, agreement, groups, machines, faults } = clusterTables(views, style);
+  const { links, agreement, groups, timing, machines, faults } = clusterTables(views, style);
+  const [summary = "", ...problems] = healthLines(views, style);
   const page = joinTables([
-    [headline(views, statuses[0]?.cluster ?? "")],
+    [headline(statuses[0]?.cluster ?? "", summary)],
     headedTable(replicaRows(views, before, now), style, (text, column) => {
       if (column !== 1 || text === "ready") return text;
       return text.startsWith("down") ? paint.red(text) : paint.yellow(text);
     }),
-    warningLines(statuses, style),
+    problems,
     headedTable(rateRows(ratesByKeyspace(before, now)), style),
     faults,
   ]);
-  for (const lines of [groups, links, agreement, machines]) {
+  for (const lines of [groups, links, agreement, timing, machines]) {
     const hasRoom = page.length + 1 + lines.length <= (size?.rows ?? Infinity);
     if (lines.length > 0 && hasRoom) page.push("", ...lines);
   }
   return page;
 }
 
-/** The first line of the page, such as `lab  16:20:01  3 of 4 replicas are ready`. */
-function headline(views: readonly StatusView[], cluster: string): string {
+/** The first line of the page, such as `lab  16:20:01  degraded: 3 of 4 replicas are ready`. */
+function headline(cluster: string, summary: string): string {
   const nowMs = Date.now();
-  const ready = statusesIn(views).filter((status) => status.ready).length;
-  const time = momentText(nowMs, nowMs).replace(/\.\d+$/, "");
-  return [printable(cluster), time, `${ready} of ${views.length} replicas are ready`].filter(Boolean).join(
+  return [printable(cluster), momentText(nowMs, nowMs).replace(/\.\d+$/, ""), summary].filter(Boolean).join(
     "  ",
   );
 }

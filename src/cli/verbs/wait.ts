@@ -9,10 +9,11 @@ import { presentCluster } from "../cluster/present.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { askHoldings, askStatuses, findHolders, pickReplicas, statusesIn } from "../view/cluster.ts";
+import { askHoldings, askStatuses, findHolders, pickReplicas } from "../view/cluster.ts";
+import { statusesIn } from "../../view/statuses.ts";
 import { CopyComparison, differText } from "../view/copy_comparison.ts";
-import { disagreements } from "../view/disagreement.ts";
-import { leaderless, voteless } from "../view/groups.ts";
+import { disagreements } from "../../view/disagreement.ts";
+import { leaderless, voteless } from "../../view/groups.ts";
 import { majorityProblems } from "../view/majorities.ts";
 
 const TIMEOUT_DEFAULT_MS = 10_000;

@@ -5,9 +5,9 @@ import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placemen
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import { digestOf } from "../../config/digest.ts";
-import { durationText } from "../text/time.ts";
+import { durationText } from "../../view/time.ts";
 import { keyspacesIn } from "./holders.ts";
-import { bytesText } from "./machines.ts";
+import { bytesText } from "../../view/machines.ts";
 
 /** Options of a keyspace that do not affect the placement of its keys. */
 const OPTIONS = [

@@ -7,22 +7,11 @@ import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
-import type { Status } from "../../protocol/status.ts";
 import type { WireKey } from "../../protocol/request.ts";
+import type { StatusView } from "../../view/statuses.ts";
 import { UsageError } from "../text/arguments.ts";
 import type { Call } from "../text/verb.ts";
 import { type Digest, KeyHolders, keyspacesIn, type PlacementConfig, placementIn } from "./holders.ts";
-
-/** The status of one replica, or the failure of the request. */
-export interface StatusView {
-  readonly replica: ReplicaAddress;
-  readonly result: Result<Status, Failure>;
-}
-
-/** The statuses of the replicas that answered. */
-export function statusesIn(views: readonly StatusView[]): Status[] {
-  return views.flatMap(({ result }) => result.ok ? [result.value] : []);
-}
 
 /** The copies of one key. */
 export interface KeyView {

@@ -1,5 +1,5 @@
 /** Detects leader changes in a strong keyspace by comparing successive status replies. @module */
-import { leaderOf, type MemberView } from "./groups.ts";
+import { leaderOf, type MemberView } from "../../view/groups.ts";
 
 /** A group without a leader is reported after this time. */
 const LEADERLESS_MS = 1000;

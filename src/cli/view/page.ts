@@ -1,14 +1,20 @@
-/** The warnings and tables that `status` and `top` share. @module */
-import { buildText } from "../../base/quartet_version.ts";
-import type { Status } from "../../protocol/status.ts";
-import { type Paint, printable } from "../text/output.ts";
+/** The verdict and the tables that `status` and `top` share. @module */
+import type { Paint } from "../text/output.ts";
+import { printable } from "../../base/printable.ts";
 import { formatTable, wrapLine } from "../text/table.ts";
-import { statusesIn, type StatusView } from "./cluster.ts";
-import { disagreements } from "./disagreement.ts";
-import { faultRows } from "./faults.ts";
-import { groupRows, isLeaderlessCell } from "./groups.ts";
-import { bytesText, CLOCK_COLUMN, machineRows } from "./machines.ts";
-import { agreementNote, agreementRows, isDownCell, isRepairCell, linkRows } from "./pairs.ts";
+import { statusesIn, type StatusView } from "../../view/statuses.ts";
+import { healthIn } from "../../view/health.ts";
+import { faultRows } from "../../view/faults.ts";
+import { groupRows, isLeaderlessCell } from "../../view/groups.ts";
+import { CLOCK_COLUMN, machineRows } from "../../view/machines.ts";
+import {
+  agreementNote,
+  agreementRows,
+  isDownCell,
+  isRepairCell,
+  linkRows,
+  timingRows,
+} from "../../view/pairs.ts";
 
 /** The colours and the terminal width. Without `widthMax`, text is not truncated. */
 export interface PageStyle {
@@ -28,31 +34,13 @@ export function headedTable(
   });
 }
 
-/**
- * The replicas' own warnings, and warnings about stalled writes, different configurations and broken links.
- */
-export function warningLines(statuses: readonly Status[], { paint, widthMax }: PageStyle): string[] {
+/** The verdict, and the problems below it. */
+export function healthLines(views: readonly StatusView[], { paint, widthMax }: PageStyle): string[] {
+  const { state, summary, problems } = healthIn(views);
   return [
-    ...statuses.flatMap(({ id, warnings = [] }) => warnings.map(({ text }) => `${id}: ${text}`)),
-    ...statuses.flatMap(({ reason }) => reason ?? []),
-    ...statuses.flatMap(stallText),
-    ...disagreements(statuses),
-    ...mixedVersions(statuses),
-  ].flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n"));
-}
-
-function mixedVersions(statuses: readonly Status[]): string[] {
-  const builds = Map.groupBy(statuses, ({ version, commit }) => buildText(version, commit));
-  const sides = Array.from(builds, ([build, on]) => `${build} on ${on.map(({ id }) => id).join(" ")}`);
-  return sides.length < 2
-    ? []
-    : [`the replicas run different versions: ${sides.join(", ")}; finish the upgrade`];
-}
-
-/** The warning for a replica whose writes wait for its storage engine; empty if no writes wait. */
-function stallText({ id, storage }: Status): string[] {
-  if (!storage?.stalled) return [];
-  return [`${id}: writes wait for the disk; compactions have ${bytesText(storage.debt_bytes)} left to write`];
+    paint[({ healthy: "green", degraded: "yellow", failing: "red" } as const)[state]](summary),
+    ...problems.flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n")),
+  ];
 }
 
 /** The tables about the whole cluster. A table without rows has no lines. */
@@ -60,6 +48,7 @@ export function clusterTables(views: readonly StatusView[], style: PageStyle): {
   readonly links: readonly string[];
   readonly agreement: readonly string[];
   readonly groups: readonly string[];
+  readonly timing: readonly string[];
   readonly machines: readonly string[];
   readonly faults: readonly string[];
 } {
@@ -75,6 +64,7 @@ export function clusterTables(views: readonly StatusView[], style: PageStyle): {
     links: headedTable(linkRows(views), style, (text) => isDownCell(text) ? paint.red(text) : text),
     agreement: note === undefined ? agreement : [...agreement, wrapLine(note, widthMax)],
     groups: headedTable(groupRows(views), style, (text) => isLeaderlessCell(text) ? paint.red(text) : text),
+    timing: headedTable(timingRows(views), style),
     machines: headedTable(
       machineRows(statuses),
       style,

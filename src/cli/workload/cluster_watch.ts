@@ -9,7 +9,7 @@ import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Status } from "../../protocol/status.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 import { explainSilence } from "../view/cluster.ts";
-import { faultText } from "../view/faults.ts";
+import { faultText } from "../../view/faults.ts";
 import type { WorkloadCluster } from "./cluster.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 

@@ -3,11 +3,21 @@
  * is cached briefly.
  * @module
  */
-import { placeText } from "../../config/cluster.ts";
+import { fail, ok } from "../../base/failure.ts";
+import { spanText } from "../../base/span_text.ts";
+import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
 import type { Status } from "../../protocol/status.ts";
 import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
+import { faultRows } from "../../view/faults.ts";
+import { groupRows } from "../../view/groups.ts";
+import { healthIn } from "../../view/health.ts";
+import { bytesText, clockLeadMs, clockText } from "../../view/machines.ts";
+import { agreementRows, linkRows, timingRows } from "../../view/pairs.ts";
+import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
+import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
+import { durationText } from "../../view/time.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 
@@ -19,6 +29,8 @@ const STATUS_MS = 700;
 
 /** Timeout for checking whether a silent member is paused. */
 const FAULTS_MS = 300;
+
+const IDLE = { perSecond: 0, failedPerSecond: 0, p50Ms: undefined, p99Ms: undefined };
 
 /** One member with its status, or with the error of the status request. */
 interface MemberView {
@@ -37,6 +49,7 @@ export class ClusterView {
   readonly #nowMs: () => number;
   #answer: Promise<HttpResponse> | undefined;
   #begunMs = 0;
+  #looks: ReadonlyMap<string, Look> = new Map();
 
   /** `nowMs`: a monotonic clock. */
   constructor(backend: Backend, nowMs: () => number) {
@@ -76,7 +89,37 @@ export class ClusterView {
         default_level: keyspace.defaultLevel,
       })),
       replicas,
+      shown: this.#shown(replicas),
     });
+  }
+
+  /** The texts of the page, which are those of `client status` and `client top`. */
+  #shown(members: readonly MemberView[]): Record<string, unknown> {
+    const { config } = this.#backend;
+    const views = members.map(({ id, status, error }): StatusView => ({
+      replica: { id, host: "", port: 0 },
+      result: status === undefined ? fail(error!) : ok(status),
+    }));
+    const before = this.#looks;
+    const looks = this.#looks = new Map(
+      statusesIn(views).map((status) => [status.id, { atMs: status.uptime_ms, status }]),
+    );
+    const measured = ratesByKeyspace(before, looks);
+    const rates = new Map(Array.from(config.keyspaces.keys(), (name) => [name, measured.get(name) ?? IDLE]));
+    return {
+      health: healthIn(views),
+      cards: members.map((member) =>
+        cardOf(member, member.status && requestsPerSecond(before.get(member.id), looks.get(member.id)!))
+      ),
+      links: linkRows(views),
+      agreement: agreementRows(views),
+      timing: timingRows(views),
+      groups: groupRows(views),
+      faults: faultRows(members.map(({ id, status, faults }) => ({ id, faults: status?.faults ?? faults }))),
+      rates: rateRows(rates),
+      per_second: Array.from(rates.values(), ({ perSecond }) => perSecond),
+      move: moveText(config),
+    };
   }
 
   async #askMember(id: string): Promise<Pick<MemberView, "status" | "error" | "faults">> {
@@ -91,4 +134,30 @@ export class ClusterView {
     const listed = await askMember(id, { op: "fault", action: "list" }, FAULTS_MS);
     return { error, faults: listed.ok && listed.value.kind === "faults" ? listed.value.faults : undefined };
   }
+}
+
+function cardOf(
+  { status, error, faults = [] }: MemberView,
+  perSecond: number | undefined,
+): Record<string, unknown> {
+  const pause = faults.find(({ kind }) => kind === "pause");
+  const silence = pause ? `paused for another ${spanText(pause.left_ms)}` : error?.message.split(";")[0];
+  const facts: Record<string, (status: Status) => string> = {
+    "up for": ({ uptime_ms }) => durationText(uptime_ms),
+    "requests/s": () => perSecond === undefined ? "" : countText(perSecond),
+    memory: ({ machine }) => bytesText(machine?.memory_bytes),
+    data: ({ machine }) => bytesText(machine?.data_bytes),
+    "disk free": ({ machine }) => bytesText(machine?.disk_free_bytes),
+    clock: (known) => clockText(clockLeadMs(known)),
+    "hints waiting": hintsText,
+  };
+  return {
+    state: status === undefined ? silence : stateOf(status),
+    facts: Object.entries(facts).map(([name, textOf]) => [name, status === undefined ? "–" : textOf(status)]),
+  };
+}
+
+function moveText({ keyspaces }: ClusterConfig): string | undefined {
+  const moving = [...keyspaces.values()].filter(({ also }) => also !== undefined).map(({ name }) => name);
+  return moving.length === 0 ? undefined : `keys of ${moving.join(" ")} are moving to other replicas`;
 }

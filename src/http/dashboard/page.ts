@@ -1,6 +1,6 @@
 /**
- * The dashboard as one page without external resources. Its script consists of the modules in `page/`, which
- * tests import separately.
+ * The dashboard as one page without external resources. Its script consists of the modules in `page/`.
+ * The texts about the cluster come from the replica (`cluster_view.ts`).
  * @module
  */
 import type { HttpResponse } from "../server/exchange.ts";
@@ -11,13 +11,13 @@ import faults from "./page/faults.js" with { type: "text" };
 import key from "./page/key.js" with { type: "text" };
 import style from "./page/page.css" with { type: "text" };
 import body from "./page/page.html" with { type: "text" };
-import rates from "./page/rates.js" with { type: "text" };
+import keys from "./page/keys.js" with { type: "text" };
+import mechanisms from "./page/mechanisms.js" with { type: "text" };
 import requests from "./page/requests.js" with { type: "text" };
 import start from "./page/start.js" with { type: "text" };
-import words from "./page/words.js" with { type: "text" };
 
 /** The modules of the script. Each module comes after its imports. */
-const MODULES: readonly string[] = [words, rates, elements, requests, faults, cluster, key, start];
+const MODULES: readonly string[] = [elements, requests, faults, cluster, key, keys, mechanisms, start];
 
 /** Joins modules into one script. Requires: no two modules declare the same name at their top level. */
 function joinModules(modules: readonly string[]): string {

@@ -5,7 +5,9 @@
  */
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
+import { wrongField } from "../../transport/codec/fields.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
+import { MECHANISMS, show } from "../../view/mechanisms.ts";
 import { parametersOf } from "../pages/openapi_fields.ts";
 import {
   jsonBody,
@@ -17,13 +19,31 @@ import {
 } from "../pages/openapi_responses.ts";
 import { replyResponse } from "../routes/key_request.ts";
 import type { Backend, Route } from "../routes/route.ts";
-import { errorBody, errorResponse, type HttpResponse, jsonResponse, malformed } from "../server/exchange.ts";
+import {
+  errorBody,
+  errorResponse,
+  type HttpRequest,
+  type HttpResponse,
+  jsonResponse,
+  malformed,
+} from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { DASHBOARD_PAGE } from "./page.ts";
 
 /** Timeout for the answer of another member. */
 const MEMBER_MS = 1000;
+const COMPARISON_MS = 10_000;
+
+const SHOW_FIELDS = [
+  { name: "mechanism", schema: { type: "string", enum: MECHANISMS, default: "ring" } },
+  {
+    name: "keyspace",
+    description: "for ring, clocks and merkle; default: `default_keyspace`",
+    schema: { type: "string" },
+  },
+  { name: "key", description: "for clocks", schema: { type: "string" } },
+];
 
 /** Error codes that mean the request is invalid. Such an error from any member is returned to the client. */
 const REQUEST_ERRORS: ReadonlySet<string> = new Set([
@@ -81,6 +101,16 @@ export function dashboardRoutes(backend: Backend): Route[] {
       answer: (_request, { keyspace = "", key = "" }) => copiesOf(backend, keyspace, key),
     },
     {
+      method: "GET",
+      path: "/v1/show",
+      described: {
+        summary: "Show a mechanism of the cluster as tables of text, like `client show`",
+        parameters: parametersOf(...SHOW_FIELDS),
+        responses: readResponses("Tables", NO_KEYSPACE),
+      },
+      answer: (request) => shown(backend, request),
+    },
+    {
       method: "PUT",
       path: "/v1/replicas/{replica}/faults",
       described: {
@@ -108,6 +138,25 @@ export function dashboardRoutes(backend: Backend): Route[] {
       answer: (_request, { replica = "" }) => answerFault(backend, replica, { op: "fault", action: "heal" }),
     },
   ];
+}
+
+async function shown({ config, askMember }: Backend, request: HttpRequest): Promise<HttpResponse> {
+  const fields = readFields(request, { fields: SHOW_FIELDS, body: [] });
+  if (!fields.ok) return fields.failure;
+  const { mechanism: given = "ring", keyspace, key } = Object.fromEntries(fields.value) as Record<
+    string,
+    string
+  >;
+  const mechanism = MECHANISMS.find((each) => each === given);
+  if (mechanism === undefined) return errorResponse(wrongField("mechanism", given, MECHANISMS.join(", ")));
+  const timeoutMs = mechanism === "merkle" ? COMPARISON_MS : MEMBER_MS;
+  const tables = await show(mechanism, {
+    config,
+    keyspace,
+    key,
+    ask: (id, asked) => askMember(id, asked, timeoutMs),
+  });
+  return tables.ok ? jsonResponse(200, { tables: tables.value }) : errorResponse(tables.failure);
 }
 
 /** Asks every member for its versions of a key. */

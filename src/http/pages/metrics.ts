@@ -2,6 +2,7 @@
 import type { Shape } from "../../protocol/shape.ts";
 import { type GroupStatus, type PeerStatus, ROLES, STATUS, type Status } from "../../protocol/status.ts";
 import { type ReplicaMetrics, REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
+import { HEALTH_STATES, healthOf } from "../../view/health.ts";
 import type { HostMetrics } from "../routes/route.ts";
 import { type Labels, MetricsText } from "./metrics_text.ts";
 
@@ -223,8 +224,24 @@ function gauges(text: MetricsText, status: Status, metrics: ReplicaMetrics & Hos
     if (value !== undefined) text.single(name, "gauge", help, value);
   };
   const { counters: { copied_keys, copied_bytes, copied_ms } } = status;
+  const health = HEALTH_STATES.indexOf(healthOf([status.id], [status]).state);
+  gauge(
+    "quartet_health",
+    "The verdict of status as far as this replica can tell: 0 healthy, 1 degraded, 2 failing.",
+    health,
+  );
+  text.family(
+    "quartet_level_unserved",
+    "gauge",
+    "1 for each level that this replica cannot serve in a keyspace.",
+  );
+  for (const { keyspace, levels } of status.unserved ?? []) {
+    for (const level of levels) text.sample("quartet_level_unserved", { keyspace, level }, 1);
+  }
   text.family("quartet_warning", "gauge", "1 for each active warning.");
-  for (const { name } of status.warnings ?? []) text.sample("quartet_warning", { name }, 1);
+  for (const { name } of [...status.warnings ?? [], ...status.symptoms ?? []]) {
+    text.sample("quartet_warning", { name }, 1);
+  }
   gauge(
     "quartet_store_waiting_bytes",
     "Bytes of keys and values that are not on disk yet.",

@@ -3,6 +3,7 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { BATCH_COUNT_MAX } from "../../protocol/limits.ts";
 import type { OperationResult, Page, PageEntry, Receipt, Sibling } from "../../protocol/reply.ts";
+import { list, record, text as anyText } from "../../protocol/shape.ts";
 import { FAULTS, STATUS } from "../../protocol/status.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
@@ -31,7 +32,8 @@ const success = { const: "success" };
 const COPIES = { ...count, description: "the number of copies of each key" };
 const SIBLINGS = { type: "array", items: schemaOf("Sibling") };
 
-const STEP: SchemasOf<TraceStep> = {
+const STEP: SchemasOf<TraceStep & { text?: string }> = {
+  "text?": { ...text, description: "the step as a sentence for people" },
   at_ms: { type: "number", description: "milliseconds since the request arrived from the client" },
   what: text,
   "replica?": text,
@@ -131,7 +133,7 @@ const VERSION: SchemasOf<VersionName> = {
   },
 };
 
-const SIBLING: SchemasOf<Sibling> = {
+const SIBLING: SchemasOf<Omit<Sibling, "seen">> = {
   ...VERSION,
   "value?": { description: "text, or JSON as in the response; absent after a delete" },
 };
@@ -294,6 +296,11 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
         "faults?": FAULTS.schema,
       }),
     },
+    shown: { type: "object", description: "the texts of the dashboard, which may change in any release" },
+  }),
+  Tables: object({
+    tables: list(record({ rows: list(list(anyText()), "the header comes first"), "notes?": list(anyText()) }))
+      .schema,
   }),
   Copies: object({
     keyspace: text,

@@ -26,6 +26,7 @@ import {
   type HttpResponse,
   jsonResponse,
   jsonTextResponse,
+  withStepTexts,
 } from "../server/exchange.ts";
 import type { FieldRules, RequestFields } from "../server/fields.ts";
 import { conditionProblem, needsStrong, readCondition, withReadTag, withWriteTag } from "./condition.ts";
@@ -152,12 +153,12 @@ export function replyResponse(
   const reply = result.value;
   switch (reply.kind) {
     case "written":
-      return jsonResponse(200, reply.receipt);
+      return jsonResponse(200, withStepTexts(reply.receipt));
     case "value": {
       const siblings = reply.siblings === undefined
         ? ""
         : `"siblings":${siblingsText(reply.siblings, valueText)},`;
-      const receipt = JSON.stringify(reply.receipt).slice(1);
+      const receipt = JSON.stringify(withStepTexts(reply.receipt)).slice(1);
       return jsonTextResponse(200, `{"value":${valueText(reply.value)},${siblings}${receipt}`);
     }
     default:

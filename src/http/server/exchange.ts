@@ -1,6 +1,8 @@
 /** HTTP requests and responses as plain values. @module */
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { TraceStep } from "../../protocol/trace.ts";
+import { stepText } from "../../view/steps.ts";
 
 /** A complete request. */
 export interface HttpRequest {
@@ -63,7 +65,14 @@ export function jsonTextResponse(status: number, body: string): HttpResponse {
 /** Converts a failure to the JSON error object, which always includes `definite`. */
 export function errorBody(failure: Failure): Omit<Failure, "definite"> & { readonly definite: boolean } {
   const { code, message, definite: _, ...details } = failure;
-  return { code, message, definite: isDefinite(failure), ...details };
+  return { code, message, definite: isDefinite(failure), ...withStepTexts(details) };
+}
+
+/** Gives each step of a trace its sentence. */
+export function withStepTexts<T extends { readonly trace?: readonly TraceStep[] }>(traced: T): T {
+  return traced.trace
+    ? { ...traced, trace: traced.trace.map((step) => ({ ...step, text: stepText(step) })) }
+    : traced;
 }
 
 /** Converts a failure to a response. `status` overrides the default HTTP status of the error code. */

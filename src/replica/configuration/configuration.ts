@@ -507,7 +507,10 @@ export class Configuration {
     }
     if (chosen !== this.#prepared) return this.#prepare(chosen, next);
     for (const name of ["configuration", "second_cluster"]) warnings.clear(name);
-    log.write("info", "the configuration has changed", { configuration: chosen.number });
+    log.write("info", "the configuration has changed", {
+      configuration: chosen.number,
+      move: chosen.value.step,
+    });
     this.#noteLostBranch(chosen);
     this.#running = this.#followed = chosen;
     take(next);

@@ -14,6 +14,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { STORE_BYTES_WAITING_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { hasValue } from "../../versions/record.ts";
+import type { TraceStep } from "../../protocol/trace.ts";
 import { DiskGuard } from "./disk_guard.ts";
 import type { Message } from "./envelope.ts";
 import type { Effect, HostNews, RequestId, Ticket } from "./event.ts";
@@ -36,7 +37,7 @@ export class EffectQueue {
   /** The open traces. The answer to a traced request passes through its trace. */
   readonly traces = new Traces({
     nowMs: () => this.now.monotonicMs,
-    send: (id, result) => this.#leave(id, result),
+    send: (id, result, steps) => this.#leave(id, result, steps),
   });
   /**
    * Called with each stored batch, before the callback that was passed to `apply`. Set only if an eventual
@@ -220,8 +221,8 @@ export class EffectQueue {
     if (!this.traces.onResult(id, result)) this.#leave(id, result);
   }
 
-  #leave(id: RequestId, result: Result<Reply, Failure>): void {
-    this.meter.end(id, result, this.now.monotonicMs);
+  #leave(id: RequestId, result: Result<Reply, Failure>, steps?: readonly TraceStep[]): void {
+    this.meter.end(id, result, this.now.monotonicMs, steps);
     const then = id > INTERNAL_IDS_BEGIN ? undefined : this.#internal.get(id);
     if (then !== undefined) {
       this.#internal.delete(id);

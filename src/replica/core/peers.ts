@@ -6,6 +6,7 @@ import { type ClusterConfig, type Member, placeText } from "../../config/cluster
 import { FailureDetector } from "../../membership/failure_detector.ts";
 import type { CompleteFields, FloorReport, Heartbeat, LineageFields } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { RoundTrip } from "../../membership/round_trip.ts";
 import { memberKey } from "../../placement/store_keys.ts";
 import type { Entropy, StoreReader, StoreWrite } from "../../ports.ts";
 import { REPLICA_PROTOCOL_VERSION } from "../../protocol/limits.ts";
@@ -40,6 +41,7 @@ interface Peer {
   /** The current epoch of the member; undefined before the first heartbeat since the start. */
   epoch: string | undefined;
   isRecovering: boolean;
+  roundTrip: RoundTrip;
   /** Why the member does not count or vote, according to its last heartbeat. */
   reason?: string | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
@@ -283,6 +285,7 @@ export class Peers {
     const peer = this.#peers.get(id);
     if (peer && state === "up") {
       peer.version = version;
+      peer.roundTrip = new RoundTrip();
       this.#oldestVersion = Math.min(...Array.from(this.#peers.values(), (each) => each.version ?? Infinity));
       this.#sendHeartbeat(peer);
     }
@@ -302,6 +305,7 @@ export class Peers {
     this.#detector.onHeartbeat(id, heartbeat.lives, this.#queue.now.monotonicMs);
     this.#leadMs = undefined;
     this.#clocks.hear(id, heartbeat.wall_ms, this.#queue.now);
+    peer.roundTrip.hear(heartbeat.times ?? [], this.#queue.now.monotonicMs);
     peer.isRecovering = heartbeat.recovering;
     peer.reason = heartbeat.reason;
     peer.epoch = heartbeat.epoch;
@@ -453,6 +457,7 @@ export class Peers {
     const heardMsAgo = this.#detector.heardMsAgo(id, nowMs);
     const isAlive = this.isAlive(id);
     const offsetMs = this.#clocks.offsetMs(id, this.#queue.now);
+    const gossip = this.#detector.gossipOf(id, nowMs);
     const reachedBy = isAlive ? [] : this.#reach.reachedBy(id);
     // If the state has changed since the last tick, the time of the change is not known yet.
     const changedMs = isAlive === peer.wasAlive ? peer.changedMs ?? nowMs : nowMs;
@@ -464,6 +469,8 @@ export class Peers {
       ...(reachedBy.length === 0 ? {} : { reached_by: reachedBy }),
       ...(heardMsAgo === undefined ? {} : { heard_ms_ago: Math.round(heardMsAgo) }),
       ...(offsetMs === undefined ? {} : { clock_offset_ms: offsetMs }),
+      ...(isAlive && peer.roundTrip.ms !== undefined && { round_trip_ms: peer.roundTrip.ms }),
+      ...(gossip && { gossip }),
       recovering: peer.isRecovering,
       hints: hints.count,
       hint_bytes: hints.bytes,
@@ -502,6 +509,7 @@ export class Peers {
       epoch: this.#epoch,
       known_epochs: peer.epochs,
       wall_ms: this.#queue.now.wallMs,
+      times: peer.roundTrip.tell(this.#queue.now.monotonicMs),
       recovering: this.#isRecovering(),
       ...(this.#isSettled() ? { settled: true } : {}),
       ...this.#reportFor(peer.member.id),
@@ -519,6 +527,7 @@ function newPeer(member: Member): Peer {
     epochs: [],
     epoch: undefined,
     isRecovering: false,
+    roundTrip: new RoundTrip(),
     wasToldRecovering: true,
     wasAlive: false,
     wasEverAlive: false,

@@ -5,11 +5,13 @@
  */
 import type { Result } from "../../base/failure.ts";
 import { PassingMap } from "../../base/passing_map.ts";
+import { Recent } from "../../base/recent.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, LEVELS } from "../../protocol/level.ts";
-import type { RequestStatus } from "../../protocol/status.ts";
+import type { RequestStatus, Status } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
+import type { TraceStep } from "../../protocol/trace.ts";
 import type { RequestId } from "./event.ts";
 
 /** The outcome of a request: `ok`, or its error code. */
@@ -47,6 +49,21 @@ export interface ReplicaMetrics extends RequestMetrics {
   readonly requestsInFlight: number;
   readonly storeBytesWaiting: number;
 }
+
+/** A request that has taken `SLOW_MS` or longer. It has steps if it was traced. */
+export interface SlowRequest {
+  readonly op: string;
+  readonly keyspace: string;
+  readonly level: string;
+  readonly outcome: Outcome;
+  readonly ms: number;
+  readonly steps: readonly TraceStep[] | undefined;
+}
+
+const SLOW_MS = 500;
+
+/** The exit codes of the errors that are no fault of the request. */
+const CLUSTER_EXITS: readonly number[] = [5, 6, 70];
 
 /** Upper bounds of the histogram buckets. */
 export const REQUEST_TIME_BOUNDS_MS: readonly number[] = [
@@ -91,6 +108,8 @@ type MeteredFailure = Pick<Failure, "code" | "coordinator">;
 
 /** Where the requests that began together are counted. */
 export interface Measure {
+  readonly op: string;
+  readonly keyspaceName: string | undefined;
   readonly counts: OpCounts;
   readonly keyspace: KeyspaceCounts | undefined;
   readonly level: number;
@@ -102,7 +121,10 @@ export class RequestMeter {
   readonly #byOp = new Map<string, OpCounts>();
   readonly #byKeyspace = new Map<string, KeyspaceCounts>();
   readonly #begun = new PassingMap<RequestId, Measure>();
+  readonly #failures = new Recent();
+  #lastFailure = "";
   #inFlight = 0;
+  onSlow: ((request: SlowRequest) => void) | undefined;
 
   /** The number of unfinished requests. */
   get inFlight(): number {
@@ -126,6 +148,8 @@ export class RequestMeter {
       this.#byOp.set(op, counts);
     }
     return {
+      op,
+      keyspaceName: keyspace,
       counts,
       keyspace: keyspace === undefined ? undefined : this.#countsOf(keyspace),
       level: level === undefined ? 0 : LEVEL_INDEX.get(level)!,
@@ -144,14 +168,24 @@ export class RequestMeter {
   }
 
   /** Ends the measurement of a request. Called when its answer is sent. */
-  end(id: RequestId, result: Result<unknown, MeteredFailure>, atMs: number): void {
+  end(
+    id: RequestId,
+    result: Result<unknown, MeteredFailure>,
+    atMs: number,
+    steps?: SlowRequest["steps"],
+  ): void {
     const begun = this.#begun.get(id);
     if (begun === undefined) return;
     this.#begun.delete(id);
-    this.endOne(begun, result, atMs);
+    this.endOne(begun, result, atMs, steps);
   }
 
-  endOne(begun: Measure, result: Result<unknown, MeteredFailure>, atMs: number): void {
+  endOne(
+    begun: Measure,
+    result: Result<unknown, MeteredFailure>,
+    atMs: number,
+    steps?: SlowRequest["steps"],
+  ): void {
     this.#inFlight--;
     const { counts, level, keyspace } = begun;
     const outcome = result.ok ? 0 : OUTCOME_INDEX.get(result.failure.code)!;
@@ -165,6 +199,23 @@ export class RequestMeter {
     if (result.ok || isAnswer(result.failure)) keyspace.ok++;
     else keyspace.failed++;
     keyspace.times[index]!++;
+    if (!result.ok && CLUSTER_EXITS.includes(ERRORS[result.failure.code].exit)) {
+      this.#failures.add(1, atMs);
+      this.#lastFailure = result.failure.code;
+    }
+    if (tookMs < SLOW_MS) return;
+    const names = {
+      op: begun.op,
+      keyspace: begun.keyspaceName!,
+      level: LEVEL_NAMES[level]!,
+      outcome: OUTCOMES[outcome]!,
+    };
+    this.onSlow?.({ ...names, ms: Math.round(tookMs), steps });
+  }
+
+  failures(nowMs: number): Pick<Status, "failures"> {
+    const count = this.#failures.count(nowMs);
+    return count === 0 ? {} : { failures: { count, code: this.#lastFailure } };
   }
 
   /** The requests of each keyspace, for `status`. */

@@ -17,12 +17,16 @@ export type StepFields = Omit<TraceStep, "at_ms" | "what">;
 /** Identifies a write. */
 type Dot = Parameters<typeof versionName>[0];
 
+type Leave = (result: Result<Reply, Failure>, steps: readonly TraceStep[]) => void;
+
 /** The trace of one request. */
 export class Trace {
   readonly deadlineMs: number;
+  /** Set if the client has not asked for the trace. The answer then neither waits for steps nor carries them. */
+  readonly isSample: boolean;
   readonly #beginMs: number;
   readonly #nowMs: () => number;
-  readonly #leave: (result: Result<Reply, Failure>) => void;
+  readonly #leave: Leave;
   readonly #steps: TraceStep[] = [];
   #chars = 0;
   /** The number of unfinished parts of the request. */
@@ -36,9 +40,11 @@ export class Trace {
     /** Returns the current monotonic time. */
     readonly nowMs: () => number;
     /** Called once, with the answer that carries the trace. */
-    readonly leave: (result: Result<Reply, Failure>) => void;
+    readonly leave: Leave;
+    readonly isSample?: boolean;
   }) {
     this.deadlineMs = options.deadlineMs;
+    this.isSample = options.isSample ?? false;
     this.#nowMs = options.nowMs;
     this.#leave = options.leave;
     this.#beginMs = options.nowMs();
@@ -121,7 +127,7 @@ export class Trace {
       if (code === "not_found") this.#last("level_met", replicas);
       else this.#last("failed", { code, ...replicas });
     }
-    if (this.#openCount === 0) this.end();
+    if (this.#openCount === 0 || this.isSample) this.end();
   }
 
   /** Records the answer to a request that was forwarded at `askedMs`, and appends the coordinator's steps. */
@@ -159,7 +165,7 @@ export class Trace {
   end(): void {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
-    this.#leave(withTrace(this.#result!, this.#steps));
+    this.#leave(this.isSample ? this.#result! : withTrace(this.#result!, this.#steps), this.#steps);
   }
 
   /** Adds the final step, which is exempt from the size limit. */

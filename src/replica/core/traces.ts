@@ -3,19 +3,26 @@ import type { Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
+import type { TraceStep } from "../../protocol/trace.ts";
 import type { RequestId } from "./event.ts";
 import { Trace } from "./trace.ts";
+
+/** At most one request in this time is traced although its client has not asked, in case it turns out slow. */
+const SAMPLE_MS = 100;
+
+type Send = (id: RequestId, result: Result<Reply, Failure>, steps: readonly TraceStep[]) => void;
 
 /** The open traces of one replica. */
 export class Traces {
   readonly #nowMs: () => number;
-  readonly #send: (id: RequestId, result: Result<Reply, Failure>) => void;
+  readonly #send: Send;
   readonly #traces = new Map<RequestId, Trace>();
+  #sampleMs = 0;
 
   constructor(options: {
     readonly nowMs: () => number;
     /** Answers a request. */
-    readonly send: (id: RequestId, result: Result<Reply, Failure>) => void;
+    readonly send: Send;
   }) {
     this.#nowMs = options.nowMs;
     this.#send = options.send;
@@ -26,16 +33,22 @@ export class Traces {
     return this.#traces.size;
   }
 
+  get isSampleDue(): boolean {
+    return this.#nowMs() >= this.#sampleMs;
+  }
+
   /**
    * Begins the trace of a request. The answer passes through the trace, which attaches the recorded steps.
    */
-  begin(id: RequestId, timeoutMs: number): Trace {
+  begin(id: RequestId, timeoutMs: number, { isSample = false } = {}): Trace {
+    if (isSample) this.#sampleMs = this.#nowMs() + SAMPLE_MS;
     const trace = new Trace({
+      isSample,
       deadlineMs: this.#nowMs() + timeoutMs,
       nowMs: this.#nowMs,
-      leave: (result) => {
+      leave: (result, steps) => {
         this.#traces.delete(id);
-        this.#send(id, result);
+        this.#send(id, result, steps);
       },
     });
     this.#traces.set(id, trace);

@@ -261,8 +261,9 @@ export class Copies {
     readonly keys?: readonly ByteString[];
     readonly after?: ByteString;
     readonly limit: number;
+    readonly hasClocks?: true;
   }): void {
-    const { keys, after, limit } = range;
+    const { keys, after, limit, hasClocks } = range;
     const { entries, more } = keys === undefined
       ? this.#page(keyspace, after, limit)
       : this.#recordsOf(keyspace, keys);
@@ -270,7 +271,7 @@ export class Copies {
       kind: "held",
       replica: this.#core.selfId,
       entries: entries.map(({ key, versions }) =>
-        shown(keyspace.wireKey(key), withoutExpired(versions, this.#core.peers.agreedWallMs))
+        shown(keyspace.wireKey(key), withoutExpired(versions, this.#core.peers.agreedWallMs), hasClocks)
       ),
       more,
     });
@@ -352,12 +353,13 @@ function batchesOf(incoming: readonly Incoming[], bytesMax: number): readonly (r
   return batches;
 }
 
-function shown(key: WireKey, versions: readonly Version[]): Held {
+function shown(key: WireKey, versions: readonly Version[], hasClocks?: true): Held {
   return {
     key,
     versions: versions.map((version) => ({
       ...versionName(version),
       ...(version.value === undefined ? {} : { value: version.value }),
+      ...(hasClocks && version.seen && { seen: version.seen }),
     })),
   };
 }

@@ -218,12 +218,15 @@ export class Reads {
 
   /** Adds the local copy to the answers. */
   #onLocal({ request, round, vector }: Pending, value: Uint8Array | undefined): void {
-    const { selfId } = this.#core;
+    const { selfId, store } = this.#core;
     const covered = vector && this.#coverage.coveredOf(vector, request.keyspace);
     const held = value ? decodeRecord(value) : [];
     this.#observe(held);
     const counts = !this.#core.isRecovering();
     round.onAnswer(selfId, held, { counts, covered });
+    const places = request.trace?.isSample === false &&
+      store.explain?.(request.keyspace.storeKey(request.key));
+    for (const message of places || []) request.trace!.step("searched", { replica: selfId, message });
     request.trace?.answered(selfId, held, { counts });
   }
 

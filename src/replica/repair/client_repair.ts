@@ -74,6 +74,7 @@ export class RepairRun {
       return;
     }
     const keys: RepairedPeer["keys"][number][] = [];
+    const cells: NonNullable<RepairedPeer["cells"]>[number][] = [];
     const { isDryRun, isBrief, isWhole } = this.#options;
     this.#options.begin({
       peer,
@@ -81,14 +82,24 @@ export class RepairRun {
       isDryRun,
       isWhole,
       differingMax: isBrief ? REPAIR_NAMED_MAX : undefined,
+      onFound: ({ name }, spans) => {
+        const named = spans.slice(0, REPAIR_NAMED_MAX - cells.length);
+        cells.push(...named.map(({ begin, end }) => ({ keyspace: name, begin, end })));
+      },
       onDiffers: (keyspace, key) => {
         if (keys.length < REPAIR_NAMED_MAX) keys.push({ keyspace: keyspace.name, key });
       },
-      onEnded: (result) => this.#onEnded(peer, keys, result, nowMs),
+      onEnded: (result) =>
+        this.#onEnded(peer, { keys, ...(isDryRun && cells.length > 0 && { cells }) }, result, nowMs),
     });
   }
 
-  #onEnded(peer: ReplicaId, keys: RepairedPeer["keys"], result: PassResult, nowMs: number): void {
+  #onEnded(
+    peer: ReplicaId,
+    named: Pick<RepairedPeer, "keys" | "cells">,
+    result: PassResult,
+    nowMs: number,
+  ): void {
     const { end, differing, sent, received, bytes, reason } = result;
     if (end === "busy" && !this.#options.isBrief && this.#busyCount++ < BUSY_RETRIES_MAX) {
       this.#nextMs = nowMs + BUSY_RETRY_MS;
@@ -101,7 +112,7 @@ export class RepairRun {
       end: end === "agreed" && this.#options.isDryRun ? "compared" : end,
       ...(reason === "" ? {} : { reason }),
       differing,
-      keys,
+      ...named,
       sent,
       received,
       bytes,

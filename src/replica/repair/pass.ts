@@ -70,6 +70,8 @@ export interface BegunPass {
   readonly isWhole: boolean;
   /** A dry run ends once more than this many keys differ. */
   readonly differingMax?: number;
+  /** Called with the cells in which the trees of a keyspace differ. */
+  readonly onFound?: (keyspace: Keyspace, spans: readonly DifferingSpan[]) => void;
   /** Called for each key that differs. */
   readonly onDiffers: (keyspace: Keyspace, key: WireKey) => void;
   readonly onEnded: (result: PassResult) => void;
@@ -278,6 +280,7 @@ export class RepairPass {
 
   #sortFound(stage: Stage, found: readonly DifferingSpan[]): void {
     const { keyspace } = stage;
+    this.#options.onFound?.(keyspace, found);
     const tree = this.#repair.treeWith(this.peer, keyspace);
     const { core: { store }, leaves } = this.#repair;
     const source = { keyspace, store, tree, leaves: leaves.of(keyspace.name) };

@@ -53,6 +53,21 @@ export class Levels {
     return undefined;
   }
 
+  /** What each table answers to `get`. Tables whose range lacks the key are not asked. */
+  explain(key: ByteString): string[] {
+    const hash = hashOf(key);
+    const lines: string[] = [];
+    for (const table of this.#around(key)) {
+      const name = `${table.name} in level ${this.levels.findIndex((tables) => tables.includes(table))}`;
+      if (table.has(key, hash)) return [...lines, `${name}: its bloom filter says maybe; found`];
+      const answer = table.mayContain(hash)
+        ? "its bloom filter says maybe; not there"
+        : "ruled out by its bloom filter";
+      lines.push(`${name}: ${answer}`);
+    }
+    return lines;
+  }
+
   /** Whether any table may contain this key. False positives are possible; false negatives are not. */
   mayContain(key: ByteString): boolean {
     const hash = hashOf(key);

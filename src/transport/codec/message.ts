@@ -206,6 +206,7 @@ function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | und
     run,
     collection,
     lives,
+    times: Array.isArray(input.times) && input.times.every(Number.isFinite) ? input.times : undefined,
     unreached,
     reached,
   });

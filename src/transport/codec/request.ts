@@ -324,14 +324,15 @@ function parseTransactionRequest(input: Fields): Result<TransactionRequest, Fail
 }
 
 function parseInspect(input: Fields): Result<Request, Failure> {
-  const { keyspace, keys, after, limit } = input;
+  const { keyspace, keys, after, limit, clocks } = input;
+  if (!isOptional(clocks, isBoolean)) return refuseField("clocks", clocks, "true, false");
   if (!isOptional(keyspace, isName)) return refuseField("keyspace", keyspace, KEYSPACE_ALLOWED);
   if (!isOptional(keys, isKeyList)) return refuseField("keys", keys, KEYS_ALLOWED);
   if (!isOptional(after, isWireKey)) return refuseField("after", after, KEY_ALLOWED);
   if (!isOptional(limit, isPageCount)) {
     return refuseField("limit", limit, `an integer from 1 to ${PAGE_COUNT_MAX}`);
   }
-  return ok(present({ op: "inspect", keyspace, keys, after, limit }));
+  return ok(present({ op: "inspect", keyspace, keys, after, limit, clocks: flag(clocks) }));
 }
 
 function parseRepair({ keyspace, dry_run, brief }: Fields): Result<Request, Failure> {

@@ -1,6 +1,7 @@
 /** Checks the replies that describe a replica: its status, its configuration and its repairs. @module */
 import { MEMBERS_MAX } from "../../protocol/limits.ts";
 import type { ConfigStatus, RepairedPeer } from "../../protocol/reply.ts";
+import { count, list, record, word } from "../../protocol/shape.ts";
 import { STATUS, type Status } from "../../protocol/status.ts";
 import { isDigest } from "../hello.ts";
 import { isActiveFaultList } from "./fault.ts";
@@ -30,6 +31,8 @@ const REPAIR_ENDS: readonly unknown[] = [
   "busy",
 ] satisfies RepairedPeer["end"][];
 
+const CELLS = list(record({ keyspace: word(), begin: count(), end: count() }));
+
 /** Whether `value` is the list of peers in the answer to `repair`. */
 export function isRepairedList(value: unknown): value is readonly RepairedPeer[] {
   return Array.isArray(value) && value.length <= MEMBERS_MAX &&
@@ -37,7 +40,7 @@ export function isRepairedList(value: unknown): value is readonly RepairedPeer[]
       isFields(peer) && isPlain(peer.id) && REPAIR_ENDS.includes(peer.end) &&
       isOptional(peer.reason, isString) &&
       isCount(peer.differing) && isCount(peer.sent) && isCount(peer.received) && isCount(peer.bytes) &&
-      Array.isArray(peer.keys) &&
+      isOptional(peer.cells, CELLS.is) && Array.isArray(peer.keys) &&
       peer.keys.every((named: unknown) => isFields(named) && isName(named.keyspace) && isWireKey(named.key))
     );
 }

@@ -3,10 +3,12 @@ import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import pc from "picocolors";
 import { fail, ok } from "../../../src/base/failure.ts";
 import { QUARTET_VERSION } from "../../../src/base/quartet_version.ts";
-import { OutputLostError, printable, printableLines, writeAll } from "../../../src/cli/text/output.ts";
+import { OutputLostError, writeAll } from "../../../src/cli/text/output.ts";
+import { printable, printableLines } from "../../../src/base/printable.ts";
 import { holdingsLines, summaryText } from "../../../src/cli/verbs/inspect.ts";
 import { statusLines } from "../../../src/cli/verbs/status.ts";
-import type { HoldingsView, StatusView } from "../../../src/cli/view/cluster.ts";
+import type { HoldingsView } from "../../../src/cli/view/cluster.ts";
+import type { StatusView } from "../../../src/view/statuses.ts";
 import { KeyHolders, placementIn } from "../../../src/cli/view/holders.ts";
 import type { PeerStatus, Status } from "../../../src/protocol/status.ts";
 

@@ -1,6 +1,6 @@
 /** Tests of `src/cli/text/time.ts`. @module */
 import { assertEquals } from "@std/assert";
-import { ageText, durationText, momentText } from "../../../src/cli/text/time.ts";
+import { ageText, durationText, momentText } from "../../../src/view/time.ts";
 
 const NOON_MS = new Date(2026, 0, 31, 12, 5, 4, 7).getTime();
 

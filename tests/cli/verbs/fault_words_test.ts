@@ -6,7 +6,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { FAULT } from "../../../src/cli/verbs/fault.ts";
 import { type FaultAction, parseFaultAction, parseFaultPlan } from "../../../src/cli/verbs/fault_words.ts";
-import { faultRows, faultText } from "../../../src/cli/view/faults.ts";
+import { faultRows, faultText } from "../../../src/view/faults.ts";
 import type { ActiveFault } from "../../../src/protocol/fault.ts";
 
 const MEMBERS = ["r1", "r2", "r3", "r4"];

@@ -1,6 +1,6 @@
 /** Tests of `src/cli/view/disagreement.ts`. @module */
 import { assertEquals } from "@std/assert";
-import { disagreements } from "../../../src/cli/view/disagreement.ts";
+import { disagreements } from "../../../src/view/disagreement.ts";
 import type { PeerStatus, Status } from "../../../src/protocol/status.ts";
 
 function statusOf(id: string, peers: readonly Partial<PeerStatus>[], more: Partial<Status> = {}): Status {

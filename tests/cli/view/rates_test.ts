@@ -1,6 +1,6 @@
 /** Tests of `src/cli/view/rates.ts`: the rates between two reports of the replicas. @module */
 import { assertEquals } from "@std/assert";
-import { type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../../src/cli/view/rates.ts";
+import { type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../../src/view/rates.ts";
 import type { RequestStatus, Status } from "../../../src/protocol/status.ts";
 
 /** Successful puts in the bucket of 1 ms, and failed ones in that of 2.5 s, as `status` reports them. */

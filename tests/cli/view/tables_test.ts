@@ -4,9 +4,9 @@ import pc from "picocolors";
 import { fail, ok } from "../../../src/base/failure.ts";
 import { formatTable } from "../../../src/cli/text/table.ts";
 import { pageLines } from "../../../src/cli/verbs/status.ts";
-import type { StatusView } from "../../../src/cli/view/cluster.ts";
-import { groupRows, leaderless } from "../../../src/cli/view/groups.ts";
-import { bytesText, clockLeadMs, clockText } from "../../../src/cli/view/machines.ts";
+import type { StatusView } from "../../../src/view/statuses.ts";
+import { groupRows, leaderless } from "../../../src/view/groups.ts";
+import { bytesText, clockLeadMs, clockText } from "../../../src/view/machines.ts";
 import type { GroupStatus, PeerStatus, Status } from "../../../src/protocol/status.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments

@@ -2,7 +2,8 @@
 import { resolve } from "@std/path";
 import { CorruptionError } from "../../../storage/corruption.ts";
 import { type Arguments, parseLimit, UsageError } from "../../text/arguments.ts";
-import { type Output, printable } from "../../text/output.ts";
+import type { Output } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import { cut } from "../../text/table.ts";
 import type { LocalVerb } from "../../text/verb.ts";
 import { type EntryChoice, readEntries } from "./entry_source.ts";

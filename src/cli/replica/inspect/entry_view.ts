@@ -17,7 +17,7 @@ import type { Command } from "../../../replica/messages/command.ts";
 import { decodeLogRecord } from "../../../replica/strong/state/log_record.ts";
 import { DELETED } from "../../../storage/deleted.ts";
 import { decodeRecord } from "../../../versions/record.ts";
-import { expiryText, momentText } from "../../text/time.ts";
+import { expiryText, momentText } from "../../../view/time.ts";
 
 /** The kind of each keyspace, such as `text siblings`; see `key_kinds.ts`. */
 export type Kinds = Readonly<Record<string, string>>;

@@ -15,9 +15,10 @@ import {
 import { MANIFEST, type Manifest, readManifest } from "../../../storage/manifest.ts";
 import { tableNumbers } from "../../../storage/table/table_writer.ts";
 import { logNumbers, SPARE } from "../../../storage/log/wal.ts";
-import { type Output, printable } from "../../text/output.ts";
+import type { Output } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import { formatTable, wrapLine } from "../../text/table.ts";
-import { bytesText } from "../../view/machines.ts";
+import { bytesText } from "../../../view/machines.ts";
 import { CONFIGURATION_FILE } from "../../../replica/configuration/stored.ts";
 import { VIEW_FILE } from "../view.ts";
 import { readKinds } from "./entry_source.ts";

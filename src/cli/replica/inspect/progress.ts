@@ -1,7 +1,7 @@
 /** A progress line on stderr for long-running checks. The line is printed only on a terminal. @module */
 import { widthOfTerminal, writeAll } from "../../text/output.ts";
 import { cut } from "../../text/table.ts";
-import { bytesText } from "../../view/machines.ts";
+import { bytesText } from "../../../view/machines.ts";
 
 /** Minimum number of bytes to process before the clock is checked again. */
 const STEP_BYTES = 256 * 1024;

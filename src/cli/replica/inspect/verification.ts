@@ -17,7 +17,7 @@ import { MANIFEST, type Manifest, readManifest } from "../../../storage/manifest
 import { refuseOrphanFrames } from "../../../storage/recovery/recovery.ts";
 import { tableName, tableNumbers } from "../../../storage/table/table_writer.ts";
 import { logNumbers, SPARE } from "../../../storage/log/wal.ts";
-import { bytesText } from "../../view/machines.ts";
+import { bytesText } from "../../../view/machines.ts";
 import { FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "../finding.ts";
 import type { StoppedDirectory } from "./stopped_directory.ts";
 

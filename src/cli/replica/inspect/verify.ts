@@ -2,7 +2,8 @@
 import { resolve } from "@std/path";
 import { counted } from "../../../base/counted.ts";
 import { type Arguments, UsageError } from "../../text/arguments.ts";
-import { type Output, printable } from "../../text/output.ts";
+import type { Output } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import { wrapLine } from "../../text/table.ts";
 import type { LocalVerb } from "../../text/verb.ts";
 import { exitOf, FAIL_EXIT, type Finding, findingLine, findingsObject } from "../finding.ts";

@@ -12,11 +12,12 @@ import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
 import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
-import { type Output, printable } from "../../text/output.ts";
+import type { Output } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import type { Progress } from "../../text/progress.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Action, Verb } from "../../text/verb.ts";
-import { bytesText } from "../../view/machines.ts";
+import { bytesText } from "../../../view/machines.ts";
 import { inputChunks, type Job, keysText, openInput, reportingErrors, runJob, writeOutput } from "./job.ts";
 
 export const BACKUP: Verb = {

@@ -25,13 +25,15 @@ import type { Status } from "../../../protocol/status.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
 import { type Flags, UsageError } from "../../text/arguments.ts";
 import { EXIT_OUTPUT_LOST } from "../../text/exit_codes.ts";
-import { type Output, printable, writeWhole } from "../../text/output.ts";
+import { type Output, writeWhole } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import { type Phase, Progress } from "../../text/progress.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
-import { durationText } from "../../text/time.ts";
+import { durationText } from "../../../view/time.ts";
 import type { Call } from "../../text/verb.ts";
-import { askStatuses, statusesIn } from "../../view/cluster.ts";
+import { askStatuses } from "../../view/cluster.ts";
+import { statusesIn } from "../../../view/statuses.ts";
 
 /** Without `--timeout`, a job waits this long for replicas that are away. */
 const PATIENCE_MS = 30_000;

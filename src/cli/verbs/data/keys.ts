@@ -11,7 +11,8 @@ import type { TraceStep } from "../../../protocol/trace.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { type Arguments, type Flags, UsageError, wordCountError } from "../../text/arguments.ts";
 import { EXIT_STALE } from "../../text/exit_codes.ts";
-import { type Output, printable } from "../../text/output.ts";
+import type { Output } from "../../text/output.ts";
+import { printable } from "../../../base/printable.ts";
 import {
   failureObject,
   failureText,

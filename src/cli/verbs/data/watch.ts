@@ -6,7 +6,7 @@ import { parseDurationMs, UsageError, wordCountError } from "../../text/argument
 import type { Output } from "../../text/output.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { pauseFor, StopSignal } from "../../text/stop_signal.ts";
-import { momentText } from "../../text/time.ts";
+import { momentText } from "../../../view/time.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 
 /** Interval between checks that the output still has a reader. */

@@ -1,58 +1,53 @@
 /** Shows the state of all replicas. */
 import { at, fill, fillTable, make, set, setText, showCell } from "./elements.js";
-import { ACTIONS, faultsOf, isCut, toggleLink } from "./faults.js";
-import { countText, linePoints, ratesOf } from "./rates.js";
-import {
-  agreementText,
-  bytesText,
-  clockText,
-  disagreements,
-  durationText,
-  faultText,
-  groupCells,
-  hintsText,
-  linkText,
-  silenceText,
-  spanText,
-  stateText,
-} from "./words.js";
+import { ACTIONS, isCut, toggleLink } from "./faults.js";
 
-const FACTS = ["up for", "requests/s", "memory", "data", "disk free", "clock", "hints waiting"];
 const SVG = "http://www.w3.org/2000/svg";
+const LOOKS = { healthy: "good", degraded: "notable", failing: "bad" };
+const POINTS_MAX = 60;
+
+/** Requests per second by keyspace, the oldest first. */
+const history = new Map();
 
 /** Shows an answer of `/v1/cluster`. */
 export function showCluster(view) {
-  const { replicas } = view;
+  const { replicas, shown } = view;
   set(document, "title", `${view.cluster}: quartet`);
   setText(at("cluster"), view.cluster);
   document.body.classList.toggle("with_faults", view.faults);
   showPages(view);
-  const warnings = warningsOf(replicas);
-  fill(at("warnings"), warnings.length === 0 ? ["none"] : warnings, () => make("li"), setText);
-  set(at("warnings"), "className", `scroll list${warnings.length === 0 ? "" : " notable"}`);
-  const ready = replicas.filter(({ status }) => status?.ready && !status.recovering);
-  const warned = warnings.length === 0
-    ? ""
-    : `, ${warnings.length} warning${warnings.length === 1 ? "" : "s"}`;
-  setText(at("live"), `${ready.length} of ${replicas.length} replicas are ready${warned}`);
-  set(at("live"), "className", ready.length === replicas.length && warned === "" ? "good" : "notable");
-  const rates = ratesOf(view);
+  const { state, summary, problems } = shown.health;
+  setText(at("live"), shown.move === undefined ? summary : `${summary}; ${shown.move}`);
+  set(at("live"), "className", LOOKS[state]);
+  fill(at("warnings"), problems.length === 0 ? ["none"] : problems, () => make("li"), setText);
+  set(at("warnings"), "className", problems.length === 0 ? "" : "notable");
+  const cards = replicas.map((replica, index) => [replica, shown.cards[index]]);
   fill(
     at("replicas"),
-    replicas,
+    cards,
     makeReplica,
-    (card, replica) => showReplica(card, replica, view, rates.byReplica.get(replica.id)),
+    (card, [replica, texts]) => showReplica(card, replica, view, texts),
   );
-  showRates(rates.byKeyspace);
+  showRates(shown);
   set(at("links_part"), "hidden", replicas.length < 2);
   showLinks(view);
-  const isCompared = replicas.some(({ status }) =>
-    status?.peers.some((peer) => peer.agreed_ms_ago !== undefined || peer.repair !== undefined)
+  showRows("agreement", shown.agreement, (text) => /left$|differed$/.test(text) ? "notable" : "");
+  showRows("timing", shown.timing);
+  showRows("groups", shown.groups, (text) => /^(none|not bootstrapped): /.test(text) ? "bad" : "");
+  showRows("faults", shown.faults);
+}
+
+/** Shows a table, or hides its part of the page if it has no rows. The last cell of a short row takes the rest. */
+function showRows(id, [header, ...rows], lookOf = () => "") {
+  set(at(`${id}_part`), "hidden", header === undefined);
+  const cells = rows.map((row) =>
+    row.map((text, index) => ({
+      text,
+      look: lookOf(text),
+      span: index === row.length - 1 ? header.length - index : 1,
+    }))
   );
-  set(at("agreement_part"), "hidden", !isCompared);
-  if (isCompared) showAgreement(replicas);
-  showGroups(replicas);
-  showFaults(replicas);
+  fillTable(at(id), header ?? [], cells);
 }
 
 /** Links to the dashboards of the replicas, for use when the replica of this page is down or paused. */
@@ -64,21 +59,13 @@ function showPages({ replicas, asked }) {
     const { hostname } = location;
     const [, host, port] = /^(.*):(\d+)$/.exec(http);
     const isAny = host === "0.0.0.0" || host === "[::]";
-    set(link, "href", `http://${isAny ? hostname : host}:${port}/`);
+    set(link, "href", `${location.protocol}//${isAny ? hostname : host}:${port}/`);
     set(link, "ariaCurrent", id === asked ? "page" : null);
   });
 }
 
-function warningsOf(replicas) {
-  const statuses = replicas.flatMap(({ status }) => status === undefined ? [] : [status]);
-  const own = statuses.flatMap(({ id, warnings = [] }) => warnings.map(({ text }) => `${id}: ${text}`));
-  return [...own, ...disagreements(statuses)];
-}
-
 function makeReplica() {
-  const facts = make("dl");
-  for (const name of FACTS) facts.append(make("dt", { textContent: name }), make("dd"));
-  const card = make("li", {}, make("h3"), make("p", { className: "state" }), facts);
+  const card = make("li", {}, make("h3"), make("p", { className: "state" }), make("dl"));
   const actions = make("div", { className: "actions" });
   for (const [name, act] of Object.entries(ACTIONS)) {
     const button = make("button", { type: "button", textContent: name });
@@ -89,32 +76,18 @@ function makeReplica() {
   return card;
 }
 
-function showReplica(card, replica, { replicas, asked }, perSecond) {
+function showReplica(card, replica, { replicas, asked }, texts) {
   Object.assign(card, { replica, replicas });
   const { id, status, address } = replica;
   const [heading, state, facts, actions] = card.children;
   setText(heading, id);
   set(heading, "title", address);
-  const stateNow = status === undefined ? silenceText(replica) : stateText(status);
-  setText(state, stateNow);
-  set(state, "title", stateNow);
-  set(card, "className", status === undefined ? "down" : stateNow === "ready" ? "ready" : "unready");
-  const { machine } = status ?? {};
-  const values = status === undefined ? FACTS.map(() => "–") : [
-    durationText(status.uptime_ms),
-    perSecond === undefined ? "" : countText(perSecond),
-    bytesText(machine?.memory_bytes),
-    bytesText(machine?.data_bytes),
-    bytesText(machine?.disk_free_bytes),
-    clockText(status),
-    hintsText(status),
-  ];
-  [...facts.querySelectorAll("dd")].forEach((cell, index) => {
-    setText(cell, values[index]);
-    const isNotable = FACTS[index] === "clock"
-      ? !["ok", "?", "–"].includes(values[index])
-      : FACTS[index] === "hints waiting" && !["none", "–"].includes(values[index]);
-    set(cell, "className", isNotable ? "notable" : "");
+  setText(state, texts.state);
+  set(card, "className", status === undefined ? "down" : texts.state === "ready" ? "ready" : "unready");
+  fill(facts, texts.facts, () => make("div", {}, make("dt"), make("dd")), ({ children }, [name, text]) => {
+    setText(children[0], name);
+    setText(children[1], text);
+    set(children[1], "className", /ahead$|behind$|^\d+ for /.test(text) ? "notable" : "");
   });
   const [pause] = actions.children;
   set(pause, "disabled", id === asked);
@@ -126,10 +99,14 @@ function showReplica(card, replica, { replicas, asked }, perSecond) {
 }
 
 /** Shows a row for each replica, with the state of its peers as this replica sees them. */
-function showLinks({ replicas, faults }) {
-  const rows = replicas.map((
-    target,
-  ) => [target.id, ...replicas.map((source) => ({ source, target, faults }))]);
+function showLinks({ replicas, faults, shown }) {
+  const rows = replicas.map((target) => {
+    const texts = shown.links.slice(1).find(([id]) => id === target.id) ?? [];
+    return [
+      target.id,
+      ...replicas.map((source, index) => ({ source, target, faults, seen: texts[index + 1] ?? "?" })),
+    ];
+  });
   fillTable(at("links"), ["sees", ...replicas.map(({ id }) => id)], rows, makeLink, showLink);
 }
 
@@ -139,12 +116,11 @@ function makeLink() {
   return make("td", {}, button);
 }
 
-function showLink(cell, { source, target, faults }) {
+function showLink(cell, { source, target, faults, seen }) {
   const button = cell.firstElementChild;
   Object.assign(button, { source, target });
   const isSelf = source.id === target.id;
-  const peer = target.status?.peers.find(({ id }) => id === source.id);
-  const text = isSelf ? "-" : linkText(peer);
+  const text = isSelf ? "-" : seen;
   setText(button, text);
   const isLinkCut = !isSelf && isCut(source, target);
   const look = /^(DOWN|CUT)/.test(text) ? "bad" : text.startsWith("up") ? "good" : "";
@@ -156,35 +132,13 @@ function showLink(cell, { source, target, faults }) {
   set(button, "ariaLabel", label);
 }
 
-function showAgreement(replicas) {
-  const rows = replicas.map(({ id, status }) => [
-    id,
-    ...replicas.map((other) => {
-      if (other.id === id) return "-";
-      if (status === undefined) return "?";
-      const text = agreementText(status.peers.find((peer) => peer.id === other.id));
-      return { text, look: /left$|differed$/.test(text) ? "notable" : "" };
-    }),
-  ]);
-  fillTable(at("agreement"), ["equal to", ...replicas.map(({ id }) => id)], rows);
-}
-
-function showRates(rates) {
-  const rows = rates.map(({ keyspace, perSecond, failedPerSecond, p50, p99, points }) => [
-    keyspace,
-    countText(perSecond),
-    { text: countText(failedPerSecond), look: failedPerSecond > 0 ? "bad" : "" },
-    p50,
-    p99,
-    { points },
-  ]);
-  fillTable(
-    at("rates"),
-    ["keyspace", "requests/s", "failed/s", "p50", "p99", "last minute"],
-    rows,
-    undefined,
-    showRate,
-  );
+function showRates({ rates: [header, ...rates], per_second }) {
+  const rows = rates.map(([keyspace, all, failed, ...latencies], index) => {
+    const points = [...history.get(keyspace) ?? [], per_second[index]].slice(-POINTS_MAX);
+    history.set(keyspace, points);
+    return [keyspace, all, { text: failed, look: failed === "0" ? "" : "bad" }, ...latencies, { points }];
+  });
+  fillTable(at("rates"), [...header, "last minute"], rows, undefined, showRate);
 }
 
 function showRate(cell, value) {
@@ -200,29 +154,12 @@ function showRate(cell, value) {
   cell.firstElementChild.firstElementChild.setAttribute("points", linePoints(value.points));
 }
 
-function showGroups(replicas) {
-  const members = replicas.flatMap(({ id, status }) =>
-    (status?.groups ?? []).map((group) => ({ id, group }))
-  );
-  const groups = Map.groupBy(members, ({ group }) => group.keyspace);
-  set(at("groups_part"), "hidden", groups.size === 0);
-  const header = ["group", "leader", "term", "elected", "commit", "applied", "log", "followers have"];
-  fillTable(
-    at("groups"),
-    header,
-    [...groups].map(([keyspace, ofGroup]) => {
-      const [leader, ...cells] = groupCells(ofGroup);
-      if (cells.length === 0) return [keyspace, { text: leader, look: "bad", span: header.length - 1 }];
-      return [keyspace, leader, ...cells];
-    }),
-  );
-}
-
-function showFaults(replicas) {
-  const rows = replicas.flatMap((replica) =>
-    faultsOf(replica).map((fault) => [replica.id, faultText(fault), spanText(fault.left_ms)])
-  );
-  fillTable(at("faults"), ["on", "fault", "ends in"], rows);
-  set(at("faults"), "hidden", rows.length === 0);
-  set(at("no_faults"), "hidden", rows.length > 0);
+/** The points of a line chart in a box of 100 by 20. */
+function linePoints(points) {
+  const top = Math.max(1, ...points);
+  const first = POINTS_MAX - points.length;
+  return points.map((value, index) => {
+    const x = (first + index) * 100 / (POINTS_MAX - 1);
+    return `${x.toFixed(1)},${(19 - 18 * value / top).toFixed(1)}`;
+  }).join(" ");
 }

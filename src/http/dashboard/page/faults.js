@@ -8,7 +8,7 @@ const SLOW_MS = 200;
 const END_MS = 1;
 
 /** The faults that a replica reports. */
-export function faultsOf({ status, faults }) {
+function faultsOf({ status, faults }) {
   return status?.faults ?? faults ?? [];
 }
 

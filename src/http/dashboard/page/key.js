@@ -4,7 +4,6 @@
  */
 import { at, fill, make, set, setText } from "./elements.js";
 import { ask } from "./requests.js";
-import { durationText, stepText, versionText } from "./words.js";
 
 const LEVELS = { eventual: ["ONE", "TWO", "THREE", "QUORUM", "ALL"], strong: ["LINEARIZABLE", "ONE"] };
 const VALUE_CHARS_SHOWN = 2000;
@@ -29,11 +28,12 @@ let copiesTimer;
 
 /** Shows the keyspaces of the cluster in the form. */
 export function showKeyspaces(view) {
-  if (keyspaces.length > 0) return;
+  if (JSON.stringify(keyspaces) === JSON.stringify(view.keyspaces)) return;
   keyspaces = view.keyspaces;
   const select = at("keyspace");
+  const kept = keyspaces.find(({ name }) => name === select.value)?.name;
   fill(select, keyspaces, () => make("option"), (option, { name }) => setText(option, name));
-  select.value = view.default_keyspace;
+  select.value = kept ?? view.default_keyspace;
   showLevels();
 }
 
@@ -92,7 +92,7 @@ function showCopy(item, { id, is_replica, versions, error }, newest) {
 }
 
 function noteOf(version) {
-  return `version ${versionText(version)}, ${ageText(version.wall_ms)}`;
+  return `version ${version.stamp} ${version.origin.split(".")[0]}, written ${timeText(version.wall_ms)}`;
 }
 
 function shorten(value) {
@@ -149,15 +149,14 @@ function receiptText(receipt, isRead, tookMs) {
     ...siblings === undefined ? [] : [`${siblings.length} siblings`],
     ...owed.length > 0 ? [`owed ${owed.join(" ")}`] : [],
     ...repaired.length > 0 ? [`repaired ${repaired.join(" ")}`] : [],
-    ...isRead && version ? [`written ${ageText(version.wall_ms)}`] : [],
+    ...isRead && version ? [`written ${timeText(version.wall_ms)}`] : [],
     `coordinator ${coordinator}`,
     `${tookMs.toFixed(1)} ms`,
   ].join("  ·  ");
 }
 
-function ageText(wallMs) {
-  const ageMs = Date.now() - wallMs;
-  return ageMs < 1 ? "now" : `${durationText(ageMs)} ago`;
+function timeText(wallMs) {
+  return new Date(wallMs).toLocaleString();
 }
 
 /** Draws a lane for each replica, with a bar while another replica waits for it, and a dot for each step. */
@@ -167,7 +166,7 @@ function showTrace(trace) {
   let receiver = "";
   const steps = trace.map((step) => {
     if (step.what === "received") receiver = step.replica ?? receiver;
-    return { ...step, who: step.replica ?? receiver, text: stepText(step) };
+    return { ...step, who: step.replica ?? receiver };
   });
   const endMs = Math.max(0.001, ...steps.map(({ at_ms }) => at_ms));
   const ids = [...new Set(steps.flatMap(({ who, replicas = [] }) => [who, ...replicas]))];

@@ -3,8 +3,9 @@ import { showCluster } from "./cluster.js";
 import { at, set, setText } from "./elements.js";
 import { healAll } from "./faults.js";
 import { listenForKeys, showKeyspaces } from "./key.js";
+import { listenForListing } from "./keys.js";
+import { listenForMechanisms, refreshMechanism } from "./mechanisms.js";
 import { ask, listenForSecret } from "./requests.js";
-import { durationText } from "./words.js";
 
 const INTERVAL_MS = 1000;
 
@@ -37,10 +38,13 @@ function show({ isOk, isLocked, json }) {
     replicas = json.replicas;
     showCluster(json);
     showKeyspaces(json);
+    refreshMechanism();
     return;
   }
   set(at("live"), "className", "bad");
-  const silence = `no status for ${durationText(performance.now() - answeredMs)}: try another replica`;
+  const silence = `no status for ${
+    Math.round((performance.now() - answeredMs) / 1000)
+  } s: try another replica`;
   setText(at("live"), isLocked ? "this page needs a token or the secret" : silence);
 }
 
@@ -48,4 +52,6 @@ at("heal_all").addEventListener("click", () => healAll(replicas));
 document.addEventListener("visibilitychange", refresh);
 listenForSecret(refresh);
 listenForKeys();
+listenForListing();
+listenForMechanisms();
 refresh();

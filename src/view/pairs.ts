@@ -3,9 +3,9 @@
  * replica reaches the member, and when their copies were last equal.
  * @module
  */
-import type { PeerStatus } from "../../protocol/status.ts";
-import { printable } from "../text/output.ts";
-import { statusesIn, type StatusView } from "./cluster.ts";
+import type { PeerStatus } from "../protocol/status.ts";
+import { printable } from "../base/printable.ts";
+import { statusesIn, type StatusView } from "./statuses.ts";
 
 /** The table of links, the header first; empty if no replica answered or there is only one replica. */
 export function linkRows(views: readonly StatusView[]): string[][] {
@@ -18,6 +18,21 @@ export function agreementRows(views: readonly StatusView[]): string[][] {
     peers.some(({ agreed_ms_ago, repair }) => agreed_ms_ago !== undefined || repair !== undefined)
   );
   return isCompared ? pairRows("equal to", views, agreementText) : [];
+}
+
+/** The round trips between the replicas, and in the last column their recent syncs. Empty if none is known. */
+export function timingRows(views: readonly StatusView[]): string[][] {
+  const text = (ms: number | undefined): string =>
+    ms === undefined ? "?" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+  const syncs = [
+    "disk sync",
+    ...statusesIn(views).map(({ machine }) => machine?.sync_ms === undefined ? "-" : text(machine.sync_ms)),
+  ];
+  const rows = pairRows("round trip", views, (peer) => text(peer?.round_trip_ms)).map((
+    row,
+    at,
+  ) => [...row, syncs[at]!]);
+  return rows.flat().some((cell) => cell.endsWith(" ms")) ? rows : [];
 }
 
 /** The note below the `equal to` table, shown if anti-entropy skips some keyspaces. */

@@ -1,5 +1,5 @@
 /** Finds broken links, and differences between the configurations of replicas. @module */
-import type { PeerStatus, Status } from "../../protocol/status.ts";
+import type { PeerStatus, Status } from "../protocol/status.ts";
 
 /**
  * Returns warnings about differing configuration fields, and about broken links to peers that other replicas

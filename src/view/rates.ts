@@ -1,7 +1,7 @@
 /** Computes request rates, failure rates and latencies from two status samples of each replica. @module */
-import type { RequestStatus, Status } from "../../protocol/status.ts";
-import { REQUEST_TIME_BOUNDS_MS } from "../../replica/core/request_meter.ts";
-import { printable } from "../text/output.ts";
+import type { RequestStatus, Status } from "../protocol/status.ts";
+import { REQUEST_TIME_BOUNDS_MS } from "../replica/core/request_meter.ts";
+import { printable } from "../base/printable.ts";
 
 /** Request rates and latencies in the interval between two status samples. */
 export interface Rate {

@@ -1,10 +1,10 @@
 /** Formats a table of each replica's version, clock, memory, data size and free disk space. @module */
-import { counted } from "../../base/counted.ts";
-import { buildText } from "../../base/quartet_version.ts";
-import { spanText } from "../../base/span_text.ts";
-import type { Status } from "../../protocol/status.ts";
-import { referenceClockMs } from "../../replica/core/clock_watch.ts";
-import { printable } from "../text/output.ts";
+import { counted } from "../base/counted.ts";
+import { buildText } from "../base/quartet_version.ts";
+import { spanText } from "../base/span_text.ts";
+import type { Status } from "../protocol/status.ts";
+import { referenceClockMs } from "../replica/core/clock_watch.ts";
+import { printable } from "../base/printable.ts";
 
 /** A clock that is off by less than this is shown as ok. */
 const CLOCK_OFF_MS = 1000;

@@ -3,9 +3,9 @@
  * the reason why the group has no leader.
  * @module
  */
-import type { GroupStatus } from "../../protocol/status.ts";
-import { printable } from "../text/output.ts";
-import { statusesIn, type StatusView } from "./cluster.ts";
+import type { GroupStatus } from "../protocol/status.ts";
+import { printable } from "../base/printable.ts";
+import { statusesIn, type StatusView } from "./statuses.ts";
 import { shortDuration } from "./pairs.ts";
 
 /** A follower that has not answered the leader for this long is shown as silent. */

@@ -1,7 +1,7 @@
 /** Formats the active faults and their remaining durations as a table. @module */
-import { spanText } from "../../base/span_text.ts";
-import type { ActiveFault } from "../../protocol/fault.ts";
-import { printable } from "../text/output.ts";
+import { spanText } from "../base/span_text.ts";
+import type { ActiveFault } from "../protocol/fault.ts";
+import { printable } from "../base/printable.ts";
 
 /** The faults of one replica. */
 export interface FaultView {

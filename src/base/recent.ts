@@ -1,0 +1,36 @@
+/** Counts and sums what has happened lately. @module */
+
+/** Values count for one to two windows. */
+const WINDOW_MS = 5000;
+
+export class Recent {
+  #window = 0;
+  #present = { count: 0, sum: 0 };
+  #previous = { count: 0, sum: 0 };
+
+  /** `nowMs` is monotonic. */
+  add(value: number, nowMs: number): void {
+    this.#turn(nowMs);
+    this.#present.count++;
+    this.#present.sum += value;
+  }
+
+  count(nowMs: number): number {
+    this.#turn(nowMs);
+    return this.#present.count + this.#previous.count;
+  }
+
+  /** Undefined without recent values. */
+  mean(nowMs: number): number | undefined {
+    const count = this.count(nowMs);
+    return count === 0 ? undefined : (this.#present.sum + this.#previous.sum) / count;
+  }
+
+  #turn(nowMs: number): void {
+    const window = Math.floor(nowMs / WINDOW_MS);
+    if (window === this.#window) return;
+    this.#previous = window === this.#window + 1 ? this.#present : { count: 0, sum: 0 };
+    this.#present = { count: 0, sum: 0 };
+    this.#window = window;
+  }
+}

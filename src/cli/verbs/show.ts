@@ -1,0 +1,79 @@
+/** `show`: the mechanisms of the running cluster. @module */
+import { printable } from "../../base/printable.ts";
+import { configOf } from "../../config/agreed.ts";
+import { problemsText } from "../../config/table.ts";
+import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
+import { MECHANISMS, show } from "../../view/mechanisms.ts";
+import type { Table } from "../../view/table.ts";
+import { newestConfiguration } from "../cluster/newest.ts";
+import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import type { Output } from "../text/output.ts";
+import { reportFailure } from "../text/receipt.ts";
+import { wrapLine } from "../text/table.ts";
+import type { Action, Verb } from "../text/verb.ts";
+import { headedTable, joinTables } from "../view/page.ts";
+
+/** Without `--all`, a table has at most this many rows. */
+const ROWS_MAX = 30;
+
+export const SHOW: Verb = {
+  name: "show",
+  words: `${MECHANISMS.join("|")} [KEY]`,
+  summary: "shows a mechanism at work: the ring, gossip, vector clocks and more",
+  details: `Changes nothing. ring, clocks and merkle are about one keyspace.
+
+  ring        which replica holds which part of the keyspace
+  gossip      what each replica knows of the others, and how old that is
+  clocks KEY  the vector clock of each version of the key, and which version descends from which
+  merkle      the buckets of the Merkle trees in which two replicas differ
+  storage     the write-ahead log, the memtable, and the SSTables by level
+  events      the last elections, deaths and changes of the configuration
+  config      replicas, keyspaces and settings
+
+get --trace shows the bloom filters at work. quartet help experiments has an experiment for each mechanism.
+
+EXAMPLES
+  quartet client show ring --keyspace items
+  quartet client show clocks cart:1 --keyspace carts
+  quartet client show events`,
+  flags: { all: { help: `show all rows of a table, not only the first ${ROWS_MAX}` } },
+  parse({ words, flags }): Action {
+    const [word, key] = words;
+    const mechanism = parseCommand("show", word, MECHANISMS);
+    if (words.length !== (mechanism === "clocks" ? 2 : 1)) {
+      throw wordCountError({
+        name: `show ${mechanism}`,
+        words: mechanism === "clocks" ? "KEY" : "no arguments",
+      }, words.slice(1));
+    }
+    return async (call) => {
+      const { caller, output, timeoutMs = mechanism === "merkle" ? REPAIR_MS_MAX : undefined } = call;
+      const agreed = await newestConfiguration(call);
+      if (!agreed.ok) return reportFailure(agreed.failure, output);
+      const config = configOf(agreed.value);
+      if (!config.ok) {
+        throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
+      }
+      const shown = await show(mechanism, {
+        ...{ config: config.value, keyspace: call.keyspace ?? agreed.value.foreign_default, key },
+        ask: async (id, request) => (await caller.ask(id, request, timeoutMs)).result,
+      });
+      if (!shown.ok) return reportFailure(shown.failure, output);
+      const rowsMax = flags.has("all") ? Infinity : ROWS_MAX;
+      if (output.isJson) output.json({ ok: true, tables: shown.value });
+      else {for (const line of joinTables(shown.value.map((table) => linesOf(table, rowsMax, output)))) {
+          output.line(line);
+        }}
+      return 0;
+    };
+  },
+};
+
+function linesOf({ rows, notes = [] }: Table, rowsMax: number, { paintOut, widthOut }: Output): string[] {
+  const shown = rows.length < 2 ? [] : rows.slice(0, rowsMax + 1).map((row) => row.map(printable));
+  const more = rows.length > rowsMax + 1 ? [`and ${rows.length - rowsMax - 1} more; --all shows them`] : [];
+  return joinTables([
+    [...headedTable(shown, { paint: paintOut, widthMax: widthOut }), ...more],
+    notes.map((note) => wrapLine(printable(note), widthOut)),
+  ]);
+}

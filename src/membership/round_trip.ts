@@ -1,0 +1,34 @@
+/**
+ * Measures the round trip to a peer with the heartbeats that go there anyway, as RTCP does. Each has its sender's
+ * time, and returns the other side's last time plus how long the sender has kept it. The clocks need not agree.
+ * @module
+ */
+import type { Heartbeat } from "./messages.ts";
+
+/** The shortest of this many trips counts, so that one pause of a process does not. */
+const TRIPS = 3;
+
+/** Times are monotonic milliseconds. */
+export class RoundTrip {
+  /** The peer's clock in its last heartbeat, minus the time at which that arrived. */
+  #offsetMs: number | undefined;
+  readonly #tripsMs: number[] = [];
+
+  get ms(): number | undefined {
+    return this.#tripsMs.length === 0 ? undefined : rounded(Math.min(...this.#tripsMs));
+  }
+
+  tell(nowMs: number): NonNullable<Heartbeat["times"]> {
+    return (this.#offsetMs === undefined ? [nowMs] : [nowMs, nowMs + this.#offsetMs]).map(rounded);
+  }
+
+  hear([sentMs, returnedMs]: NonNullable<Heartbeat["times"]>, nowMs: number): void {
+    this.#offsetMs = sentMs === undefined ? undefined : sentMs - nowMs;
+    if (returnedMs === undefined) return;
+    if (this.#tripsMs.push(Math.max(0, nowMs - returnedMs)) > TRIPS) this.#tripsMs.shift();
+  }
+}
+
+function rounded(ms: number): number {
+  return Math.round(100 * ms) / 100;
+}

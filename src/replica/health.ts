@@ -1,0 +1,81 @@
+/** What a replica can tell about the health of the cluster from its own status. @module */
+import type { Settings } from "../config/cluster.ts";
+import type { Keyspace } from "../placement/keyspace.ts";
+import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
+import type { Status } from "../protocol/status.ts";
+
+/** A round trip or a sync is slow from this share of `request_timeout_ms` on. */
+const SLOW_SHARE = 0.1;
+
+/** Fewer recent failures are not worth a warning. */
+const FAILURES_MIN = 3;
+
+type Unserved = NonNullable<Status["unserved"]>[number];
+
+export function healthOf(
+  status: Status,
+  keyspaces: Iterable<Keyspace>,
+  settings: Settings,
+): Pick<Status, "unserved" | "symptoms"> {
+  const unserved = [...keyspaces].flatMap((keyspace) => unservedIn(keyspace, status) ?? []);
+  const symptoms = symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs);
+  return { ...(unserved.length > 0 && { unserved }), ...(symptoms.length > 0 && { symptoms }) };
+}
+
+function unservedIn(
+  keyspace: Keyspace,
+  { id, recovering, peers, groups = [] }: Status,
+): Unserved | undefined {
+  const { name, mode, defaultLevel } = keyspace.config;
+  const down = peers.filter(({ alive }) => !alive).map((peer) => peer.id);
+  const lacking = [{ id, recovering, alive: true }, ...peers]
+    .filter((each) => mode === "eventual" && each.alive && each.recovering).map((each) => each.id);
+  const lists = keyspace.replicasAfter(undefined);
+  const counts = lists.map((list) =>
+    list.filter((each) => !down.includes(each) && !lacking.includes(each)).length
+  );
+  const group = groups.find((each) => each.keyspace === name);
+  const lacksLeader = group !== undefined && (group.leader === undefined || down.includes(group.leader));
+  const fewest = counts.reduce((a, b) => Math.min(a, b));
+  const levels = (mode === "strong" ? STRONG_LEVELS : EVENTUAL_LEVELS).filter((level) => {
+    const required = requiredCount(level, keyspace.copies);
+    return required <= keyspace.copies && required > fewest || level === "LINEARIZABLE" && lacksLeader;
+  });
+  if (levels.length === 0) return undefined;
+  const named = (ids: readonly string[], what: string): string[] => {
+    const holders = ids.filter((each) => keyspace.isCountedOn(each));
+    return holders.length === 0 ? [] : [`${holders.join(" ")} ${what}`];
+  };
+  const reasons = [...named(down, "cannot be reached"), ...named(lacking, "must still catch up")];
+  return {
+    keyspace: name,
+    levels,
+    ...(counts.some((count) => count > fewest) && { some_keys: true }),
+    ...(levels.includes(mode === "strong" ? "LINEARIZABLE" : defaultLevel) && { default_level: true }),
+    reason: [...reasons, ...lacksLeader ? ["there is no leader"] : []].join(", and "),
+  };
+}
+
+function symptomsOf({ peers, machine, failures }: Status, slowMs: number): NonNullable<Status["symptoms"]> {
+  const symptoms = peers.filter(({ alive, round_trip_ms = 0 }) => alive && round_trip_ms >= slowMs).map((
+    peer,
+  ) => ({
+    name: `slow_peer:${peer.id}`,
+    text: `a round trip to ${peer.id} takes ${
+      Math.round(peer.round_trip_ms!)
+    } ms; check the network, and the load of both`,
+  }));
+  if ((machine?.sync_ms ?? 0) >= slowMs) {
+    const text = `a sync to disk takes ${
+      Math.round(machine!.sync_ms!)
+    } ms, and every write waits for one; check the disk`;
+    symptoms.push({ name: "slow_disk", text });
+  }
+  if (failures !== undefined && failures.count >= FAILURES_MIN) {
+    const text =
+      `${failures.count} requests have failed in the last seconds, the last one with ${failures.code}; ` +
+      "see quartet help troubleshooting";
+    symptoms.push({ name: "failing_requests", text });
+  }
+  return symptoms;
+}

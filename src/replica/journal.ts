@@ -1,0 +1,51 @@
+/** The log of a replica, which also remembers the last events for `status`, and limits the lines about slow requests. @module */
+import type { Log, LogLevel, Now } from "../ports.ts";
+import type { Status } from "../protocol/status.ts";
+import type { SlowRequest } from "./core/request_meter.ts";
+
+/** Elections, deaths and changes. These lines never name a key, so a token that may only monitor can see them. */
+const EVENT = /a leader was elected$|^a peer is (up|down)$|^the configuration has changed$/;
+const EVENTS_MAX = 20;
+
+const SLOW_PAUSE_MS = 1000;
+
+export class Journal implements Log {
+  readonly events: NonNullable<Status["events"]>[number][] = [];
+  readonly #log: Log;
+  readonly #now: () => Now;
+  readonly #live = new Set<string>();
+  /** When the next slow request is logged: one without steps, and one with steps. */
+  readonly #slowMs = [0, 0];
+
+  constructor(log: Log, now: () => Now) {
+    this.#log = log;
+    this.#now = now;
+  }
+
+  write(level: LogLevel, text: string, fields?: Parameters<Log["write"]>[2]): void {
+    this.#log.write(level, text, fields);
+    if (!EVENT.test(text)) return;
+    const details = Object.entries(fields ?? {}).filter(([, value]) => value !== undefined);
+    const event = {
+      wall_ms: this.#now().wallMs,
+      text: `${text}: ${details.map((each) => each.join(" ")).join(", ")}`,
+    };
+    if (this.events.push(event) > EVENTS_MAX) this.events.shift();
+  }
+
+  onPeer(peer: string, state: "up" | "down"): void {
+    if (this.#live.has(peer) === (state === "up")) return;
+    if (!this.#live.delete(peer)) this.#live.add(peer);
+    this.write("info", `a peer is ${state}`, { peer });
+  }
+
+  onSlow({ steps, level, ...fields }: SlowRequest): void {
+    const [kind, nowMs] = [Number(steps !== undefined), this.#now().monotonicMs];
+    if (nowMs < this.#slowMs[kind]!) return;
+    this.#slowMs[kind] = nowMs + SLOW_PAUSE_MS;
+    const texts = steps?.map(({ at_ms, what, replica, replicas = replica ? [replica] : [] }) =>
+      [Math.round(at_ms), "ms", what, ...replicas].join(" ")
+    );
+    this.#log.write("warn", "slow request", { ...fields, consistency: level, steps: texts?.join("; ") });
+  }
+}

@@ -1,0 +1,63 @@
+/** The vector clocks of the versions of one key, and which version descends from which. @module */
+import type { Settings } from "../config/cluster.ts";
+import type { KeyspaceConfig } from "../config/keyspace.ts";
+import type { Sibling } from "../protocol/reply.ts";
+import { wallMsOf } from "../versions/stamp.ts";
+import { compareVersions, contextOf, descends } from "../versions/version.ts";
+import { replicaOf } from "./steps.ts";
+import type { Table } from "./table.ts";
+import { momentText } from "./time.ts";
+
+const VALUE_CHARS_MAX = 24;
+
+export function clockTables(
+  copies: readonly { readonly id: string; readonly versions: readonly Sibling[] }[],
+  { name, siblings }: KeyspaceConfig,
+  { clockEntriesMax }: Settings,
+): Table[] {
+  const all = copies.flatMap(({ id, versions }) => versions.map((version) => ({ id, ...version })));
+  const groups = [
+    ...Map.groupBy(all.sort(compareVersions), ({ stamp, origin }) => `${stamp} ${origin}`).values(),
+  ];
+  const versions = groups.map((same, index) => ({
+    ...same[0]!,
+    label: `v${index + 1}`,
+    on: same.map(({ id }) => id),
+  }));
+  const rows = versions.map((version) => {
+    const { label, value, on } = version;
+    const text = value === undefined
+      ? "(deleted)"
+      : JSON.stringify([...value.slice(0, 2 * VALUE_CHARS_MAX)].slice(0, VALUE_CHARS_MAX).join(""));
+    const entries = Object.entries(contextOf([version])).sort(([a], [b]) => a < b ? -1 : 1)
+      .map(([origin, stamp]) => `${replicaOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`);
+    return [
+      label,
+      (value?.length ?? 0) > VALUE_CHARS_MAX ? `${text}…` : text,
+      on.join(" "),
+      entries.join(", "),
+    ];
+  });
+  const relations = versions.slice(1).flatMap((later, index) => {
+    const earlier = Map.groupBy(versions.slice(0, index + 1), (each) => descends(later, each));
+    return Array.from(earlier, ([isDescendant, others]) => {
+      const labels = others.map(({ label }) => label).join(" ");
+      return isDescendant
+        ? `${later.label} descends from ${labels}: its writer had seen that, so it replaces it.`
+        : `${later.label} is concurrent with ${labels}: its writer had not seen that, so they are siblings.`;
+    });
+  });
+  const full = versions.filter(({ seen = {} }) => Object.keys(seen).length >= clockEntriesMax).map((
+    { label },
+  ) =>
+    `The clock of ${label} is full (clock_entries_max = ${clockEntriesMax}). Older entries are dropped, so a value that ` +
+    "it has replaced can return as a sibling."
+  );
+  const notes = siblings
+    ? ["An entry says up to when the writer had seen the writes through that replica.", ...relations, ...full]
+    : [`${name} keeps no siblings, so it needs no vector clocks: the latest write wins.`];
+  return [{
+    rows: [["version", "value", "on", "vector clock"], ...rows],
+    notes: rows.length === 0 ? ["No replica has this key."] : notes,
+  }];
+}

@@ -1,0 +1,96 @@
+/** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
+import { buildText } from "../base/quartet_version.ts";
+import type { Status } from "../protocol/status.ts";
+import { disagreements } from "./disagreement.ts";
+import { bytesText } from "./machines.ts";
+import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
+
+/** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
+export const HEALTH_STATES = ["healthy", "degraded", "failing"] as const;
+
+export interface Health {
+  readonly state: typeof HEALTH_STATES[number];
+  /** Such as `degraded: 3 of 4 replicas are ready`. */
+  readonly summary: string;
+  /** What is wrong, why, and what to do. The texts come from other processes, and may contain anything. */
+  readonly problems: readonly string[];
+}
+
+export function healthIn(views: readonly StatusView[]): Health {
+  return healthOf(views.map(({ replica }) => replica.id), statusesIn(views));
+}
+
+/** `asked` has the ids of all replicas that were asked, and `statuses` the answers. */
+export function healthOf(asked: readonly string[], statuses: readonly Status[]): Health {
+  const silent = statuses.length === 0
+    ? []
+    : asked.filter((id) => !statuses.some((status) => status.id === id));
+  const problems = [
+    ...unservedLevels(statuses),
+    ...silent.map((id) =>
+      `${id} does not answer: start it; if it is lost for good, see quartet client help member`
+    ),
+    ...cutLinks(statuses),
+    ...statuses.flatMap(ownProblems),
+    ...disagreements(statuses),
+    ...mixedVersions(statuses),
+  ];
+  const ready = statuses.filter((status) => status.ready && !status.recovering);
+  const isFailing = !statuses.some((status) => status.ready) ||
+    statuses.some(({ unserved = [] }) => unserved.some((each) => each.default_level));
+  const isWell = problems.length === 0 &&
+    statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
+  const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
+  return { state, summary: `${state}: ${ready.length} of ${asked.length} replicas are ready`, problems };
+}
+
+/** One line for all keyspaces and replicas that lack the same levels for the same reason. */
+function unservedLevels(statuses: readonly Status[]): string[] {
+  const all = statuses.flatMap(({ id, unserved = [] }) => unserved.map((each) => ({ id, ...each })));
+  const causes = Map.groupBy(all, ({ levels, some_keys, reason }) => [levels, some_keys, reason].join());
+  return [...causes.values()].flatMap((same) => {
+    const byKeyspace = [...Map.groupBy(same, ({ keyspace }) => keyspace)];
+    const byReplicas = Map.groupBy(byKeyspace, ([, of]) => of.map(({ id }) => id).join(" "));
+    const { levels, some_keys, reason } = same[0]!;
+    return Array.from(
+      byReplicas,
+      ([ids, keyspaces]) =>
+        `${ids} cannot serve ${levels.join(" ")} ${some_keys ? "for some keys " : ""}in ${
+          keyspaces.map(([name]) => name).join(" ")
+        }: ${reason}`,
+    );
+  });
+}
+
+/** Replicas that both answer, but do not reach each other, and for which `disagreements` has no better reason. */
+function cutLinks(statuses: readonly Status[]): string[] {
+  const unreached = ({ peers, digest, warnings = [] }: Status): string =>
+    peers.filter(({ id, alive, reached_by }) =>
+      !alive && reached_by === undefined && !warnings.some(({ name }) => name === `unreachable:${id}`) &&
+      statuses.some((other) => other.id === id && JSON.stringify(other.digest) === JSON.stringify(digest))
+    ).map(({ id }) => id).join(" ");
+  return [...Map.groupBy(statuses, unreached)].filter(([ids]) => ids !== "").map(([ids, from]) =>
+    `${
+      from.map(({ id }) => id).join(" ")
+    } cannot reach ${ids}, although all of them run: check the network, and their logs`
+  );
+}
+
+function ownProblems({ id, warnings = [], symptoms = [], reason, storage, disk_full }: Status): string[] {
+  const texts = [...warnings, ...symptoms].map(({ text }) => text);
+  if (disk_full && !warnings.some(({ name }) => name.startsWith("disk"))) {
+    texts.push("the disk is full, so writes are refused; delete keys or free space");
+  }
+  if (storage?.stalled) {
+    texts.push(`writes wait for the disk; compactions have ${bytesText(storage.debt_bytes)} left to write`);
+  }
+  return [...texts.map((text) => `${id}: ${text}`), ...reason === undefined ? [] : [reason]];
+}
+
+function mixedVersions(statuses: readonly Status[]): string[] {
+  const builds = Map.groupBy(statuses, ({ version, commit }) => buildText(version, commit));
+  const sides = Array.from(builds, ([build, on]) => `${build} on ${on.map(({ id }) => id).join(" ")}`);
+  return sides.length < 2
+    ? []
+    : [`the replicas run different versions: ${sides.join(", ")}; finish the upgrade`];
+}

@@ -1,0 +1,35 @@
+/** The statuses of the members, from which the command line and the dashboard make the same texts. @module */
+import type { Result } from "../base/failure.ts";
+import { printable } from "../base/printable.ts";
+import type { Place } from "../config/cluster.ts";
+import type { Failure } from "../protocol/failure.ts";
+import type { Status } from "../protocol/status.ts";
+
+/** The status of one replica, or the failure of the request. */
+export interface StatusView {
+  readonly replica: Place & { readonly id: string };
+  readonly result: Result<Status, Failure>;
+}
+
+/** The statuses of the replicas that answered. */
+export function statusesIn(views: readonly StatusView[]): Status[] {
+  return views.flatMap(({ result }) => result.ok ? [result.value] : []);
+}
+
+/** The state of a replica, such as `ready`, `starting` or `recovering, disk full`. */
+export function stateOf(status: Status): string {
+  const states = [
+    ...(status.ready
+      ? []
+      : [status.warnings?.some(({ name }) => name === "rejected") ? "rejected" : "starting"]),
+    ...(status.recovering ? ["recovering"] : []),
+    ...(status.disk_full ? ["disk full"] : []),
+  ];
+  return states.join(", ") || "ready";
+}
+
+/** The hints that a replica keeps for each peer, such as `3 for r2, 1 for r4`. */
+export function hintsText({ peers }: Status): string {
+  const waiting = peers.filter(({ hints }) => hints > 0);
+  return waiting.map(({ id, hints }) => `${hints} for ${printable(id)}`).join(", ") || "none";
+}
