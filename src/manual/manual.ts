@@ -7,7 +7,9 @@ import applications from "./applications.md" with { type: "text" };
 import backup from "./backup.md" with { type: "text" };
 import client from "./client.md" with { type: "text" };
 import configuration from "./configuration.md" with { type: "text" };
+import experiments from "./experiments.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
+import glossary from "./glossary.md" with { type: "text" };
 import guarantees from "./guarantees.md" with { type: "text" };
 import http from "./http.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
@@ -28,6 +30,7 @@ export interface Topic {
 /** The pages as Markdown by topic, in reading order. */
 const PAGES: ReadonlyMap<string, string> = new Map(Object.entries({
   tour,
+  experiments,
   guarantees,
   configuration,
   operation,
@@ -40,6 +43,7 @@ const PAGES: ReadonlyMap<string, string> = new Map(Object.entries({
   troubleshooting,
   limits,
   proving,
+  glossary,
 }));
 
 /** All topics, in reading order. */

@@ -3,7 +3,7 @@ import type { Settings } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { Sibling } from "../protocol/reply.ts";
 import { wallMsOf } from "../versions/stamp.ts";
-import { compareVersions, contextOf, descends } from "../versions/version.ts";
+import { compareVersions, descends } from "../versions/version.ts";
 import { replicaOf } from "./steps.ts";
 import type { Table } from "./table.ts";
 import { momentText } from "./time.ts";
@@ -29,13 +29,14 @@ export function clockTables(
     const text = value === undefined
       ? "(deleted)"
       : JSON.stringify([...value.slice(0, 2 * VALUE_CHARS_MAX)].slice(0, VALUE_CHARS_MAX).join(""));
-    const entries = Object.entries(contextOf([version])).sort(([a], [b]) => a < b ? -1 : 1)
-      .map(([origin, stamp]) => `${replicaOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`);
+    const entries = Object.entries(version.seen ?? {}).sort(([a], [b]) => a < b ? -1 : 1).map(entryText);
+    const shown = (value?.length ?? 0) > VALUE_CHARS_MAX ? `${text}…` : text;
     return [
       label,
-      (value?.length ?? 0) > VALUE_CHARS_MAX ? `${text}…` : text,
+      shown,
       on.join(" "),
-      entries.join(", "),
+      entryText([version.origin, version.stamp]),
+      entries.join(", ") || "empty",
     ];
   });
   const relations = versions.slice(1).flatMap((later, index) => {
@@ -54,10 +55,18 @@ export function clockTables(
     "it has replaced can return as a sibling."
   );
   const notes = siblings
-    ? ["An entry says up to when the writer had seen the writes through that replica.", ...relations, ...full]
+    ? [
+      "An entry of a clock says: the writer had seen the writes through this replica up to this time.",
+      ...relations,
+      ...full,
+    ]
     : [`${name} keeps no siblings, so it needs no vector clocks: the latest write wins.`];
   return [{
-    rows: [["version", "value", "on", "vector clock"], ...rows],
+    rows: [["version", "value", "on", "written", "vector clock"], ...rows],
     notes: rows.length === 0 ? ["No replica has this key."] : notes,
   }];
+}
+
+function entryText([origin, stamp]: readonly [string, number]): string {
+  return `${replicaOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`;
 }

@@ -1,4 +1,5 @@
 /** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
+import { counted } from "../base/counted.ts";
 import { buildText } from "../base/quartet_version.ts";
 import type { Status } from "../protocol/status.ts";
 import { disagreements } from "./disagreement.ts";
@@ -41,7 +42,12 @@ export function healthOf(asked: readonly string[], statuses: readonly Status[]):
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
-  return { state, summary: `${state}: ${ready.length} of ${asked.length} replicas are ready`, problems };
+  const more = problems.length === 0 ? "" : `; ${counted(problems.length, "problem")}`;
+  return {
+    state,
+    summary: `${state}: ${ready.length} of ${asked.length} replicas are ready${more}`,
+    problems,
+  };
 }
 
 /** One line for all keyspaces and replicas that lack the same levels for the same reason. */
@@ -55,8 +61,8 @@ function unservedLevels(statuses: readonly Status[]): string[] {
     return Array.from(
       byReplicas,
       ([ids, keyspaces]) =>
-        `${ids} cannot serve ${levels.join(" ")} ${some_keys ? "for some keys " : ""}in ${
-          keyspaces.map(([name]) => name).join(" ")
+        `${ids} cannot serve ${levels.join(" ")} in ${keyspaces.map(([name]) => name).join(" ")}${
+          some_keys ? ", at least for some keys" : ""
         }: ${reason}`,
     );
   });

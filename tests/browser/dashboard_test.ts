@@ -69,6 +69,17 @@ browserTest("The dashboard shows cuts, a dead replica and the copies of a key wh
       0,
     );
 
+    await page.click("#keys_form button");
+    await page.locator("#key_count", { hasText: /^1 key$/ }).waitFor();
+    assertEquals(await page.locator("#keys button").textContent(), 'a/b "c" <i>');
+    await page.locator("#mechanism td", { hasText: "a leader was elected" }).first().waitFor();
+    await page.click("button[value=clocks]");
+    await page.locator("#mechanism td", { hasText: "<b>markup</b>" }).waitFor();
+    await page.setViewportSize({ width: 1300, height: 900 });
+    const clipped = "[...document.querySelectorAll('body *')].filter((each) => each.scrollWidth > each.clientWidth + 1 && " +
+      "getComputedStyle(each).overflowX !== 'visible').map((each) => each.outerHTML.slice(0, 80))";
+    assertEquals(await page.evaluate(clipped), []);
+
     // The first click cuts the link from r3 to r1, and the second one restores it.
     await cell(1, 3).click();
     await page.locator("#faults td", { hasText: "nothing comes from r3" })
@@ -87,6 +98,7 @@ browserTest("The dashboard shows cuts, a dead replica and the copies of a key wh
     await page.locator("#replicas > li:nth-child(3).down .state", {
       hasText: "connection refused",
     }).waitFor();
+    await page.locator("#warnings li", { hasText: "r1 r2 cannot serve THREE ALL in main items" }).waitFor();
     await page.fill("#value", "later");
     await page.selectOption("#level", "TWO");
     await page.click("button[value=PUT]");

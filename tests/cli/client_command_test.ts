@@ -130,7 +130,7 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
   assertEquals([bare.code, bare.stderr], [2, ""]);
   assertEquals(
     (JSON.parse(bare.stdout) as Record<string, unknown>)["message"],
-    "no verb was given, and stdin is empty; known: get put cas delete increment txn resolve expire keys scan count watch lock export import backup restore status top inspect locate repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade token secret certificate fault workload init check sim completion (see --help)",
+    "no verb was given, and stdin is empty; known: get put cas delete increment txn resolve expire keys scan count watch lock export import backup restore status top inspect locate show repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade token secret certificate fault workload init check sim completion (see --help)",
   );
 });
 

@@ -4,6 +4,7 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
+import { STATUS } from "../../src/protocol/status.ts";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { fail, ok } from "../../src/base/failure.ts";
 import { parseModel } from "../../src/checker/judge.ts";
@@ -347,7 +348,7 @@ Deno.test("JSON.md: the examples of dump have the fields of the output", async (
 });
 
 clusterTest(
-  "JSON.md and PROTOCOL.md name every field that --json prints",
+  "JSON.md, PROTOCOL.md and the description of the status name every field that --json prints",
   {
     inProcess: true,
     replicas: 2,
@@ -355,7 +356,11 @@ clusterTest(
     keyspaces: { main: { keys: "byte" }, ledger: { keys: "text", mode: "strong" } },
   },
   async (cluster) => {
-    const named = new Set([...`${page}${wirePage}`.matchAll(/`(\w+)`/g)].map(([, word]) => word));
+    const words = [
+      ...`${page}${wirePage}`.matchAll(/`(\w+)`/g),
+      ...JSON.stringify(STATUS.schema).matchAll(/"(\w+)":/g),
+    ];
+    const named = new Set(words.map(([, word]) => word));
     const runs: [string[], number][] = [
       [["put", "7", "x\u001b\u0085", "ALL"], 0],
       [["get", "7", "--trace"], 0],

@@ -7,34 +7,8 @@ import { dirname, join } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { ROOT } from "../../scripts/repository.ts";
 import { hasProgram, unless } from "../harness/abilities.ts";
+import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
-
-/** A command of a page with the output that the page shows. */
-interface Example {
-  readonly line: number;
-  readonly command: string;
-  /** Undefined if the page shows no output. */
-  readonly expected?: readonly string[];
-}
-
-/** This command would run this test again, so the test only checks that the task exists. */
-const TEST = "deno task test";
-
-/** The prefix of commands for machines that have Node but not Deno. */
-const NODE_PREFIX = "npx -y deno@2.8.3 ";
-
-/** The `$ ` lines of all ```console blocks. */
-function consoleExamplesOf(page: string): Example[] {
-  const examples: { line: number; command: string; expected: string[] }[] = [];
-  let isConsole = false;
-  for (const [index, text] of page.split("\n").entries()) {
-    if (text.startsWith("```")) isConsole = text === "```console";
-    else if (isConsole && text.startsWith("$ ")) {
-      examples.push({ line: index + 1, command: text.slice(2), expected: [] });
-    } else if (isConsole) examples.at(-1)!.expected.push(text);
-  }
-  return examples;
-}
 
 /** The lines of each block of a language, without comments. */
 function blocksOf(page: string, language: string): Example[][] {
@@ -47,23 +21,6 @@ function blocksOf(page: string, language: string): Example[][] {
     } else if (isInside) blocks.at(-1)!.push({ line: index + 1, command: text.replace(/ +# .*/, "") });
   }
   return blocks;
-}
-
-/**
- * The pattern of an output. `…` matches any text within a line, and any lines if it is alone on its line. The
- * number of spaces does not matter.
- */
-function patternOf(expected: readonly string[]): RegExp {
-  const lines = expected.map((line) => {
-    if (line === "…") return "(?:.*\n)*";
-    const parts = spaced(line).split("…").map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&"));
-    return `${parts.join(".*")}\n`;
-  });
-  return new RegExp(`^${lines.join("")}$`);
-}
-
-function spaced(text: string): string {
-  return text.replaceAll(/ +/g, " ").replaceAll(/ $/gm, "");
 }
 
 /** A copy of the working tree, like a fresh clone, with an empty home directory. */
@@ -164,15 +121,15 @@ Deno.test({
     await using clone = await Clone.make();
     const path = "README.md";
     const page = await clone.page(path);
-    const [first, withNode, ...others] = blocksOf(page, "sh");
-    assertEquals(withNode!.map(({ command }) => command.replace(NODE_PREFIX, "deno ")), commandsOf(first!));
-    const [start, put, get, stop, test] = first!;
-    assertEquals(test!.command, TEST);
+    for (const example of consoleExamplesOf(page)) await check(clone, path, example);
+    const [get, stop, test] = [...page.matchAll(/`(deno task (?:client get 7|cluster stop|test))`/g)]
+      .map(([, command]) => ({ line: 0, command: command! }));
+    // This command would run this test again.
+    assertEquals(test!.command, "deno task test");
     assertMatch(deno.tasks.test.command, /^deno run -A scripts\/\w+\.ts$/);
-    await check(clone, path, start!);
-    await check(clone, path, put!);
+    assertStringIncludes(page, "`npx -y deno@2.8.3` in place of `deno`");
     assertStringIncludes(await check(clone, path, get!), "hello\n");
-    for (const example of others.flat()) {
+    for (const example of blocksOf(page, "sh").flat()) {
       if (example.command.includes("| nc ") && !await hasProgram("nc")) continue;
       assertStringIncludes(await check(clone, path, example), '"coordinator":', example.command);
     }
@@ -190,7 +147,3 @@ Deno.test({
     for (const example of examples) await check(clone, path, example);
   },
 });
-
-function commandsOf(examples: readonly Example[]): string[] {
-  return examples.map(({ command }) => command);
-}

@@ -50,12 +50,13 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
 const SECRET_ROUTES = /\/faults$|view$|^POST \/peers$/;
 
 const ADMINISTRATION =
-  /^(transfer|repair|compact|configure|vote|fault) |^config 1|\/(faults|status|metrics|cluster)$|view$|^POST \/peers/;
+  /^(transfer|repair|compact|configure|vote|fault) |^config 1|\/(faults|status|metrics|cluster|show)$|view$|^POST \/peers/;
 
 /** The end of the path, and the query and body that make the route do something. */
 const FORMS: readonly (readonly [end: string, query: string, body?: object])[] = [
   ["/txn", "", { then: [{ op: "increment", key: KEY }] }],
   ["/batch", "?keyspace=KEYSPACE", [{ op: "get", key: KEY }, { op: "delete", key: KEY }]],
+  ["/show", "?mechanism=clocks&key=k&keyspace=KEYSPACE"],
   ["/expire", "?ttl_ms=100000"],
   ["/register", "?client=c1"],
   ["/faults", "", { kind: "skew", skew_ms: 1 }],

@@ -53,9 +53,9 @@ clusterTest(
       "error: check runs only from the shell: quartet client check FILE",
       "error: sim runs only from the shell: quartet client sim SEED|FIRST..LAST|FILE.toml",
       "error: completion runs only from the shell: quartet client completion bash|zsh|fish",
-      'error: unknown verb "worklode"; known: get put cas delete increment txn resolve expire keys scan count watch status inspect locate repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade fault use level coordinator trace ' +
+      'error: unknown verb "worklode"; known: get put cas delete increment txn resolve expire keys scan count watch status inspect locate show repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade fault use level coordinator trace ' +
       "history clear help exit",
-      'error: unknown verb "xyz"; known: get put cas delete increment txn resolve expire keys scan count watch status inspect locate repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade fault use level coordinator trace ' +
+      'error: unknown verb "xyz"; known: get put cas delete increment txn resolve expire keys scan count watch status inspect locate show repair compact wait watch-leader transfer-leader config setting keyspace member apply upgrade fault use level coordinator trace ' +
       "history clear help exit",
     ]);
 

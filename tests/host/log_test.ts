@@ -1,7 +1,7 @@
 /** Tests of `src/host/log.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
-import { formatLogLine, HostLog } from "../../src/host/log.ts";
+import { formatLogLine, HostLog, LOG_FORMATS } from "../../src/host/log.ts";
 
 Deno.test("an entry is one line with time, level, text and fields", () => {
   const at = new Date("2026-01-31T12:00:00Z");
@@ -16,6 +16,13 @@ Deno.test("text and values from outside cannot forge a line or a field", () => {
   assertEquals(
     formatLogLine(at, "error", "a\nb", { reason: "x y=z", name: "\u001b[2J", empty: "" }),
     '2026-01-31T12:00:00.000Z error a | b reason="x y=z" name="\\u001b[2J" empty=""',
+  );
+});
+
+Deno.test("an entry as JSON keeps its own time, level and message", () => {
+  assertEquals(
+    LOG_FORMATS.json(new Date("2026-01-31T12:00:00Z"), "warn", "a\nb", { level: "ONE", ms: 7 }),
+    '{"time":"2026-01-31T12:00:00.000Z","level":"warn","message":"a\\nb","ms":7}',
   );
 });
 

@@ -5,6 +5,8 @@ import type { StorageStatus } from "../../src/protocol/status.ts";
 
 const NEW = {
   memoryBytes: 0,
+  memtableBytes: 0,
+  memtableBytesMax: 0,
   debtBytes: 0,
   isStalled: false,
   dataBytes: 0,

@@ -125,8 +125,14 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
   });
   const result = stage.reply(id);
   assert(result?.ok && result.value.kind === "status");
-  const { peers, counters, requests, ...rest } = result.value.status;
+  const { peers, counters, requests, events, ...rest } = result.value.status;
+  assertEquals(events?.map(({ text }) => text), [
+    "a peer is up: peer r2",
+    "a peer is up: peer r3",
+    "a peer is down: peer r3",
+  ]);
   assertEquals(rest, {
+    unserved: [{ keyspace: "main", levels: ["THREE", "ALL"], reason: "r3 cannot be reached" }],
     id: "r1",
     cluster: "stage",
     epoch: "e1",

@@ -284,7 +284,7 @@ function described(
   { metrics = [], schema, fields = {}, item, label }: Shape<unknown>,
   samples: readonly { readonly labels: Labels; readonly value: unknown }[],
 ): void {
-  if (samples.length === 0) return;
+  if (samples.length === 0 && metrics.length === 0) return;
   for (const name of metrics) {
     const help = String(schema.description).replace(/^whether/, "1 if");
     text.family(

@@ -2,6 +2,7 @@
 import type { Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { TRACES_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import type { RequestId } from "./event.ts";
@@ -34,7 +35,7 @@ export class Traces {
   }
 
   get isSampleDue(): boolean {
-    return this.#nowMs() >= this.#sampleMs;
+    return this.#nowMs() >= this.#sampleMs && this.#traces.size < TRACES_MAX / 2;
   }
 
   /**

@@ -66,6 +66,8 @@ Deno.test("status shows which replicas reach each other since when, and the mach
   assertEquals(
     pageLines(views, PLAIN).slice(4).join("\n"),
     `
+degraded: 2 of 3 replicas are ready; 2 problems
+r3 does not answer: start it; if it is lost for good, see quartet client help member
 r2 cannot reach r3, but r4 can: check the network between r2 and r3
 
 sees  r1     r2     r3
@@ -89,10 +91,10 @@ Deno.test("status counts the tables of a replica, and warns while its writes wai
   const machines = `
 on  version  clock  memory   data                            disk free
 r1  0.1.0    ?      81.8 MB  16.8 MB, 2 segments, 12 tables  84.8 GB`;
-  assertEquals(page({ stalled: false }), machines);
+  assertEquals(page({ stalled: false }), `\nhealthy: 1 of 1 replicas are ready\n${machines}`);
   assertEquals(
     page({ stalled: true }),
-    `\nr1: writes wait for the disk; compactions have 1.2 GB left to write\n${machines}`,
+    `\ndegraded: 1 of 1 replicas are ready; 1 problem\nr1: writes wait for the disk; compactions have 1.2 GB left to write\n${machines}`,
   );
 });
 
@@ -122,8 +124,8 @@ Deno.test("status warns of replicas whose configurations differ, and of no other
     withDigest("r3", four),
     viewOf("r4", statusOf("r4", [])),
   ];
-  assertEquals(pageLines(views, PLAIN).slice(5, 8), [
-    "",
+  assertEquals(pageLines(views, PLAIN).slice(6, 9), [
+    "degraded: 4 of 4 replicas are ready; 2 problems",
     'keyspace.main is "replication=3" on r1 r3, "replication=2" on r2: these replicas reject each other; ' +
     "use the same cluster.toml on all, then run quartet client apply",
     'keyspace.new is absent on r1 r3, "keys=text" on r2: these replicas reject each other; ' +
@@ -153,7 +155,7 @@ Deno.test("the links of seven replicas, all of them down, fit a terminal of 80 c
 
 Deno.test("status shows ? for fields that an earlier version does not report", () => {
   const { machine: _, ...old } = statusOf("r1", [peer("r2", {})]);
-  assertEquals(pageLines([viewOf("r1", old), viewOf("r2", undefined)], PLAIN).slice(4), [
+  assertEquals(pageLines([viewOf("r1", old), viewOf("r2", undefined)], PLAIN).slice(7), [
     "sees  r1  r2",
     "r1    -   up",
     "",
@@ -162,9 +164,12 @@ Deno.test("status shows ? for fields that an earlier version does not report", (
   ]);
 });
 
-Deno.test("a single replica has no links, and without any answer there is one table", () => {
-  assertEquals(pageLines([viewOf("r1", undefined), viewOf("r2", undefined)], PLAIN).length, 3);
-  assert(pageLines([viewOf("r1", statusOf("r1", []))], PLAIN)[3]!.startsWith("on  version"));
+Deno.test("a single replica has no links, and without any answer there are one table and the verdict", () => {
+  assertEquals(pageLines([viewOf("r1", undefined), viewOf("r2", undefined)], PLAIN).slice(3), [
+    "",
+    "failing: 0 of 2 replicas are ready",
+  ]);
+  assert(pageLines([viewOf("r1", statusOf("r1", []))], PLAIN)[5]!.startsWith("on  version"));
 });
 
 Deno.test("a clock is compared with the median of all clocks that the replica sees", () => {
@@ -207,7 +212,7 @@ Deno.test("status shows when copies were last equal, and which are being repaire
     viewOf("r3", undefined),
   ];
   assertEquals(
-    pageLines(views, PLAIN).slice(9, 12).join("\n"),
+    pageLines(views, PLAIN).slice(12, 15).join("\n"),
     `equal to  r1                  r2      r3
 r1        -                   2s ago  4711 moved, 12 left
 r2        2m ago, 3 differed  -       ?`,
@@ -226,7 +231,7 @@ Deno.test("status shows no agreement for copies that are not compared", () => {
   ];
   views.push(viewOf("r2", undefined), viewOf("r3", undefined));
   assertEquals(
-    pageLines(views, PLAIN).slice(8, 11).join("\n"),
+    pageLines(views, PLAIN).slice(12, 15).join("\n"),
     `equal to  r1  r2      r3
 r1        -   2s ago  -
 keyspaces with anti_entropy = false are not compared; inspect --differs compares them`,

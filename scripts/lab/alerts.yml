@@ -1,0 +1,29 @@
+# Alert rules for a quartet cluster. `quartet client status` says why, and what to do.
+groups:
+  - name: quartet
+    rules:
+      - alert: QuartetReplicaDown
+        expr: up{job="quartet"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} does not answer." }
+      - alert: QuartetFailing
+        expr: quartet_health == 2
+        for: 30s
+        labels: { severity: critical }
+        annotations: { summary: "Requests through {{ $labels.instance }} fail at their default level." }
+      - alert: QuartetDegraded
+        expr: quartet_health == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} reports a problem." }
+      - alert: QuartetDiskFilling
+        expr: quartet_disk_free_bytes / quartet_disk_bytes < 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "The disk of {{ $labels.instance }} is more than 90 % full." }
+      - alert: QuartetUpgradeUnfinished
+        expr: count by (cluster) (count by (cluster, version) (quartet_info)) > 1
+        for: 1h
+        labels: { severity: warning }
+        annotations: { summary: "The replicas of {{ $labels.cluster }} run different versions." }
