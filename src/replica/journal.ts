@@ -3,8 +3,8 @@ import type { Log, LogLevel, Now } from "../ports.ts";
 import type { Status } from "../protocol/status.ts";
 import type { SlowRequest } from "./core/request_meter.ts";
 
-/** Elections, deaths and changes. These lines never name a key, so a token that may only monitor can see them. */
-const EVENT = /a leader was elected$|^a peer is (up|down)$|^the configuration has changed$/;
+/** Elections and changes. These lines never name a key, so a token that may only monitor can see them. */
+const EVENT = /a leader was elected$|^the configuration has changed$/;
 const EVENTS_MAX = 20;
 
 const SLOW_PAUSE_MS = 1000;
@@ -26,17 +26,18 @@ export class Journal implements Log {
     this.#log.write(level, text, fields);
     if (!EVENT.test(text)) return;
     const details = Object.entries(fields ?? {}).filter(([, value]) => value !== undefined);
-    const event = {
-      wall_ms: this.#now().wallMs,
-      text: `${text}: ${details.map((each) => each.join(" ")).join(", ")}`,
-    };
-    if (this.events.push(event) > EVENTS_MAX) this.events.shift();
+    this.#remember(`${text}: ${details.map((each) => each.join(" ")).join(", ")}`);
   }
 
   onPeer(peer: string, state: "up" | "down"): void {
     if (this.#live.has(peer) === (state === "up")) return;
     if (!this.#live.delete(peer)) this.#live.add(peer);
-    this.write("info", `a peer is ${state}`, { peer });
+    this.#log.write("info", `a peer is ${state}`, { peer });
+    this.#remember(`${peer} is ${state}`);
+  }
+
+  #remember(text: string): void {
+    if (this.events.push({ wall_ms: this.#now().wallMs, text }) > EVENTS_MAX) this.events.shift();
   }
 
   onSlow({ steps, level, ...fields }: SlowRequest): void {

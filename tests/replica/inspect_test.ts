@@ -127,9 +127,9 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
   assert(result?.ok && result.value.kind === "status");
   const { peers, counters, requests, events, ...rest } = result.value.status;
   assertEquals(events?.map(({ text }) => text), [
-    "a peer is up: peer r2",
-    "a peer is up: peer r3",
-    "a peer is down: peer r3",
+    "r2 is up",
+    "r3 is up",
+    "r3 is down",
   ]);
   assertEquals(rest, {
     unserved: [{ keyspace: "main", levels: ["THREE", "ALL"], reason: "r3 cannot be reached" }],
