@@ -24,7 +24,8 @@ export class RoundTrip {
 
   hear([sentMs, returnedMs]: NonNullable<Heartbeat["times"]>, nowMs: number): void {
     this.#offsetMs = sentMs === undefined ? undefined : sentMs - nowMs;
-    if (returnedMs === undefined) return;
+    // A time in the future is from before a restart.
+    if (returnedMs === undefined || returnedMs > nowMs + 1) return;
     if (this.#tripsMs.push(Math.max(0, nowMs - returnedMs)) > TRIPS) this.#tripsMs.shift();
   }
 }

@@ -12,31 +12,43 @@ const FAILURES_MIN = 3;
 
 type Unserved = NonNullable<Status["unserved"]>[number];
 
+/** `leadMs` is how far the clock is ahead of the others. */
 export function healthOf(
   status: Status,
   keyspaces: Iterable<Keyspace>,
   settings: Settings,
+  leadMs: number,
 ): Pick<Status, "unserved" | "symptoms"> {
-  const unserved = [...keyspaces].flatMap((keyspace) => unservedIn(keyspace, status) ?? []);
-  const symptoms = symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs);
+  const counted = new Map<string, readonly number[]>();
+  const unserved = [...keyspaces].flatMap((keyspace) => unservedIn(keyspace, status, counted) ?? []);
+  const symptoms = [...symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs)];
+  if (leadMs > settings.clockSkewMaxMs) {
+    symptoms.push({
+      name: "clock_ahead",
+      text: "writes are refused, because the clock is too far ahead of the others; set it",
+    });
+  }
   return { ...(unserved.length > 0 && { unserved }), ...(symptoms.length > 0 && { symptoms }) };
 }
 
 function unservedIn(
   keyspace: Keyspace,
   { id, recovering, peers, groups = [] }: Status,
+  counted: Map<string, readonly number[]>,
 ): Unserved | undefined {
   const { name, mode, defaultLevel } = keyspace.config;
   const down = peers.filter(({ alive }) => !alive).map((peer) => peer.id);
   const lacking = [{ id, recovering, alive: true }, ...peers]
     .filter((each) => mode === "eventual" && each.alive && each.recovering).map((each) => each.id);
-  const lists = keyspace.replicasAfter(undefined);
-  const counts = lists.map((list) =>
-    list.filter((each) => !down.includes(each) && !lacking.includes(each)).length
-  );
+  // A large ring has thousands of lists, and many keyspaces may share it.
+  const placement = `${mode} ${keyspace.config.keys} ${keyspace.countingName}`;
+  const isCounted = (each: string): boolean => !down.includes(each) && !lacking.includes(each);
+  const counts = counted.get(placement) ??
+    [...new Set(keyspace.replicasAfter(undefined).map((list) => list.filter(isCounted).length))];
+  counted.set(placement, counts);
   const group = groups.find((each) => each.keyspace === name);
   const lacksLeader = group !== undefined && (group.leader === undefined || down.includes(group.leader));
-  const fewest = counts.reduce((a, b) => Math.min(a, b));
+  const fewest = Math.min(...counts);
   const levels = (mode === "strong" ? STRONG_LEVELS : EVENTUAL_LEVELS).filter((level) => {
     const required = requiredCount(level, keyspace.copies);
     return required <= keyspace.copies && required > fewest || level === "LINEARIZABLE" && lacksLeader;
@@ -50,9 +62,9 @@ function unservedIn(
   return {
     keyspace: name,
     levels,
-    ...(counts.some((count) => count > fewest) && { some_keys: true }),
+    ...(counts.length > 1 && { some_keys: true }),
     ...(levels.includes(mode === "strong" ? "LINEARIZABLE" : defaultLevel) && { default_level: true }),
-    reason: [...reasons, ...lacksLeader ? ["there is no leader"] : []].join(", and "),
+    reason: [...reasons, ...lacksLeader ? ["no leader is known"] : []].join(", and "),
   };
 }
 

@@ -667,7 +667,10 @@ export class Replica {
         ...this.#options.gauges?.(),
       },
     };
-    return { ...status, ...healthOf(status, this.#topology.keyspaces.values(), config.settings) };
+    return {
+      ...status,
+      ...healthOf(status, this.#topology.keyspaces.values(), config.settings, peers.leadMs()),
+    };
   }
 }
 

@@ -12,7 +12,7 @@ const VALUE_CHARS_MAX = 24;
 
 export function clockTables(
   copies: readonly { readonly id: string; readonly versions: readonly Sibling[] }[],
-  { name, siblings }: KeyspaceConfig,
+  { name, mode, siblings }: KeyspaceConfig,
   { clockEntriesMax }: Settings,
 ): Table[] {
   const all = copies.flatMap(({ id, versions }) => versions.map((version) => ({ id, ...version })));
@@ -60,7 +60,11 @@ export function clockTables(
       ...relations,
       ...full,
     ]
-    : [`${name} keeps no siblings, so it needs no vector clocks: the latest write wins.`];
+    : [
+      `${name} keeps no siblings, so it needs no vector clocks: ${
+        mode === "strong" ? "its log orders the writes" : "the latest write wins"
+      }.`,
+    ];
   return [{
     rows: [["version", "value", "on", "written", "vector clock"], ...rows],
     notes: rows.length === 0 ? ["No replica has this key."] : notes,

@@ -29,7 +29,7 @@ export function healthOf(asked: readonly string[], statuses: readonly Status[]):
   const problems = [
     ...unservedLevels(statuses),
     ...silent.map((id) =>
-      `${id} does not answer: start it; if it is lost for good, see quartet client help member`
+      `${id} does not answer: check that it runs and is not paused; if it is lost for good, see quartet client help member`
     ),
     ...cutLinks(statuses),
     ...statuses.flatMap(ownProblems),
@@ -38,7 +38,10 @@ export function healthOf(asked: readonly string[], statuses: readonly Status[]):
   ];
   const ready = statuses.filter((status) => status.ready && !status.recovering);
   const isFailing = !statuses.some((status) => status.ready) ||
-    statuses.some(({ unserved = [] }) => unserved.some((each) => each.default_level));
+    statuses.some(({ unserved = [], symptoms = [], disk_full }) =>
+      disk_full || unserved.some((each) => each.default_level) ||
+      symptoms.some(({ name }) => name === "clock_ahead")
+    );
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";

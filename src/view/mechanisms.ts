@@ -71,7 +71,7 @@ function gossipTable(statuses: readonly Status[]): Table {
     peers.map(({ gossip, heard_ms_ago, ...peer }) => [
       id,
       peer.id,
-      peer.alive ? "up" : "DOWN",
+      peer.alive ? "up" : peer.reached_by ? "CUT" : "DOWN",
       gossip === undefined ? "-" : String(gossip.count),
       gossip === undefined ? "-" : durationText(gossip.age_ms),
       heard_ms_ago === undefined ? "never" : `${durationText(heard_ms_ago)} ago`,
@@ -149,7 +149,11 @@ async function merkle({ config, ask }: Subject, keyspace: Keyspace): Promise<Sho
   const pairs = new Map<string, RepairedPeer>();
   let failure: Failure | undefined;
   for (const { id } of config.members) {
-    const result = await ask(id, { op: "repair", keyspace: keyspace.name, dry_run: true });
+    // A comparison may take minutes, so a replica must first show that it answers.
+    const status = await ask(id, { op: "status" });
+    const result = status.ok
+      ? await ask(id, { op: "repair", keyspace: keyspace.name, dry_run: true })
+      : status;
     if (!result.ok) failure = result.failure;
     for (const peer of result.ok && result.value.kind === "repaired" ? result.value.peers : []) {
       const ids = [id, peer.id].sort().join(" ");

@@ -11,7 +11,11 @@ const NOTES = {
 };
 
 export function ringTables(keyspace: Keyspace, members: readonly string[]): Table[] {
-  const { partitioner } = keyspace.config;
+  const { partitioner, mode, name } = keyspace.config;
+  if (mode === "strong") {
+    const group = keyspace.replicasOfCell(0).join(" ");
+    return [{ rows: [], notes: [`${name} is strong: all its keys are on ${group}, which elect a leader.`] }];
+  }
   const ranges: { first: number; last: number; readonly list: readonly string[] }[] = [];
   for (let cell = 0; cell < keyspace.cellCount; cell++) {
     const list = keyspace.preferenceOfCell(cell);

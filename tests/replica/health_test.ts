@@ -29,6 +29,13 @@ Deno.test("health: the levels that the status calls unserved are those that are 
   ]);
 });
 
+Deno.test("health: a replica whose clock makes it refuse writes is failing at once", () => {
+  const stage = ReplicaStage.whole();
+  for (const peer of stage.peers()) stage.meet(peer, { aheadMs: -60_000 });
+  assertEquals(stage.failure(stage.put(7, "x")).code, "clock_skew");
+  assertEquals(verdictOf(stage)[0], "failing");
+});
+
 Deno.test("health: failed requests are a problem for some seconds, and wrong requests never", () => {
   const stage = ReplicaStage.whole();
   const symptoms = () => stage.status().symptoms?.map(({ name }) => name);

@@ -47,7 +47,7 @@ EXAMPLES
       }, words.slice(1));
     }
     return async (call) => {
-      const { caller, output, timeoutMs = mechanism === "merkle" ? REPAIR_MS_MAX : undefined } = call;
+      const { caller, output, timeoutMs } = call;
       const agreed = await newestConfiguration(call);
       if (!agreed.ok) return reportFailure(agreed.failure, output);
       const config = configOf(agreed.value);
@@ -56,7 +56,9 @@ EXAMPLES
       }
       const shown = await show(mechanism, {
         ...{ config: config.value, keyspace: call.keyspace ?? agreed.value.foreign_default, key },
-        ask: async (id, request) => (await caller.ask(id, request, timeoutMs)).result,
+        ask: async (id, request) =>
+          (await caller.ask(id, request, request.op === "repair" ? timeoutMs ?? REPAIR_MS_MAX : timeoutMs))
+            .result,
       });
       if (!shown.ok) return reportFailure(shown.failure, output);
       const rowsMax = flags.has("all") ? Infinity : ROWS_MAX;

@@ -149,12 +149,11 @@ async function shown({ config, askMember }: Backend, request: HttpRequest): Prom
   >;
   const mechanism = MECHANISMS.find((each) => each === given);
   if (mechanism === undefined) return errorResponse(wrongField("mechanism", given, MECHANISMS.join(", ")));
-  const timeoutMs = mechanism === "merkle" ? COMPARISON_MS : MEMBER_MS;
   const tables = await show(mechanism, {
     config,
     keyspace,
     key,
-    ask: (id, asked) => askMember(id, asked, timeoutMs),
+    ask: (id, asked) => askMember(id, asked, asked.op === "repair" ? COMPARISON_MS : MEMBER_MS),
   });
   return tables.ok ? jsonResponse(200, { tables: tables.value }) : errorResponse(tables.failure);
 }
