@@ -1,5 +1,7 @@
 /** Generates the type declarations of the npm package with `deno pack`. @module */
 import { join } from "@std/path";
+import { cpSync } from "node:fs";
+import { STATUS } from "../../src/protocol/status.ts";
 import deno from "../../deno.json" with { type: "json" };
 import { runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
@@ -18,7 +20,11 @@ const DISPOSABLE = / implements AsyncDisposable \{/g;
 export async function writeDeclarations(directory: string): Promise<string | undefined> {
   const copy = await Deno.makeTempDir({ prefix: "quartet-types-" });
   try {
-    for (const source of SOURCES) await Deno.symlink(join(ROOT, source), join(copy, source));
+    for (const source of SOURCES) cpSync(join(ROOT, source), join(copy, source), { recursive: true });
+    // `deno pack` infers no types, so the one that follows from the description of the status is written out.
+    const status = join(copy, "src/protocol/status.ts");
+    const described = await Deno.readTextFile(status);
+    await Deno.writeTextFile(status, described.replace("TypeOf<typeof STATUS>", typeText(STATUS.schema)));
     await Deno.copyFile(join(ROOT, "LICENSE"), join(copy, "LICENSE"));
     await Deno.copyFile(join(ROOT, "deno.lock"), join(copy, "deno.lock"));
     // The copy gets another package name. Why: `deno pack` accepts only names with a scope.
@@ -35,6 +41,19 @@ export async function writeDeclarations(directory: string): Promise<string | und
   } finally {
     await Deno.remove(copy, { recursive: true });
   }
+}
+
+/** The TypeScript type of a JSON Schema. */
+function typeText(schema: unknown): string {
+  const { title, enum: values, type, items, properties, additionalProperties, required } = Object(schema);
+  if (title ?? values) return title ?? values.map((value: unknown) => JSON.stringify(value)).join(" | ");
+  if (items) return `readonly (${typeText(items)})[]`;
+  if (additionalProperties) return `Readonly<Record<string, ${typeText(additionalProperties)}>>`;
+  if (properties === undefined) return type === "integer" ? "number" : type;
+  const fields = Object.entries(properties).map(([name, field]) =>
+    `readonly ${name}${required.includes(name) ? "" : "?"}: ${typeText(field)};`
+  );
+  return `{\n${fields.join("\n")}\n}`;
 }
 
 async function copyDeclarations(source: string, target: string): Promise<void> {

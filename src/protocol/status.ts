@@ -152,7 +152,7 @@ const UNSERVED = record({
 
 /** The codec checks the fields of each kind of fault. */
 export const FAULTS = list(
-  scalar<ActiveFault>({ type: "object" }, (value) => typeof value === "object")(),
+  scalar<ActiveFault>({ type: "object", title: "ActiveFault" }, (value) => typeof value === "object")(),
   "active faults, each with its `kind` and the time that is left in `left_ms`; only with `faults = true`",
 );
 
@@ -202,10 +202,10 @@ export const STATUS = record({
 });
 
 export type Status = TypeOf<typeof STATUS>;
-export type PeerStatus = TypeOf<typeof PEER>;
-export type MachineStatus = TypeOf<typeof MACHINE>;
-export type SecurityStatus = TypeOf<typeof SECURITY>;
-export type StorageStatus = TypeOf<typeof STORAGE>;
-export type TombstoneStatus = TypeOf<typeof TOMBSTONES>;
-export type GroupStatus = TypeOf<typeof GROUP>;
-export type RequestStatus = TypeOf<typeof REQUESTS>;
+export type PeerStatus = Status["peers"][number];
+export type MachineStatus = NonNullable<Status["machine"]>;
+export type SecurityStatus = NonNullable<Status["security"]>;
+export type StorageStatus = NonNullable<Status["storage"]>;
+export type TombstoneStatus = NonNullable<Status["tombstones"]>[number];
+export type GroupStatus = NonNullable<Status["groups"]>[number];
+export type RequestStatus = NonNullable<Status["requests"]>[number];
