@@ -235,8 +235,13 @@ clusterTest("rights: a revocation ends connections and watches, and names a repl
     (await assertRejects(() => kv.put(KEY, "1"), Error)).message,
     'the token shop may not do this: a write needs the right write for the keyspace "main"',
   );
-  const headers = { authorization: `Bearer ${token}` };
+  const headers = { authorization: `Bearer ${await create(cluster, "feed --read main")}` };
   const stream = await fetch(`http://${host}:${httpPort}/v1/keyspaces/main/watch`, { headers });
+  for (const line of ["token revoke feed", `put ${KEY} ${HIDDEN}`]) {
+    assertEquals((await cluster.client(...line.split(" "))).code, 0);
+  }
+  const streamed = await stream.text();
+  assert(streamed.includes("the token feed is unknown or revoked") && !streamed.includes(HIDDEN), streamed);
   const watching = assertRejects(() => Array.fromAsync(kv.watch({ prefix: "" })), Error, "revoked");
 
   const printed = (await cluster.client("config")).stdout;
@@ -257,7 +262,6 @@ clusterTest("rights: a revocation ends connections and watches, and names a repl
   const revoked = await cluster.client("token", "revoke", "shop", "--timeout", "1500ms");
   assertEquals(revoked.code, 6, revoked.stderr);
   assertStringIncludes(revoked.stderr, "r3 could not be reached");
-  assertStringIncludes(await stream.text(), "the token shop is unknown or revoked");
   await watching;
   await assertRejects(() => kv.get(KEY), Error, "revoked");
   await cluster.start("r3");
