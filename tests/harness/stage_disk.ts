@@ -117,7 +117,7 @@ export class StageDisk implements Store {
     if (bytes > this.roomBytes) return { kind: "disk_full" };
     const changes = writes.map(({ key, value }) => {
       const old = this.entries.get(key);
-      const merged = this.#merge(key, old, value);
+      const merged = this.#merge(key, old, value, this.reader);
       if (merged !== old) this.#derive?.onChanged(key, old, merged, this.#put);
       this.#put(key, merged);
       return { old, new: merged };

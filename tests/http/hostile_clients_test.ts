@@ -207,7 +207,7 @@ Deno.test("Every client beyond the limit gets an error, however many there are",
   const beyond: RawHttp[] = [];
   for (let i = 0; i < 70; i++) beyond.push(await echo.open());
   const words = await Promise.all(beyond.map((client) => client.ended()));
-  assert(words.every((text) => text.startsWith("HTTP/1.1 503 ")));
+  assertEquals([...words.entries()].filter(([, text]) => !text.startsWith("HTTP/1.1 503 ")), []);
   for (const client of beyond) client[Symbol.dispose]();
 });
 
