@@ -73,7 +73,7 @@ export const EVENTUAL_BUGS = {
     draw: { faults: ["partition", "kill"] },
   },
   hint_wrong_replica: {
-    seed: 0,
+    seed: 3,
     changes: [{
       file: FEED_LOG,
       find: "own.filter((name) => !this.#add(id, name, record))",
@@ -259,7 +259,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     draw: { faults: ["partition"], partitioner: "consistent-hash", levels: [["TWO"], ["TWO"]] },
   },
   forward_definite: {
-    seed: 4,
+    seed: 9,
     changes: [{
       file: FORWARDS,
       find: "this.#core.queue.refuse(id, failures.forwardTimeout(request.op, pending.asked, why));",
@@ -294,6 +294,8 @@ import { decodeRecord } from "../../versions/record.ts";`,
     changes: [
       { file: POSITIONS, find: "if (log.waiting(id).count > 0) mark(", put: "if (false) mark(" },
       { file: POSITIONS, find: "Math.min(latest, oldestMissing(id) - 1)", put: "latest" },
+      // The invariant would end the run before a judge sees the harm.
+      { file: POSITIONS, find: "cursor < missing || missing <= gapUntil,", put: "true," },
     ],
     draw: { faults: ["partition"], ...SESSIONS },
   },
@@ -307,7 +309,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     draw: { faults: ["partition"], ...SESSIONS },
   },
   last_write_is_enough: {
-    seed: 1,
+    seed: 7,
     changes: [{
       file: "replica/sessions/coverage.ts",
       find: "this.#positions.has(origin, { after, until })",
@@ -388,7 +390,7 @@ import { decodeRecord } from "../../versions/record.ts";`,
     },
   },
   vectors_cut_in_repair: {
-    seed: 2,
+    seed: 4,
     changes: [{
       file: READ_REPAIR,
       find: "return { targets, held: round.held() };",

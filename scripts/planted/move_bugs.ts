@@ -134,7 +134,7 @@ export const MOVE_BUGS = {
   },
   /** Former replicas of a strong keyspace stop while the Raft group still needs their votes. */
   group_left_early: {
-    seed: 139,
+    seed: 161,
     changes: [{
       file: MOVER,
       find: `if (former !== undefined) return`,

@@ -152,7 +152,7 @@ export const STORAGE_BUGS = {
     draw: { faults: ["rot"] },
   },
   retry_failed_sync: {
-    seed: 1,
+    seed: 2,
     changes: [{
       file: ENGINE,
       find: "await this.#wal.sync();",

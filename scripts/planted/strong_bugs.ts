@@ -9,7 +9,7 @@ const LEADERSHIP = "consensus/leadership.ts";
 /** The bugs, by name. */
 export const STRONG_BUGS = {
   vote_twice: {
-    seed: 7,
+    seed: 28,
     changes: [{
       file: RAFT,
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
@@ -77,7 +77,7 @@ export const STRONG_BUGS = {
     isRare: true,
   },
   truncate_committed: {
-    seed: 5,
+    seed: 15,
     changes: [
       {
         file: RAFT,
@@ -136,7 +136,7 @@ export const STRONG_BUGS = {
     draw: { ...STRONG, faults: ["kill", "partition"] },
   },
   snapshot_of_two_moments: {
-    seed: 30,
+    seed: 31,
     changes: [{
       file: "replica/strong/state/values.ts",
       find: "stored: this.#store.snapshot(),",
