@@ -294,8 +294,6 @@ import { decodeRecord } from "../../versions/record.ts";`,
     changes: [
       { file: POSITIONS, find: "if (log.waiting(id).count > 0) mark(", put: "if (false) mark(" },
       { file: POSITIONS, find: "Math.min(latest, oldestMissing(id) - 1)", put: "latest" },
-      // The invariant would end the run before a judge sees the harm.
-      { file: POSITIONS, find: "cursor < missing || missing <= gapUntil,", put: "true," },
     ],
     draw: { faults: ["partition"], ...SESSIONS },
   },

@@ -114,17 +114,18 @@ export const MOVE_BUGS = {
    * yet.
    */
   former_floor_kept: {
-    seed: 27,
     changes: [{
       file: "replica/feed/kept_floors.ts",
       find: `const floor = isSame ? kept.floor : 0;`,
       put: `const floor = kept.floor;`,
     }],
     draw: { ...MOVES, ...TOMBSTONES },
+    test: "tests/replica/feed/kept_floors_test.ts",
+    testName: "a floor from an earlier configuration",
   },
   /** Data that was copied for a move is not deleted when the move is cancelled. */
   cancelled_copies_stay: {
-    seed: 13,
+    seed: 35,
     changes: [{
       file: "placement/changes.ts",
       find: `if (step === undefined && !moves && purge.length === 0) {`,
@@ -134,13 +135,14 @@ export const MOVE_BUGS = {
   },
   /** Former replicas of a strong keyspace stop while the Raft group still needs their votes. */
   group_left_early: {
-    seed: 161,
     changes: [{
       file: MOVER,
       find: `if (former !== undefined) return`,
       put: `if (former === null) return`,
     }],
     draw: { moves: true, mode: "strong" },
+    test: "tests/replica/configuration/mover_test.ts",
+    testName: "until no replica knows a former member",
   },
   /**
    * The new replicas of a key count towards consistency levels during the step `copy`, in place of the former

@@ -30,15 +30,18 @@ export class PlantedCopy implements AsyncDisposable {
     const copy = new PlantedCopy(root);
     try {
       for (const part of parts) await copyAll(join(ROOT, part), join(root, part));
-      for (const change of [...names].flatMap((name) => bugOf(name).changes)) {
-        const path = join(root, "src", change.file);
-        await Deno.writeTextFile(path, changed(await Deno.readTextFile(path), change));
-      }
+      for (const change of [...names].flatMap((name) => bugOf(name).changes)) await copy.apply(change);
     } catch (error) {
       await copy[Symbol.asyncDispose]();
       throw error;
     }
     return copy;
+  }
+
+  /** Changes a source file of the copy. Throws if the change does not match exactly once. */
+  async apply(change: SourceChange): Promise<void> {
+    const path = join(this.root, "src", change.file);
+    await Deno.writeTextFile(path, changed(await Deno.readTextFile(path), change));
   }
 
   /** Imports a module of the copy. `path` is relative to the root of the repository. */

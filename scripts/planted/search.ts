@@ -2,6 +2,7 @@
 import type { JudgeName } from "../../src/checker/verdict.ts";
 import { type Finding, PROVES_NOTHING, type RunResult } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";
+import type { SourceChange } from "./bug.ts";
 import { type BugName, bugOf, drawFor } from "./bugs.ts";
 import { PlantedCopy } from "./planted_copy.ts";
 
@@ -10,6 +11,13 @@ export const PLANTED_SEEDS_MAX = 200;
 
 /** The errors of code that is broken. They show no wrong behaviour, so they prove nothing about a test. */
 export const CRASH = /\b(?:Type|Reference|Syntax|Range|Invariant)Error\b.*/;
+
+/** The search tests the judges, and an invariant would end many runs before a judge sees the harm. */
+const WITHOUT_INVARIANTS: SourceChange = {
+  file: "sim/world/halting_machine.ts",
+  find: "replica.invariants();",
+  put: "",
+};
 
 /** The result of the search for one planted bug. */
 export interface PlantedRow {
@@ -27,6 +35,7 @@ export interface PlantedRow {
 /** Plants a bug. From each starting seed, tries consecutive seeds until a checker finds the bug. */
 export async function lookForPlanted(bug: BugName, starts: readonly number[]): Promise<PlantedRow> {
   await using copy = await PlantedCopy.make([bug], ["src"]);
+  await copy.apply(WITHOUT_INVARIANTS);
   const planted = await copy.import<{ readonly simulate: typeof simulate }>("src/sim/simulation.ts");
   const counts: number[] = [];
   const judges = new Set<string>();

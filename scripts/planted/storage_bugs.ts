@@ -121,7 +121,6 @@ export const STORAGE_BUGS = {
     draw: { faults: ["blackout", "power"] },
   },
   trust_torn_frames: {
-    seed: 25,
     changes: [
       {
         file: FRAME,
@@ -136,6 +135,9 @@ export const STORAGE_BUGS = {
       { file: RECOVERY, find: "segment.reader.at(offset)", put: "segment.reader.at(offset, true)" },
     ],
     draw: { faults: ["tear"] },
+    // In simulated runs the torn frame nearly always fails to decode, which only crashes the start.
+    test: "tests/storage/hazards_test.ts",
+    testName: "an unsealed last frame with a flipped bit",
   },
   refuse_torn_tail: {
     seed: 0,

@@ -411,7 +411,7 @@ export class SimRun {
         "move",
         `keys are still moving ${calmMs} ms after the end of all faults: ${problem}`,
       );
-    } else if (this.#config.moved !== undefined) this.#expectNoSurplus();
+    } else this.#expectNoSurplus();
   }
 
   /** Checks that each member has deleted the keys that moved to other replicas. */
@@ -424,7 +424,8 @@ export class SimRun {
         }
       }
       for (const placed of keyspacesOf(this.#config).values()) {
-        if (!this.#config.moved!.includes(placed.name)) continue;
+        // Former replicas keep the keys of a keyspace that was dropped and created again.
+        if (this.#config.moved?.includes(placed.name) === false) continue;
         const surplus = [...replica.held(placed.name).keys()].find((key) => {
           const parsed = placed.parseKey(key);
           return parsed.ok && !placed.isStoredBy(replica.id, parsed.value);

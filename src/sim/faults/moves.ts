@@ -23,6 +23,8 @@ export class Moves {
   readonly #random: Random;
   /** The replicas whose machines are lost. They start again, empty, if a change wants them back. */
   readonly #gone = new Set<ReplicaId>();
+  /** Whether a machine was lost. Raft groups count it until the move ends, even if a later change wants it back. */
+  #hasLost = false;
   #members: readonly ReplicaId[];
   /** The change that is repeated until it is made or refused. */
   #open: Change | undefined;
@@ -54,7 +56,7 @@ export class Moves {
   }
 
   get hasGone(): boolean {
-    return this.#gone.size > 0 && this.problem !== undefined;
+    return this.#hasLost && this.problem !== undefined;
   }
 
   isGone(id: ReplicaId): boolean {
@@ -64,6 +66,7 @@ export class Moves {
   /** Asks for a change. The request for the previous one may still be under way, as if two operators were at work. */
   change({ content, gone = [], purge }: Change): void {
     for (const id of gone) this.#gone.add(id);
+    this.#hasLost ||= gone.length > 0;
     for (const { id } of memberTables(content)) if (this.#gone.delete(id)) this.#start(id);
     this.#ask(this.#open = { content, purge, gone: [...this.#gone] });
   }
