@@ -2,6 +2,7 @@
 import { join, resolve } from "@std/path";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
+import { BUG_NAMES } from "./planted/bugs.ts";
 import { print, printError } from "./print.ts";
 import { runPlanted, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
@@ -41,6 +42,7 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
     testSeconds,
     soak,
     scores,
+    bugCount: BUG_NAMES.length,
     planted,
     hazards: parseHazards(await Deno.readTextFile(join(ROOT, "src/README.md"))).map((number) => ({
       number,

@@ -51,8 +51,8 @@ export function reportHelp(): string {
 
 ${flagLines(FLAGS).join("\n")}
 
-Takes about half an hour on two cores. The page names the commit, so commit first. Exits with 1 if anything failed; the first lines of the page
-name the failures.
+Takes more than an hour on two cores. The page names the commit, so commit first. Exits with 1 if anything failed;
+the first lines of the page name the failures.
 
   deno task report
   deno task report --seeds 20000

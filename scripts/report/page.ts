@@ -3,7 +3,7 @@ import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
 import { plainText, table } from "./markdown_table.ts";
 import { grouped, plural } from "./plural.ts";
-import { omissionsOf, problemsOf, type ReportData, type Scores } from "./report_data.ts";
+import { bugsFoundBy, omissionsOf, problemsOf, type ReportData, type Scores } from "./report_data.ts";
 import { TEST_KINDS } from "./test_kind.ts";
 import { plainName, type TestResult, whyIgnored } from "../test/results.ts";
 
@@ -41,7 +41,12 @@ export function renderReport(data: ReportData): string {
     "",
     "## Planted bugs",
     "",
-    ...plantedLines(data),
+    `The tests found ${
+      bugsFoundBy(data.tests).length
+    } of the ${data.bugCount} bugs in \`scripts/planted/\`. ` +
+    "Each is planted in a copy of the code, where a checker must find it from a known seed, or a test must fail.",
+    "",
+    ...searchLines(data),
     "",
     "## Not in this report",
     "",
@@ -59,7 +64,7 @@ function verdictLines(data: ReportData): string[] {
     plural(data.tests.filter(({ outcome }) => outcome === "passed").length, "test"),
     plural(data.soak.value.runCount, "simulated run"),
     plural(data.scores.value.scores.length, "scored scenario"),
-    ...(data.planted === undefined ? [] : [plural(data.planted.value.length, "planted bug")]),
+    plural(bugsFoundBy(data.tests).length, "planted bug"),
   ];
   return [
     problems.length > 0 ? `**Failed:** ${problems.join("; ")}.` : `**Passed:** ${parts.join(", ")}.`,
@@ -187,8 +192,8 @@ function scoreLines({ scores }: Scores): string[] {
   ];
 }
 
-function plantedLines({ planted }: ReportData): string[] {
-  if (planted === undefined) return ["Not run."];
+function searchLines({ planted }: ReportData): string[] {
+  if (planted === undefined) return ["The search from other seeds did not run."];
   const rows = planted.value;
   const caught = rows.filter(({ counts }) => !counts.includes(null));
   const missed = rows.filter(({ counts }) => counts.includes(null));

@@ -1,4 +1,5 @@
 /** The results in a report, with functions that find its failures and omissions. @module */
+import { BUG_NAMES, type BugName } from "../planted/bugs.ts";
 import { hasEscaped, type PlantedRow } from "../planted/search.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
@@ -42,9 +43,18 @@ export interface ReportData {
   readonly testSeconds: number;
   readonly soak: Ended<SoakSummary>;
   readonly scores: Ended<Scores>;
-  /** The results of the search for planted bugs; undefined if the search was skipped. */
+  /** The number of bugs that can be planted. */
+  readonly bugCount: number;
+  /** The results of the search for planted bugs from other seeds; undefined if the search was skipped. */
   readonly planted: Ended<readonly PlantedRow[]> | undefined;
   readonly hazards: readonly { readonly number: string; readonly guards: readonly TestResult[] }[];
+}
+
+/** The planted bugs that tests have found. The name of such a test contains "planted bug NAME". */
+export function bugsFoundBy(tests: readonly TestResult[]): BugName[] {
+  const named = tests.filter(({ outcome }) => outcome === "passed")
+    .map(({ name }) => /planted bug (\w+)/.exec(name)?.[1]);
+  return BUG_NAMES.filter((bug) => named.includes(bug));
 }
 
 /** One sentence for each kind of failure; empty if everything passed. */
@@ -78,6 +88,6 @@ export function omissionsOf({ filter, planted, hazards }: ReportData): string[] 
   return [
     ...(filter === undefined ? [] : [`only tests that match \`${filter}\` ran`]),
     ...(filter === undefined && unguarded.length > 0 ? [`no test of ${unguarded.join(", ")} ran`] : []),
-    ...(planted === undefined ? ["no search for planted bugs"] : []),
+    ...(planted === undefined ? ["no search for planted bugs from other seeds"] : []),
   ];
 }

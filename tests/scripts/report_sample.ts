@@ -23,6 +23,13 @@ export const WELL: ReportData = {
       seconds: 1,
       kind: "unit",
     },
+    ...["ack_before_sync", "forget_owed"].map((bug) => ({
+      file: "tests/sim/planted_bugs_test.ts",
+      name: `A judge finds the planted bug ${bug}`,
+      outcome: "passed",
+      seconds: 1,
+      kind: "simulation",
+    } as const)),
     {
       file: "tests/cluster/disk_full_test.ts",
       name: "H5: a full disk is reported (ignored: only root may mount)",
@@ -75,6 +82,7 @@ export const WELL: ReportData = {
     },
     exitCode: 0,
   },
+  bugCount: 2,
   planted: {
     value: [
       { bug: "ack_before_sync", counts: [3, 1, 7], median: 3, judges: ["kept_writes"] },

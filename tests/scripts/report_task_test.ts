@@ -28,7 +28,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
     );
     assertMatch(
       page,
-      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran; no search for planted bugs\.$/m,
+      /^\*\*Incomplete:\*\* only tests that match `tests\/base\/bytes_test` ran; no search for planted bugs from other seeds\.$/m,
     );
   } finally {
     await Deno.remove(directory, { recursive: true });

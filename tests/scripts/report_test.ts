@@ -7,7 +7,7 @@ import { join } from "@std/path";
 import { guardsOf, parseHazards } from "../../scripts/report/hazard.ts";
 import { parseReportOptions } from "../../scripts/report/options.ts";
 import { renderReport } from "../../scripts/report/page.ts";
-import { omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
+import { bugsFoundBy, omissionsOf, problemsOf } from "../../scripts/report/report_data.ts";
 import { TEST_KINDS, testKindOf } from "../../scripts/report/test_kind.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { plainName, type TestResult, whyIgnored } from "../../scripts/test/results.ts";
@@ -43,7 +43,7 @@ Deno.test("tests/REPORT.md has the structure that deno task report writes, and n
 Deno.test("A report names failed tests, runs, scores and planted bugs, and parts with a bad exit code", () => {
   assertEquals(problemsOf(WELL), []);
   assertEquals(problemsOf(RED), [
-    "1 of 4 tests failed",
+    "1 of 6 tests failed",
     "22 of 2000 simulated runs failed",
     "1 of 1 scored scenarios failed",
     "planted bugs were missed: ack_before_sync, forget_owed",
@@ -61,13 +61,29 @@ Deno.test("A report lists the parts that it leaves out", () => {
   assertEquals(omissionsOf(WELL), []);
   assertEquals(omissionsOf({ ...WELL, filter: "storage", planted: undefined }), [
     "only tests that match `storage` ran",
-    "no search for planted bugs",
+    "no search for planted bugs from other seeds",
   ]);
   const [hazard] = WELL.hazards;
   const guards = hazard!.guards.slice(1);
   assertEquals(omissionsOf({ ...WELL, hazards: [{ ...hazard!, guards }] }), ["no test of H5 ran"]);
   assertEquals(omissionsOf({ ...WELL, hazards: [{ ...hazard!, guards: [] }] }), ["no test of H5 ran"]);
-  assert(renderReport({ ...WELL, planted: undefined }).includes("## Planted bugs\n\nNot run."));
+  assert(renderReport({ ...WELL, planted: undefined }).includes("The search from other seeds did not run."));
+});
+
+Deno.test("A bug counts as found once, and only if a test that plants it has passed", () => {
+  const result = (name: string, outcome: TestResult["outcome"]): TestResult => ({
+    file: "x_test.ts",
+    name,
+    outcome,
+    seconds: 0,
+  });
+  const tests = [
+    result("A judge finds the planted bug vote_twice", "passed"),
+    result("With the planted bug vote_twice, a term has two leaders", "passed"),
+    result("A judge finds the planted bug forget_owed", "failed"),
+    result("Each planted bug that random runs find has a seed", "passed"),
+  ];
+  assertEquals(bugsFoundBy(tests), ["vote_twice"]);
 });
 
 Deno.test("The tests of a hazard are those with its number in their names", () => {
