@@ -3,7 +3,8 @@
  *
  * A page is plain text: the first line is the title, a line in capitals is a heading, and unindented lines
  * form a paragraph that is wrapped. An indented line with a gap of at least two spaces is a term and its
- * meaning; only the meaning is wrapped. Other indented lines are not wrapped.
+ * meaning; only the meaning is wrapped. A line that is indented by ten or more spaces is the meaning of the
+ * term above it. Other indented lines are not wrapped.
  * @module
  */
 import type { Flags } from "./arguments.ts";
@@ -15,6 +16,9 @@ const WIDTH_MAX = 100;
 
 /** Indentation below a heading. */
 const INDENT = "  ";
+
+/** A longer term has its meaning on the next line, so that it does not widen the column of all terms. */
+const TERM_WIDTH_MAX = 28;
 
 /** Options for the format of a page. */
 export interface HelpStyle {
@@ -64,7 +68,7 @@ function isHeading(line: string): boolean {
 
 /** Wraps a line such as `  --json  one JSON object on stdout`, with a hanging indent below the meaning. */
 function hang(line: string, width: number): string[] {
-  const term = /^ +.*?\S {2,}(?=\S)/.exec(line)?.[0];
+  const term = /^(?: {10,}| +.*?\S {2,})(?=\S)/.exec(line)?.[0];
   if (term === undefined || widthOf(line) <= width) return [line];
   const [first = "", ...rest] = wrap(line.slice(term.length), " ".repeat(widthOf(term)), width);
   return [term + first.trimStart(), ...rest];
@@ -85,7 +89,10 @@ function wrap(text: string, indent: string, width: number): string[] {
 
 /** Formats terms and their meanings as lines of a help page. */
 export function rowLines(rows: readonly (readonly [term: string, meaning: string])[]): string[] {
-  return formatTable(rows).map((line) => INDENT + line);
+  const cells = rows.flatMap(([term, meaning]) =>
+    widthOf(term) > TERM_WIDTH_MAX ? [[term], ["", meaning]] : [[term, meaning]]
+  );
+  return formatTable(cells).map((line) => INDENT + line);
 }
 
 /** Formats flags as lines of a help page. */

@@ -16,7 +16,7 @@ the new format when all replicas run the new release. The first change of the co
 
 EXAMPLES
   quartet client upgrade finish
-  quartet client upgrade finish --gone r3    r3 is down, and never returns with the previous release`,
+  quartet client upgrade finish --gone r3  # r3 is down for good`,
   flags: {
     ...CHANGE_FLAGS,
     gone: { help: "the replicas IDS, such as r3,r4, need not be upgraded first" },

@@ -65,8 +65,16 @@ Deno.test("every page has usage, description and examples, and fits 80 columns",
 
 Deno.test("the description of a term has no line breaks in the source of a page", () => {
   for (const page of PAGES) {
-    const broken = page.split("\n").filter((line) => /^ {10,}\S/.test(line));
+    const broken = page.split("\n").filter((line, at, lines) =>
+      /^ {10,}\S/.test(line) && /\S {2,}\S|^ {10,}/.test(lines[at - 1]!)
+    );
     assertEquals(broken, []);
+  }
+});
+
+Deno.test("one long term does not squeeze the descriptions of a page into a narrow column", () => {
+  for (const page of PAGES) {
+    assertEquals(helpText(page, { paint: PLAIN }).match(/^ {41,}.*/m)?.[0], undefined);
   }
 });
 

@@ -29,7 +29,7 @@ the watch was disconnected for too long, it says so and prints all current value
 EXAMPLES
   quartet client watch user: --keyspace items
   quartet client watch --key 7 --for 10s
-  quartet client watch --after 0                          # first the current values
+  quartet client watch --after 0  # first the current values
   quartet client watch --json | jq -r 'select(.key).key'`,
   flags: {
     key: { value: "KEY", help: "only this key" },
