@@ -46,3 +46,27 @@ clusterTest("lock: a command and its children end when the lock is lost", LEDGER
   assertEquals([code, findProcess(Number(pid))], [75, undefined]);
   assertMatch(stderr, /the lock is lost/);
 });
+
+clusterTest("lock: a command that outlives its terminal keeps the lock", LEDGER, async (cluster) => {
+  const [pid, done] = [join(cluster.directory, "pid"), join(cluster.directory, "done")];
+  const script = `echo $PPID >${pid}; until [ -e ${done} -o ! -e ${pid} ]; do sleep 0.1; done; exit 9`;
+  const running = runQuartetProcess([
+    "client",
+    "--config",
+    cluster.config,
+    "lock",
+    "a",
+    "--",
+    "sh",
+    "-c",
+    script,
+  ]);
+  const holder = await eventually(async () => Number(await Deno.readTextFile(pid)) || false, {
+    withinMs: 30_000,
+    what: "the command runs",
+  });
+  assertEquals((await cluster.client("lock", "a", "--wait", "500ms", "--", "true")).code, 5);
+  Deno.kill(holder, "SIGHUP");
+  await Deno.writeTextFile(done, "");
+  assertEquals((await running).code, 9);
+});

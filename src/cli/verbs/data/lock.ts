@@ -107,6 +107,7 @@ async function runUnder(
     onAbort(lock.signal, end(LOST_GRACE_MS)),
     onAbort(stop.signal, end(STOP_GRACE_MS)),
     onAbort(leave.signal, end(0)),
+    ignoreHangup(),
   ];
   const { code } = await child.status;
   for (const ended of endings) await ended;
@@ -114,6 +115,17 @@ async function runUnder(
   if (!lock.signal.aborted) return code;
   output.note(`${output.paintErr.red("the lock is lost")}: ${printable(lock.signal.reason.message)}`);
   return EXIT_LOCK_LOST;
+}
+
+/**
+ * A terminal that closes signals the command itself, which needs the lock for as long as it goes on. Called after the
+ * command has started, so that it inherits the effect of `nohup`. Returns a function that ends the ignoring.
+ */
+function ignoreHangup(): () => void {
+  const ignore = (): void => {};
+  if (Deno.build.os === "windows") return ignore;
+  Deno.addSignalListener("SIGHUP", ignore);
+  return () => Deno.removeSignalListener("SIGHUP", ignore);
 }
 
 /** A process and its descendants, parents first. */
