@@ -1,4 +1,5 @@
 /** The vector clocks of the versions of one key, and which version descends from which. @module */
+import { printable } from "../base/printable.ts";
 import type { Settings } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { Sibling } from "../protocol/reply.ts";
@@ -24,12 +25,17 @@ export function clockTables(
     label: `v${index + 1}`,
     on: same.map(({ id }) => id),
   }));
+  const origins = new Set(versions.flatMap(({ origin, seen = {} }) => [origin, ...Object.keys(seen)]));
+  // The origins of a replica that has had several data directories differ only in their epochs.
+  const nameOf = new Set([...origins].map(replicaOf)).size < origins.size ? printable : replicaOf;
+  const entryText = ([origin, stamp]: readonly [string, number]): string =>
+    `${nameOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`;
   const rows = versions.map((version) => {
     const { label, value, on } = version;
     const text = value === undefined
       ? "(deleted)"
       : JSON.stringify([...value.slice(0, 2 * VALUE_CHARS_MAX)].slice(0, VALUE_CHARS_MAX).join(""));
-    const entries = Object.entries(version.seen ?? {}).sort(([a], [b]) => a < b ? -1 : 1).map(entryText);
+    const entries = Object.entries(version.seen ?? {}).sort(([, a], [, b]) => a - b).map(entryText);
     const shown = (value?.length ?? 0) > VALUE_CHARS_MAX ? `${text}…` : text;
     return [
       label,
@@ -44,8 +50,8 @@ export function clockTables(
     return Array.from(earlier, ([isDescendant, others]) => {
       const labels = others.map(({ label }) => label).join(" ");
       return isDescendant
-        ? `${later.label} descends from ${labels}: its writer had seen that, so it replaces it.`
-        : `${later.label} is concurrent with ${labels}: its writer had not seen that, so they are siblings.`;
+        ? `${later.label} descends from ${labels}: it replaces what its clock includes.`
+        : `${later.label} is concurrent with ${labels}: what its clock does not include stays as a sibling.`;
     });
   });
   const full = versions.filter(({ seen = {} }) => Object.keys(seen).length >= clockEntriesMax).map((
@@ -69,8 +75,4 @@ export function clockTables(
     rows: [["version", "value", "on", "written", "vector clock"], ...rows],
     notes: rows.length === 0 ? ["No replica has this key."] : notes,
   }];
-}
-
-function entryText([origin, stamp]: readonly [string, number]): string {
-  return `${replicaOf(origin)} ${momentText(wallMsOf(stamp), Date.now())}`;
 }

@@ -78,10 +78,11 @@ function cutLinks(statuses: readonly Status[]): string[] {
       !alive && reached_by === undefined && !warnings.some(({ name }) => name === `unreachable:${id}`) &&
       statuses.some((other) => other.id === id && JSON.stringify(other.digest) === JSON.stringify(digest))
     ).map(({ id }) => id).join(" ");
+  const advice = statuses.some(({ faults = [] }) => faults.length > 0)
+    ? "a fault is active; quartet client fault heal ends it"
+    : "check the network, and their logs";
   return [...Map.groupBy(statuses, unreached)].filter(([ids]) => ids !== "").map(([ids, from]) =>
-    `${
-      from.map(({ id }) => id).join(" ")
-    } cannot reach ${ids}, although all of them run: check the network, and their logs`
+    `${from.map(({ id }) => id).join(" ")} cannot reach ${ids}, although all of them run: ${advice}`
   );
 }
 

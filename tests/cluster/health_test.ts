@@ -26,7 +26,10 @@ clusterTest(
     for (const [name] of rules.matchAll(/\bquartet_\w+/g)) assert(metrics.includes(`\n${name}`), name);
 
     await cluster.client("fault", "isolate", "r3");
-    await until("r1 r2 cannot reach r3, although all of them run", 5);
+    await until(
+      "r1 r2 cannot reach r3, although all of them run: a fault is active; quartet client fault heal",
+      5,
+    );
     assertMatch(await until("r3 cannot serve TWO THREE QUORUM ALL in main", 5), /^failing: 3 of 3/m);
     assertEquals((await cluster.client("status")).code, 0);
     assertStringIncludes(await metricsOf(0), "\nquartet_health 1\n");

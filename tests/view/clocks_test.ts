@@ -1,5 +1,5 @@
 /** Tests of `src/view/clocks.ts`. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { clockTables } from "../../src/view/clocks.ts";
 import { configOf } from "../harness/replica_stage.ts";
 
@@ -14,9 +14,8 @@ Deno.test("clocks: a full clock is named, and a version whose entry was dropped 
     { id: "r1", versions: [{ ...at(4), seen: { "r1.e2": 2, "r1.e3": 3 } }] },
     { id: "r2", versions: [at(1), at(2)] },
   ];
-  const [{ notes = [] }] = clockTables(copies, keyspaces.get("main")!, settings) as [
-    { notes?: string[]; rows: [] },
-  ];
+  const { rows, notes = [] } = clockTables(copies, keyspaces.get("main")!, settings)[0]!;
+  assertMatch(rows.at(-1)!.at(-1)!, /^r1\.e2 .*, r1\.e3 /);
   assertEquals(notes.slice(1).map((note) => note.split(/[:.]/)[0]), [
     "v2 is concurrent with v1",
     "v3 is concurrent with v1",

@@ -323,7 +323,7 @@ function waitsIn(newest: ConfigStatus, known: readonly ConfigStatus[]): string |
     return `${newest.step}: ${known.find(({ waits_for }) => waits_for)?.waits_for ?? "begins"}`;
   }
   const late = known.find(({ replica, running }) => running < newest.number && !isWithout(newest, replica));
-  return late && `${late.replica} still runs with configuration ${late.running}`;
+  return late && `waiting for ${late.replica} to use configuration ${newest.number}`;
 }
 
 /** Proposes a change, and repeats it until `endMs` while the outcome is unknown. Returns the number of its configuration. */

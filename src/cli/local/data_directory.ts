@@ -110,7 +110,8 @@ export async function claimDirectory(setup: ClusterSetup, report: (line: string)
   const cluster = findCluster(dataDirectory);
   const { file, supervisor } = cluster;
   if (file && supervisor) {
-    const ways = `see ${clusterCommand} status, or stop it: ${clusterCommand} stop`;
+    const ways = `see ${clusterCommand} status, or stop it: ${clusterCommand} stop; ` +
+      `to start replicas that are down: ${clusterCommand} start`;
     refuse(`a cluster is already running here (supervisor ${supervisor.pid}, ${shortPath(path)}); ${ways}`);
   }
   if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
