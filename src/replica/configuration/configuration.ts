@@ -138,8 +138,15 @@ export class Configuration {
 
   /** Why this replica serves no clients; undefined if it does. */
   get refusal(): Failure | undefined {
-    if (this.#followed === this.#running) return this.#refusal;
-    return { code: "unavailable", message: `the cluster has removed ${this.#core.selfId}`, elsewhere: true };
+    const { selfId } = this.#core;
+    if (this.#followed !== this.#running) {
+      return { code: "unavailable", message: `the cluster has removed ${selfId}`, elsewhere: true };
+    }
+    // A new directory has only its own file, which may place keys on other replicas than the members do.
+    const isUninformed = this.#running.number === 0 && this.#core.isRecovering() && this.isBehind;
+    if (this.#refusal !== undefined || !isUninformed) return this.#refusal;
+    const message = `${selfId} has not got the agreed configuration yet; try again in a moment`;
+    return { code: "unavailable", message, elsewhere: true };
   }
 
   /** Whether a newer configuration is known, here or at a peer. It may have further keyspaces. */

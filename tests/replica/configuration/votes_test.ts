@@ -150,3 +150,18 @@ Deno.test("Edited members take effect when all replicas that stay have the edit"
   changing.until(() => !cluster.isUp("r3"));
   assertEquals([changing.phase, cluster.stage("r1").peers()], [undefined, ["r2"]]);
 });
+
+Deno.test("A new replica places no keys by its own file while the members have agreed on something else", () => {
+  const changing = new ChangingCluster(table());
+  const { cluster } = changing;
+  const put = { op: "put", key: 7, value: "x", level: "ONE" } as const;
+  assertEquals(changing.propose({ content: table(5000, 4) }), undefined);
+  changing.isCarried = ({ to, message }) => to !== "r4" || !message.type.startsWith("vote");
+  cluster.add("r4", { file: table(5000, 4) });
+  cluster.start("r4");
+  cluster.tick(1000);
+  assertEquals([changing.status("r4").running, changing.ask("r4", put)], [0, "unavailable definite"]);
+  changing.isCarried = () => true;
+  changing.end();
+  assertStringIncludes(changing.ask("r4", put), "written");
+});
