@@ -3,6 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { Random } from "../../base/random.ts";
 import type { DiskLoss, HistoryFault } from "../../checker/history/history.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
+import { isSameContent } from "../../config/agreed.ts";
 import { digestOf } from "../../config/digest.ts";
 import { withEdits } from "../../config/edits.ts";
 import type { Fault, FaultKind } from "../scenario/scenario.ts";
@@ -182,8 +183,23 @@ export class Nemesis {
     ) => config);
     const digests = new Set(running.map((config) => JSON.stringify(digestOf(config))));
     const isUnchanged = running.every(({ agreement }) => agreement?.number === 0);
-    if (isUnchanged && digests.size > 1) this.#options.move(this.#fileChange, []);
-    else if (isUnchanged) this.#later(APPLY_MS, () => this.#applyIfApart());
+    if (!isUnchanged) return;
+    if (digests.size <= 1) return this.#later(APPLY_MS, () => this.#applyIfApart());
+    this.#options.move(this.#fileChange, []);
+    this.#later(APPLY_MS, () => this.#undoEditIfApart());
+  }
+
+  /** If `apply` finds no majority without the refused replicas, the operator starts them with the former file. */
+  #undoEditIfApart(): void {
+    const { replicas, fileAfter } = this.#options;
+    if (replicas.some(({ config }) => (config.agreement?.number ?? 0) > 0)) return;
+    const file = fileAfter(0);
+    for (const replica of replicas) {
+      const isFounder = file.members.some(({ id }) => id === replica.id);
+      if (!replica.isUp || !isFounder || isSameContent(digestOf(replica.config), digestOf(file))) continue;
+      replica.file = file;
+      replica.restart({});
+    }
   }
 
   /**
