@@ -20,7 +20,6 @@ import { entriesOf } from "../placement/store_pages.ts";
 import type { Now, StoreWrite } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/status.ts";
-import type { Stamp } from "../versions/stamp.ts";
 import { originOf } from "../versions/version.ts";
 import { Configuration } from "./configuration/configuration.ts";
 import type { ConfigurationStart } from "./configuration/stored.ts";
@@ -204,7 +203,11 @@ export class Replica {
     this.#lineage = new Lineage({
       core,
       entropy: options.entropy,
-      onWentBack: (until) => this.#onWentBack(until),
+      onForgotten: (until) => {
+        clock.observe(until);
+        positions.onWentBack(until);
+      },
+      onWentBack: () => this.#onWentBack(),
       onSuperseded: () => [this.#filling.refill("is back on a directory that another one had replaced")],
     });
     this.#expired = new ExpirySweep({ core, index: options.leaves.expiries, keyspaces: keyspaces.values() });
@@ -511,16 +514,14 @@ export class Replica {
     if (this.#options.isRestored) this.#lineage.onRestored();
   }
 
-  /** Stops counting and voting, because the directory has forgotten writes and votes up to this stamp. */
-  #onWentBack(until: Stamp): StoreWrite[] {
+  /** Stops counting and voting, because the directory has forgotten writes and votes. */
+  #onWentBack(): StoreWrite[] {
     const { log, isRestored } = this.#options;
     const cause = isRestored ? "was restored from a copy" : "has a data directory that is an older copy";
     log.write(
       isRestored ? "info" : "error",
       `this replica ${cause}; it counts and votes again when it has caught up`,
     );
-    this.#clock.observe(until);
-    this.#positions.onWentBack(until);
     return [this.#filling.refill(cause), ...this.#groups.onWentBack()];
   }
 

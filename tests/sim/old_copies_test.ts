@@ -178,3 +178,21 @@ Deno.test("H32: restored directories give no version twice, even if the wall clo
   }
   assertEquals(versions.size, 2);
 });
+
+Deno.test("H32: a context from before a restore replaces no later write, although one clock is ahead", async () => {
+  const keyspace = { main: { keys: "text", siblings: true, default_level: "ALL" } };
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace });
+  const replicas = ["r1", "r2", "r3"];
+  cluster.fault({ kind: "copy", replicas, count: 0 });
+  await cluster.advance(3000);
+  cluster.fault({ kind: "clock", replicas: ["r3"], skewMs: 8000 });
+  await cluster.put("other", "carries the time of r3 to r1", { through: "r3" });
+  await cluster.put("k", "forgotten", { through: "r1" });
+  const kv = await cluster.connect();
+  const { context } = await kv.read("k");
+  cluster.fault({ kind: "restore", replicas, forMs: 100 });
+  await untilUp(cluster, replicas);
+  await cluster.put("k", "new", { through: "r1" });
+  await kv.put("k", "concurrent", { context });
+  assertEquals((await kv.read("k")).siblings?.map(({ value }) => value).sort(), ["concurrent", "new"]);
+});

@@ -73,11 +73,10 @@ export type Doubt = "replaced" | "went back";
 interface LineageOptions {
   readonly core: Pick<Core, "selfId" | "epoch" | "config" | "queue" | "store" | "peers">;
   readonly entropy: Entropy;
-  /**
-   * Called when this replica must stop counting. It may have issued stamps up to `until`. Returns the writes that
-   * keep it from counting after a restart.
-   */
-  readonly onWentBack: (until: Stamp) => StoreWrite[];
+  /** Called when this replica may have issued stamps up to `until` in a time that it has forgotten. */
+  readonly onForgotten: (until: Stamp) => void;
+  /** Called when this replica must stop counting. Returns the writes that keep it from counting after a restart. */
+  readonly onWentBack: () => StoreWrite[];
   /** Called when a later directory of this replica has taken its place for a while. Returns the same. */
   readonly onSuperseded: () => StoreWrite[];
 }
@@ -101,6 +100,8 @@ export class Lineage {
   readonly #met = new Map<ReplicaId, { readonly hasChecked: boolean }>();
   /** By peer: the token of the last `known_start`, which this replica has checked. */
   readonly #checked = new Map<ReplicaId, number>();
+  /** The peers whose clocks this replica has overtaken after going back. */
+  readonly #overtaken = new Set<ReplicaId>();
   /** The peers that get a heartbeat with the next tick. */
   readonly #due = new Set<ReplicaId>();
   /** What went wrong with this directory, until the consequences are on disk. */
@@ -190,6 +191,7 @@ export class Lineage {
   onHeartbeat(peer: ReplicaId, heartbeat: Heartbeat): void {
     this.#newest = Math.max(this.#newest, heartbeat.configuration?.number ?? 0);
     this.#checkOwn(peer, heartbeat);
+    this.#overtake(peer, heartbeat);
     this.#follow(peer, heartbeat);
   }
 
@@ -249,11 +251,27 @@ export class Lineage {
     this.#starts = [this.#newStart(number)];
     this.#wentBack = number;
     this.#doubt("went back");
-    // If all directories went back and the wall clock did too, nobody knows the stamps that were issued after the copy.
-    // Clients may still have them as versions, so the clock goes on at a random point.
-    const skipped = this.#starts[0]!.token % stampOf(SKIPPED_MS_MAX);
-    const until = Math.max(known.ceiling, stampOf(Math.floor(wallMs))) + skipped;
-    this.#storeWith(() => this.#options.onWentBack(until));
+    this.#overtaken.clear();
+    this.#skipPast(known.ceiling, wallMs);
+    this.#storeWith(this.#options.onWentBack);
+  }
+
+  /**
+   * The forgotten stamps followed the fastest clock of the cluster, and clients still have them as versions and in
+   * contexts. So the replica skips past each peer, and once more after its next start, in case it has crashed meanwhile.
+   */
+  #overtake(peer: ReplicaId, { start, known_start: known, wall_ms }: Heartbeat): void {
+    if ((known?.number ?? 0) > (this.#wentBack ?? -1) || this.#overtaken.has(peer)) return;
+    this.#overtaken.add(peer);
+    const { queue, config } = this.#options.core;
+    const isFarAhead = wall_ms > queue.now.wallMs + config.settings.clockSkewMaxMs;
+    this.#skipPast(Math.max(known?.ceiling ?? 0, start?.ceiling ?? 0), isFarAhead ? 0 : wall_ms);
+  }
+
+  /** If a wall clock went back too, the forgotten stamps may be higher still. So the clock goes on at a random point. */
+  #skipPast(ceiling: Stamp, wallMs: number): void {
+    const skipped = this.#starts.at(-1)!.token % stampOf(SKIPPED_MS_MAX);
+    this.#options.onForgotten(Math.max(ceiling, stampOf(Math.floor(wallMs))) + skipped);
   }
 
   #doubt(cause: Doubt): void {
