@@ -10,7 +10,6 @@ import { StagedApi } from "./staged_api.ts";
 const TARGET = "/v1/batch?keyspace=items";
 
 Deno.test("A batch answers each request in order, as the request alone would be answered", async () => {
-  await using _lastTurn = { [Symbol.asyncDispose]: later };
   const http = new StagedApi();
   const { status, json } = await http.ask("POST", TARGET, {
     body: [
@@ -51,7 +50,6 @@ Deno.test("A batch answers each request in order, as the request alone would be 
 });
 
 Deno.test("Keyspace, level, session and as apply to all requests of a batch, from the query or the body", async () => {
-  await using _lastTurn = { [Symbol.asyncDispose]: later };
   const http = new StagedApi();
   const puts = [{ op: "put", key: "a", value: { b: [1] } }, { op: "put", key: "b", value: "text" }];
   const first = await http.ask("POST", `${TARGET}&level=ONE&as=json&session=`, { body: puts });
@@ -72,7 +70,6 @@ Deno.test("Keyspace, level, session and as apply to all requests of a batch, fro
 });
 
 Deno.test("A request with fields of the wrong types fails alone", async () => {
-  await using _lastTurn = { [Symbol.asyncDispose]: later };
   const http = new StagedApi();
   const odd = { toString: 1 };
   const requests = [{ op: "get", key: odd }, { op: odd }, { op: "get", key: "a", keyspace: odd }, {
@@ -87,7 +84,6 @@ Deno.test("A request with fields of the wrong types fails alone", async () => {
 });
 
 Deno.test("A malformed batch is rejected as a whole", async () => {
-  await using _lastTurn = { [Symbol.asyncDispose]: later };
   const http = new StagedApi();
   const get = { op: "get", key: "a" };
   const cases: readonly (readonly [unknown, RegExp])[] = [
@@ -111,7 +107,6 @@ Deno.test("A malformed batch is rejected as a whole", async () => {
 });
 
 Deno.test("A batch of 1024 puts is stored, and its values can be read up to 4 MiB", async () => {
-  await using _lastTurn = { [Symbol.asyncDispose]: later };
   const http = new StagedApi();
   const keys = Array.from({ length: 1024 }, (_, index) => `k${index}`);
   const value = "x".repeat(6000);

@@ -116,7 +116,10 @@ export class StagedApi {
     ]);
     const text = body === undefined ? "" : isRaw ? body : JSON.stringify(body);
     const bytes = typeof text === "string" ? encoder.encode(text) : text;
-    return await this.api.answer({ method, path, query, headers: given, body: bytes });
+    const response = await this.api.answer({ method, path, query, headers: given, body: bytes });
+    // A batch leaves a timer for the next turn of the event loop, which must not outlive the test.
+    if (path === "/v1/batch") await new Promise((resolve) => setTimeout(resolve));
+    return response;
   }
 
   /** Sends a request and parses the body of the response as JSON. */

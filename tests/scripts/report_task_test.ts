@@ -24,7 +24,7 @@ Deno.test("The report task writes a page about a small run, and prints its path"
     assertEquals(shapeOf(page), shapeOf(renderReport(WELL)));
     assertMatch(
       page,
-      /^\*\*Passed:\*\* [1-9]\d* tests, 1 simulated run, \d+ scored scenarios\.$/m,
+      /^\*\*Passed:\*\* [1-9]\d* tests, 1 simulated run, \d+ scored scenarios, 0 planted bugs\.$/m,
     );
     assertMatch(
       page,
