@@ -228,9 +228,7 @@ export class SimRun {
       }));
       histories.set(keyspace, {
         keyspace,
-        operations: this.#withBatchesAsOne(
-          this.#withoutRolledBack(operations, placed).map((each) => this.#withLive(each, placed)),
-        ),
+        operations: this.#withoutRolledBack(operations, placed).map((each) => this.#withLive(each, placed)),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
         // expect an overlap between read and write quorums that did not overlap.
         copies: this.#copies.get(keyspace)!,
@@ -262,19 +260,6 @@ export class SimRun {
       if (outcome !== "ok" || !isInside) return [operation];
       return op === "get" ? [] : [{ ...operation, outcome: "info", endedMs: Infinity, gaveUpMs: endedMs }];
     });
-  }
-
-  /** A batch has one answer. If one of its keys lacks replicas, the client may give up on the others too. */
-  #withBatchesAsOne(operations: readonly Operation[]): readonly Operation[] {
-    if (!this.scenario.clients.batches) return operations;
-    const batchOf = ({ op, coordinator, invokedMs }: Operation): string =>
-      `${op} ${coordinator} ${invokedMs}`;
-    const held = new Set(
-      operations.filter(({ code, live = 0, required }) => code === "timeout" && live < required).map(batchOf),
-    );
-    return operations.map((each) =>
-      each.code === "timeout" && held.has(batchOf(each)) ? { ...each, live: undefined } : each
-    );
   }
 
   /** Adds the number of replicas that could have served the operation, if the number is known. */
