@@ -14,6 +14,7 @@ import type { ClusterOptions } from "../../tests/harness/cluster_toml.ts";
 import { LocalCluster } from "../../tests/harness/processes.ts";
 import { disposable } from "../bench/interrupt.ts";
 import { fillKeys, findDamage } from "./aftermath.ts";
+import type { Answered, AnswererOrder } from "./answerer.ts";
 import type { AttackerOrder } from "./attacker.ts";
 import { Budget, type Spent } from "./budget.ts";
 import type { DiskRecord } from "./disk_probe.ts";
@@ -81,6 +82,7 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   const order = { config, replicas, seed: random.uint32(), rate: run.rate };
   const logFile = join(cluster.directory, "attacks.log");
   const attacker = new Thread<Spent>("attacker.ts", { ...order, logFile } satisfies AttackerOrder);
+  const answerer = new Thread<Answered>("answerer.ts", order satisfies AnswererOrder);
   const probe = new Thread<DiskRecord>("disk_probe.ts", join(cluster.directory, "probe"));
   const asking = clients.map((client) => client.run());
 
@@ -111,14 +113,20 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
     await runPhase(ATTACKED_S, "attacked");
   }
   record.isOver = true;
-  await Promise.all([...asking, attacker.end(), probe.end()]);
+  await Promise.all([...asking, attacker.end(), answerer.end(), probe.end()]);
 
   const complaints = [...cluster.deaths.map((death) => `a replica died: ${death}`), ...record.complaints];
   if (attacker.hasFailed) complaints.push("the attacker thread failed, so the run proves nothing");
+  const { connections: answered = 0, leak } = answerer.last ?? {};
+  if (answerer.hasFailed || answered === 0) {
+    complaints.push("the client that dials the false replica has failed");
+  }
+  if (leak !== undefined) complaints.push(`a false replica was sent ${leak}`);
   if (cluster.deaths.length === 0) complaints.push(...await findDamage(caller, config, replicas, clients));
   const spent = attacker.last ?? new Budget().spent;
   const disk = probe.hasFailed ? undefined : probe.last;
-  const summary = judge({ complaints, spent, polite: record, vitals, disk }, run.seconds);
+  const judged = judge({ complaints, spent, polite: record, vitals, disk }, run.seconds);
+  const summary = { ...judged, attacks: { ...judged.attacks, "false replica": answered } };
   if (summary.violations.length > 0) cluster.keepDirectory();
   return { summary, directory: cluster.directory };
 }

@@ -5,7 +5,7 @@
  */
 import type { Place } from "../../src/config/cluster.ts";
 import type { Socket } from "../../src/transport/connection/line_channel.ts";
-import { REPLICA_NAME } from "../../src/transport/tls/authority.ts";
+import { parseCertificate } from "../../src/transport/tls/certificate.ts";
 import { SecureSocket } from "../../src/transport/tls/sockets.ts";
 import { type Budget, sleep } from "./budget.ts";
 
@@ -49,7 +49,11 @@ export class HostileConnection {
 
   /** Makes the TLS handshake. */
   async secure(authority: string): Promise<void> {
-    const secure = this.#socket = new SecureSocket(this.#socket, { authority, name: REPLICA_NAME });
+    const secure = this.#socket = new SecureSocket(this.#socket, {
+      authorities: [parseCertificate(authority)!],
+      pinned: [],
+      host: "",
+    });
     await secure.secured.catch(() => this.isLost = true);
   }
 

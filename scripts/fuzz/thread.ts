@@ -8,7 +8,7 @@ export class Thread<Report> {
   hasFailed = false;
   readonly #worker: Worker;
 
-  constructor(file: "attacker.ts" | "disk_probe.ts", workerData: unknown) {
+  constructor(file: "attacker.ts" | "answerer.ts" | "disk_probe.ts", workerData: unknown) {
     this.#worker = new Worker(new URL(file, import.meta.url), { workerData });
     this.#worker.on("message", (report: Report) => this.last = report);
     this.#worker.on("error", () => this.hasFailed = true);

@@ -22,6 +22,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "The disk of {{ $labels.instance }} is more than 90 % full." }
+      - alert: QuartetCertificateExpiring
+        expr: quartet_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels: { severity: warning }
+        annotations: { summary: "The certificate of {{ $labels.instance }} expires within a week." }
       - alert: QuartetUpgradeUnfinished
         expr: count by (cluster) (count by (cluster, version) (quartet_info)) > 1
         for: 1h

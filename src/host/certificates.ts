@@ -1,12 +1,12 @@
 /** Keeps the certificate of a replica current: issues it from the secret, or reads it from the operator's files. @module */
-import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type ClusterConfig, isLoopback, type TlsFiles } from "../config/cluster.ts";
 import { isGenerated } from "../protocol/secret_text.ts";
-import type { TlsOffer } from "../transport/hello.ts";
-import { ancestorsOf, certificatesIn, runtimeProblem } from "../transport/tls/authority.ts";
+import { AUTHORITIES_MAX, type TlsOffer } from "../transport/hello.ts";
+import { ancestorsOf, runtimeProblem } from "../transport/tls/authority.ts";
+import { parseCertificate } from "../transport/tls/certificate.ts";
 import { authorityCertificate, replicaCertificate } from "../transport/tls/issue.ts";
-import { reasonOf } from "./disk_error.ts";
+import { checkFiles, type Papers, readFiles } from "./certificate_files.ts";
 
 const CHECK_MS = 2000;
 
@@ -16,23 +16,14 @@ const RENEW_MS = 86_400_000;
 /** The operator is warned this long before a certificate from a file expires. */
 const WARN_MS = 7 * 86_400_000;
 
-/** As PEM. `chain` begins with the replica's own certificate. */
-interface Papers {
-  readonly chain: readonly string[];
-  readonly key: string;
-  readonly authorities: readonly string[];
-}
-
 export class Certificates {
   /** Why this replica has no certificate, or has not taken a newer one. */
   problem: string | undefined;
   readonly #config: ClusterConfig;
   readonly #id: string;
-  #current:
-    | { readonly context: SecureContext; readonly papers: Papers; readonly untilMs: number }
-    | undefined;
-  /** What the current certificate was issued for. */
-  #issued = "";
+  #current: Papers & { readonly context: SecureContext } | undefined;
+  /** What the current certificate was issued for, or the content of the files from which it was read. */
+  #source = "";
   #isUnsigned = false;
   #refreshing: Promise<void> = Promise.resolve();
 
@@ -52,16 +43,30 @@ export class Certificates {
   get offer(): { readonly context: SecureContext; readonly hello: TlsOffer } | undefined {
     const { tls } = this.#config.settings;
     if (tls === "off" || this.#current === undefined) return undefined;
-    const { context, papers: { authorities }, untilMs } = this.#current;
+    const { context, authorities, untilMs } = this.#current;
     return {
       context,
-      hello: { authorities, until_ms: untilMs, ...(tls === "required" && { required: true }) },
+      hello: {
+        authorities: authorities.slice(0, AUTHORITIES_MAX),
+        until_ms: untilMs,
+        ...(tls === "required" && { required: true }),
+      },
     };
   }
 
   /** The authorities in the operator's file, as last read. */
   get authority(): string | undefined {
-    return this.#config.tlsFiles && this.#current?.papers.authorities.join("");
+    return this.#config.tlsFiles && this.#current?.authorities.join("");
+  }
+
+  /** The names of the roots among them, first the one that has signed this replica's certificate. */
+  get roots(): readonly string[] | undefined {
+    return this.#current?.roots;
+  }
+
+  /** When the first certificate on the way to the authority expires; undefined while TLS is off. */
+  get untilMs(): number | undefined {
+    return this.offer?.hello.until_ms;
   }
 
   /** What the operator must know while TLS is on. */
@@ -70,11 +75,10 @@ export class Certificates {
     if (this.#isUnsigned) {
       return "the secret is not from quartet client secret, so tokens and saved certificates end with old_secret";
     }
-    const untilMs = this.#current?.untilMs ?? Infinity;
-    const soon = `the certificate of ${this.#id} expires on ${
-      untilMs < Infinity && new Date(untilMs).toISOString()
-    }; renew it`;
-    return this.problem ?? (untilMs - Date.now() < WARN_MS ? soon : undefined);
+    const { untilMs = Infinity } = this;
+    if (this.problem !== undefined || untilMs - Date.now() >= WARN_MS) return this.problem;
+    const date = new Date(untilMs).toISOString();
+    return `the certificate of ${this.#id} expires on ${date}, or one of its authorities does; renew it`;
   }
 
   /** Refreshes now and then, and calls `onChecked` each time. Returns the function that stops this. */
@@ -103,13 +107,15 @@ export class Certificates {
       );
     }
     const papers = tlsFiles
-      ? this.#read(tlsFiles)
+      ? await this.#read(tlsFiles)
       : settings.tls === "off"
       ? undefined
       : await this.#issue(secret);
-    if (papers === undefined || JSON.stringify(papers) === JSON.stringify(this.#current?.papers)) return;
-    const context = createSecureContext({ cert: papers.chain.join(""), key: papers.key });
-    this.#current = { context, papers, untilMs: Date.parse(new X509Certificate(papers.chain[0]!).validTo) };
+    if (papers === undefined) return;
+    this.#current = {
+      ...papers,
+      context: createSecureContext({ cert: papers.chain.join(""), key: papers.key }),
+    };
   }
 
   /** Undefined if the current certificate is still good. */
@@ -119,7 +125,7 @@ export class Certificates {
     const hosts = [...listening, ...httpHosts, ...listening.some(isLoopback) ? ["localhost"] : []];
     const earlier = this.#config.agreement?.certificates ?? [];
     const issued = JSON.stringify([hosts, earlier, Math.floor(Date.now() / RENEW_MS)]);
-    if (issued === this.#issued) return undefined;
+    if (issued === this.#source) return undefined;
     const authority = await authorityCertificate(secret);
     const { oldSecret = "" } = this.#config;
     // This replica may have been down when the cluster agreed on the signature.
@@ -128,48 +134,24 @@ export class Certificates {
       ? [await authorityCertificate(oldSecret), await authorityCertificate(secret, oldSecret)]
       : [];
     const { certificate, key } = await replicaCertificate(secret, { id: this.#id, hosts, nowMs: Date.now() });
-    this.#issued = issued;
+    this.#source = issued;
     const ancestors = ancestorsOf(authority, [...earlier, ...own]);
     return {
       key,
       chain: [certificate, ...ancestors.map(({ vouching }) => vouching)],
       authorities: [authority, ...ancestors.map(({ own }) => own)],
+      untilMs: parseCertificate(certificate)!.untilMs,
     };
   }
 
-  #read(files: TlsFiles): Papers {
-    const pathOf = (name: keyof TlsFiles): string => files[name].replaceAll("{id}", this.#id);
-    const read = <T>(name: keyof TlsFiles, parse: (text: string) => T): [string, T] => {
-      try {
-        const text = Deno.readTextFileSync(pathOf(name));
-        return [text, parse(text)];
-      } catch (cause) {
-        throw new Error(`tls_${name}: ${pathOf(name)} cannot be read as PEM: ${reasonOf(cause)}`);
-      }
-    };
-    const parseAll = (text: string): X509Certificate[] => {
-      if (certificatesIn(text).length === 0) throw new Error("it has no certificate");
-      return certificatesIn(text).map((pem) => new X509Certificate(pem));
-    };
-    const [[chainText, chain], [key, privateKey], [authorityText, authorities]] = [
-      read("certificate", parseAll),
-      read("key", createPrivateKey),
-      read("authority", parseAll),
-    ];
-    const own = chain[0]!;
+  /** Undefined if the files are those of the current certificate, and it has not expired. */
+  async #read(paths: TlsFiles): Promise<Papers | undefined> {
     const { host } = this.#config.members.find(({ id }) => id === this.#id)!;
-    const problem = !own.checkPrivateKey(privateKey)
-      ? `belongs to another key than ${pathOf("key")}`
-      : Date.parse(own.validTo) < Date.now()
-      ? `has expired on ${own.validTo}`
-      : Date.parse(own.validFrom) > Date.now()
-      ? `is not valid before ${own.validFrom}`
-      : (/^[\d.]+$|:/.test(host) ? own.checkIP(host) : own.checkHost(host)) === undefined
-      ? `is for another name than ${host}, the address of ${this.#id}`
-      : !authorities.some(({ publicKey }) => chain.at(-1)!.verify(publicKey))
-      ? `is not signed by the authority in ${pathOf("authority")}`
-      : undefined;
-    if (problem !== undefined) throw new Error(`the certificate ${pathOf("certificate")} ${problem}`);
-    return { key, chain: certificatesIn(chainText), authorities: certificatesIn(authorityText) };
+    const files = readFiles(paths, this.#id);
+    const source = JSON.stringify([files, host]);
+    if (source === this.#source && Date.now() <= this.#current!.untilMs) return undefined;
+    const papers = await checkFiles(files, host);
+    this.#source = source;
+    return papers;
   }
 }

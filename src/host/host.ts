@@ -393,11 +393,13 @@ export class Host {
 
   #security(): SecurityStatus {
     const { settings: { tls }, oldSecret } = this.config;
-    const { problem } = this.#certificates;
+    const { problem, untilMs, roots } = this.#certificates;
     return {
       tls,
       plain: this.#transport.plainCount + (this.#http?.plain.length ?? 0),
       ...(problem !== undefined && { problem }),
+      ...(roots !== undefined && { authorities: roots }),
+      ...(untilMs !== undefined && { until_ms: untilMs }),
       ...(oldSecret !== undefined && { old_secret: this.#oldSecretUsers.list(performance.now()) }),
     };
   }

@@ -65,6 +65,14 @@ const SECURITY = record({
   tls: word("off, preferred or required"),
   plain: count("incoming connections without TLS, also over HTTP", "quartet_plain_connections"),
   "problem?": text("why the replica has no usable certificate"),
+  "authorities?": list(
+    text(),
+    "the roots in tls_authority, first the one that has signed the replica's certificate",
+  ),
+  "until_ms?": count(
+    "when the replica's certificate, or one of its authorities, expires; since 1970",
+    "quartet_certificate_expiry_timestamp_seconds",
+  ),
   "old_secret?": list(text(), "the peers and hosts that have used the old secret in the last ten minutes"),
 });
 

@@ -1,5 +1,5 @@
 /** The beginning of a connection for the side that has dialled: the replica's hello, and any change to TLS. @module */
-import { fail, ok, type Result } from "../base/failure.ts";
+import { ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { parseJson } from "./codec/fields.ts";
 import type { Line } from "./codec/ndjson.ts";
@@ -9,9 +9,8 @@ import { parseServerHello, type ServerHello } from "./hello.ts";
 /** A TLS handshake that has begun. */
 export interface Securing {
   readonly socket: Socket;
-  /** The certificate of the authority that is trusted, as PEM. */
-  readonly authority: string;
-  readonly ended: Promise<Failure | undefined>;
+  /** Resolves with the certificate of the authority that vouches for the replica, as PEM. */
+  readonly ended: Promise<Result<string, Failure>>;
 }
 
 export interface Greeter {
@@ -38,8 +37,8 @@ export async function greet(socket: Socket, greeter: Greeter): Promise<Result<Gr
   if (!securing.ok) return securing;
   if (securing.value === undefined) return ok(plain);
   const channel = greeter.channelOver(securing.value.socket);
-  const failure = await securing.value.ended;
-  return failure ? fail(failure) : ok({ ...await greetingOn(channel), authority: securing.value.authority });
+  const ended = await securing.value.ended;
+  return ended.ok ? ok({ ...await greetingOn(channel), authority: ended.value }) : ended;
 }
 
 async function greetingOn(channel: LineChannel): Promise<Greeting> {

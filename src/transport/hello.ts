@@ -204,7 +204,7 @@ function parseVersions({ replicas, replicas_min }: Fields): Result<KnownVersions
 }
 
 /** A replica offers at most this many authorities. */
-const AUTHORITIES_MAX = 16;
+export const AUTHORITIES_MAX = 16;
 
 function offerIn({ tls }: Fields): Pick<ServerHello, "tls"> {
   if (!isFields(tls) || !Array.isArray(tls.authorities) || !isCount(tls.until_ms)) return {};

@@ -1,16 +1,20 @@
 /** What a client trusts: a replica is played by a server that says in its hello whatever it likes. @module */
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { createSecureContext } from "node:tls";
+import { CHAINS, materialsOf, pemOf } from "../../scripts/fuzz/forgeries.ts";
 import { decodeText, encodeText } from "../../src/base/bytes.ts";
-import { type ConnectError, Connection } from "../../src/client/connection.ts";
+import { ConnectError, Connection } from "../../src/client/connection.ts";
 import type { Credentials } from "../../src/config/cluster.ts";
 import { encodeToken } from "../../src/protocol/rights.ts";
 import { encodeHello, encodeWelcome, type TlsOffer } from "../../src/transport/hello.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { fingerprintOfSecret, runtimeProblem } from "../../src/transport/tls/authority.ts";
+import { parseCertificate } from "../../src/transport/tls/certificate.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
 import { TlsStream } from "../../src/transport/tls/stream.ts";
+import { derOf, Impostor } from "../harness/impostor.ts";
 
 const [OURS, THEIRS] = [generateSecret(), generateSecret()];
 const RANDOM = "ab".repeat(32);
@@ -20,6 +24,15 @@ const TOKEN = encodeToken({
   fingerprint: fingerprintOfSecret(OURS),
   requiresTls: true,
 });
+
+const HELLO = {
+  cluster: "test",
+  id: "r1",
+  epoch: "ab",
+  nonce: "0".repeat(32),
+  auth: true,
+  line_bytes_max: 9999,
+};
 
 interface Server {
   /** The secrets whose authorities it names in its hello, and signs its certificate with. */
@@ -37,16 +50,7 @@ async function meet(
   const tls: TlsOffer | undefined = claims === undefined
     ? undefined
     : { authorities: [await authorityCertificate(claims)], until_ms: issuedMs + 1000_000 };
-  const hello = {
-    cluster: "test",
-    id: "r1",
-    epoch: "ab",
-    nonce: "0".repeat(32),
-    auth: true,
-    line_bytes_max: 9999,
-    tls,
-  };
-  const line = encodeText(`${encodeHello(hello)}\n`);
+  const line = encodeText(`${encodeHello({ ...HELLO, tls })}\n`);
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const serving = listener.accept().then(async (plain) => {
     const context = createSecureContext({ cert: certificate, key });
@@ -91,11 +95,49 @@ Deno.test("tls: a client that requires TLS tells nothing to any other server", a
   }
 });
 
+/** Dials a server that shows this chain, and offers these authorities. Returns what it heard. */
+async function heardBy(chain: Uint8Array[], key: string, authorities: string[]): Promise<string> {
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const hello = `${encodeHello({ ...HELLO, tls: { authorities, until_ms: 0 } })}\n`;
+  await using server = await Impostor.listen(() => ({
+    hello,
+    chain,
+    key,
+    onEnd: ({ line }) => resolve(line),
+  }));
+  await assertRejects(
+    () => Connection.open({ host: "127.0.0.1", port: server.port, timeoutMs: 20_000, secret: TOKEN }),
+    ConnectError,
+  );
+  return await promise;
+}
+
+Deno.test("tls: no chain that can be made without a key of the cluster gets the token", async () => {
+  const materials = await materialsOf(OURS);
+  const [ours, theirs] = [pemOf(materials.authority), pemOf(materials.ownAuthority)];
+  for (const [name, chainOf] of Object.entries(CHAINS)) {
+    for (const authorities of [[ours], [ours + theirs], [theirs, ours]]) {
+      assertEquals(await heardBy(chainOf(materials), materials.key, authorities), "", name);
+    }
+  }
+  const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
+  assertStringIncludes(await heardBy(derOf(certificate), key, [ours]), RANDOM);
+});
+
+Deno.test("tls: a damaged authority in the hello fails only that connection", async () => {
+  const { authority, own, key } = await materialsOf(OURS);
+  const subject = authority.lastIndexOf(parseCertificate(authority)!.subject, undefined, "hex");
+  for (let at = subject - 2; at < subject + 14; at++) {
+    const damaged = Buffer.from(authority).fill(0, at, at + 1);
+    assertEquals(await heardBy([own], key, [pemOf(damaged)]), "");
+  }
+});
+
 Deno.test("tls: a handshake that is garbage, or is given up at once, ends only its own stream", async () => {
   const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
   const sides = [
     { context: createSecureContext({ cert: certificate, key }) },
-    { authority: await authorityCertificate(OURS), name: "r1" },
+    { authorities: [parseCertificate(await authorityCertificate(OURS))!], pinned: [], host: "r1" },
   ];
   for (const side of sides) {
     for (const isGivenUp of [false, true]) {

@@ -17,7 +17,7 @@ import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts
 import { findSecret } from "../../config/file/secret.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { withoutQuotes } from "../../protocol/secret_text.ts";
-import { certificatesIn } from "../../transport/tls/authority.ts";
+import { certificatesIn } from "../../transport/tls/certificate.ts";
 
 /**
  * How much longer than a replica's request timeout the client waits, if the addresses come from a cluster

@@ -4,7 +4,8 @@ import { ConnectError, Connection } from "../../client/connection.ts";
 import { AUTHORITIES_KEPT } from "../../protocol/limits.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
 import { generateSecret } from "../../transport/secret_proof.ts";
-import { ancestorsOf, certificatesIn, fingerprintOfCertificate } from "../../transport/tls/authority.ts";
+import { ancestorsOf } from "../../transport/tls/authority.ts";
+import { certificatesIn, isRoot, parseCertificate } from "../../transport/tls/certificate.ts";
 import { authorityCertificate } from "../../transport/tls/issue.ts";
 import { changeQuietly } from "../cluster/change.ts";
 import { wholeConfiguration } from "../cluster/newest.ts";
@@ -116,13 +117,18 @@ export async function authorityOf({ caller, credentials = {} }: Call): Promise<s
     connection?.close();
     if (connection?.authority) proven.push(connection.authority);
   }
-  if (new Set(proven.map(fingerprintOfCertificate)).size > 1) {
+  if (new Set(proven.map((pem) => parseCertificate(pem)?.fingerprint)).size > 1) {
     throw new UsageError(
-      "the replicas have different authorities; restart all of them with the new secret first",
+      "the replicas have different authorities; give all of them the new secret or certificate first",
     );
   }
   if (proven.length > 0) return proven[0];
   const { secret = "", authority = "" } = credentials;
-  return certificatesIn(authority)[0] ??
-    (isGenerated(secret) ? await authorityCertificate(secret) : undefined);
+  const roots = certificatesIn(authority).flatMap((pem) => parseCertificate(pem) ?? []).filter(isRoot);
+  if (new Set(roots.map(({ fingerprint }) => fingerprint)).size > 1) {
+    throw new UsageError(
+      "the file of the authority has several roots, and no replica shows which one has signed; set tls to preferred first",
+    );
+  }
+  return roots[0]?.pem ?? (isGenerated(secret) ? await authorityCertificate(secret) : undefined);
 }

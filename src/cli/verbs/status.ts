@@ -177,15 +177,14 @@ function securityRows(statuses: readonly Status[]): string[][] {
   if (!statuses.some(({ security }) => security && (security.tls !== "off" || security.old_secret))) {
     return [];
   }
+  const hasFiles = statuses.some(({ security }) => security?.authorities !== undefined);
   const rows = statuses.flatMap(({ id, security }) => {
     if (security === undefined) return [];
-    const { tls, plain, old_secret: users } = security;
-    return [
-      [id, tls, String(plain), users === undefined ? "not set" : `used by ${users.join(" ") || "nobody"}`]
-        .map(printable),
-    ];
+    const { tls, plain, old_secret: users, authorities = [] } = security;
+    const oldSecret = users === undefined ? "not set" : `used by ${users.join(" ") || "nobody"}`;
+    return [[id, tls, String(plain), oldSecret, ...hasFiles ? [authorities.join(", ")] : []].map(printable)];
   });
-  return [["on", "tls", "plain connections", "old secret"], ...rows];
+  return [["on", "tls", "plain connections", "old secret", ...hasFiles ? ["authorities"] : []], ...rows];
 }
 
 /** The first table: the state of each replica. */

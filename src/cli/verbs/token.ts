@@ -7,7 +7,7 @@ import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Grant } from "../../protocol/request.ts";
 import { encodeToken, TOKEN_NAME } from "../../protocol/rights.ts";
 import { bearerOf } from "../../transport/secret_proof.ts";
-import { fingerprintOfCertificate } from "../../transport/tls/authority.ts";
+import { parseCertificate } from "../../transport/tls/certificate.ts";
 import { propose } from "../cluster/change.ts";
 import { answered, askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
@@ -112,7 +112,7 @@ async function create(
   if (Object.hasOwn(base.tokens ?? {}, name)) {
     throw new UsageError(`the token ${name} exists; revoke it first, or choose another name`);
   }
-  const fingerprint = fingerprintOfCertificate(await authorityOf(call) ?? "");
+  const fingerprint = parseCertificate(await authorityOf(call) ?? "")?.fingerprint;
   const requiresTls = config.ok && config.value.settings.tls === "required";
   const token = encodeToken({ name, random: randomBytes(32).toString("hex"), fingerprint, requiresTls });
   const late = await change(call, base, { [name]: { hash: bearerOf(token)!.hash, ...rights } }, {

@@ -35,7 +35,7 @@ export interface ConnectOptions {
   readonly token?: string;
   /** Never connect without TLS. A token or a cluster file that was made under `required` says the same. */
   readonly tls?: "required";
-  /** The certificate of the cluster's authority as PEM, if the replicas have certificate files and there is no token. */
+  /** The certificates of the authorities as PEM, if the replicas have certificate files. A token knows only one. */
   readonly authority?: string;
   /** The keyspace; by default `default_keyspace` of the cluster. */
   readonly keyspace?: string;

@@ -6,20 +6,14 @@
  * @module
  */
 import { Buffer } from "node:buffer";
-import {
-  createECDH,
-  createHash,
-  createPublicKey,
-  hkdfSync,
-  type KeyObject,
-  X509Certificate,
-} from "node:crypto";
+import { createECDH, createPublicKey, hkdfSync, X509Certificate } from "node:crypto";
+import { fingerprintOfKey } from "./certificate.ts";
 
 /** The name in every certificate of a derived authority. No public authority signs it, and it holds behind any NAT. */
 export const REPLICA_NAME = "replica.quartet.invalid";
 
 /** The name of a derived authority begins with this. */
-export const AUTHORITY_NAME = "CN=quartet authority";
+export const AUTHORITY_NAME = "quartet authority";
 
 /** The key pair of the authority of a secret. Changing this derivation would invalidate all tokens. */
 export function authorityKey(secret: string): JsonWebKey {
@@ -37,28 +31,7 @@ export function authorityKey(secret: string): JsonWebKey {
 
 export function fingerprintOfSecret(secret: string): string {
   const { d: _private, ...key } = authorityKey(secret);
-  return fingerprintOf(createPublicKey({ key, format: "jwk" }));
-}
-
-/** Undefined if the text is no certificate. */
-export function fingerprintOfCertificate(pem: string): string | undefined {
-  try {
-    return fingerprintOf(new X509Certificate(pem).publicKey);
-  } catch {
-    // The text may come from anybody.
-    return undefined;
-  }
-}
-
-function fingerprintOf(key: KeyObject): string {
-  return createHash("sha256").update(key.export({ type: "spki", format: "der" })).digest("hex").slice(0, 32);
-}
-
-/** The certificates in a PEM file. */
-export function certificatesIn(text: string): string[] {
-  return (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((pem) =>
-    `${pem}\n`
-  );
+  return fingerprintOfKey(createPublicKey({ key, format: "jwk" }).export({ type: "spki", format: "der" }));
 }
 
 /** An earlier authority: its own certificate, and the one by which it has vouched for its successor. */

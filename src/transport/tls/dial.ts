@@ -5,7 +5,6 @@
  * in it counts only if its fingerprint is known here.
  * @module
  */
-import { X509Certificate } from "node:crypto";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Credentials, isLoopback } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -13,16 +12,12 @@ import { parseToken } from "../../protocol/rights.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
 import type { Socket } from "../connection/line_channel.ts";
 import type { Securing } from "../greeting.ts";
-import type { ServerHello } from "../hello.ts";
-import {
-  AUTHORITY_NAME,
-  certificatesIn,
-  fingerprintOfCertificate,
-  fingerprintOfSecret,
-  REPLICA_NAME,
-  runtimeProblem,
-} from "./authority.ts";
+import type { ServerHello, TlsOffer } from "../hello.ts";
+import { fingerprintOfSecret, runtimeProblem } from "./authority.ts";
+import { type Certificate, certificatesIn, parseCertificate } from "./certificate.ts";
+import type { Trust } from "./chain.ts";
 import { SecureSocket } from "./sockets.ts";
+import { CertificateError } from "./stream.ts";
 
 /** Begins TLS if the replica offers it with an authority that is known here. Undefined if the connection stays plain. */
 export function secure(
@@ -33,15 +28,15 @@ export function secure(
   const { id, tls: offer } = hello;
   const token = parseToken(credentials.secret ?? "");
   const unfit = runtimeProblem();
-  const known = offer === undefined || unfit !== undefined ? [] : fingerprintsOf(credentials);
-  const authority = offer?.authorities.find((pem) => known.includes(fingerprintOfCertificate(pem) ?? ""));
-  if (authority !== undefined) {
-    const name = new X509Certificate(authority).subject.startsWith(AUTHORITY_NAME) ? REPLICA_NAME : host;
-    const secured = new SecureSocket(socket, { authority, name });
+  const { trust, knowsAny } = trustIn(unfit === undefined ? offer : undefined, credentials);
+  if (trust !== undefined) {
+    const secured = new SecureSocket(socket, { ...trust, host });
     return ok({
       socket: secured,
-      authority,
-      ended: secured.secured.then(() => undefined, (error) => failureOf(error, hello, name)),
+      ended: secured.secured.then(
+        () => ok(secured.verified!.path.at(-1)!.pem),
+        (error) => fail(failureOf(error, hello)),
+      ),
     });
   }
   const isRemoteToken = token !== undefined && !isLoopback(host);
@@ -52,32 +47,43 @@ export function secure(
   const message = offer === undefined
     ? `${id} offers no TLS, and ${why}; set tls = "preferred" or "required" in the cluster, and check its log`
     : unfit ??
-      (known.length > 0
+      (knowsAny
         ? `the certificate of ${id} is from another authority; check the address, and the secret, token or authority`
         : `${id} needs TLS, and its authority is unknown here; use a new token, its generated secret, or its authority's file`);
   return fail({ code: "unauthorized", message });
 }
 
-function fingerprintsOf({ secret = "", oldSecret = "", authority = "" }: Credentials): string[] {
-  return [
-    parseToken(secret)?.fingerprint,
-    ...[secret, oldSecret].filter(isGenerated).map(fingerprintOfSecret),
-    ...certificatesIn(authority).map(fingerprintOfCertificate),
-  ].filter((each) => each !== undefined);
+/** `trust` is undefined unless the offer has the key of a known authority. */
+function trustIn(
+  offer: TlsOffer | undefined,
+  { secret = "", oldSecret = "", authority = "" }: Credentials,
+): { readonly trust?: Omit<Trust, "host"> | undefined; readonly knowsAny: boolean } {
+  if (offer === undefined) return { knowsAny: false };
+  const [offered, authorities] = [offer.authorities, certificatesIn(authority)].map((pems) =>
+    pems.flatMap((pem) => parseCertificate(pem) ?? [])
+  ) as [Certificate[], Certificate[]];
+  const pins = [
+    parseToken(secret)?.fingerprint ?? [],
+    [secret, oldSecret].filter(isGenerated).map(fingerprintOfSecret),
+  ].flat();
+  const known = [...pins, ...authorities.map(({ fingerprint }) => fingerprint)];
+  if (!offered.some(({ fingerprint }) => known.includes(fingerprint))) return { knowsAny: known.length > 0 };
+  const pinned = offered.filter(({ fingerprint }) => pins.includes(fingerprint));
+  return { trust: { authorities, pinned }, knowsAny: true };
 }
 
-/** Deno has one error code for most faults of a certificate, so the hello helps to name them. */
-function failureOf(error: unknown, { id, tls }: ServerHello, name: string): Failure {
-  const { code = "" } = error as { readonly code?: string };
-  if (!/CERT|VERIFY|SIGNATURE/.test(code)) {
+/** Deno may reject a certificate before it shows it, with one code for most faults. So the hello helps to name them. */
+function failureOf(error: unknown, { id, tls }: ServerHello): Failure {
+  const code = String(Object(error).code);
+  if (!(error instanceof CertificateError) && !/CERT|VERIFY|SIGNATURE|PURPOSE|^INVALID_CA/.test(code)) {
     return {
       code: "unavailable",
       message: `the TLS handshake with ${id} failed (${error})`,
       elsewhere: true,
     };
   }
-  const problem = code === "ERR_TLS_CERT_ALTNAME_INVALID"
-    ? `is for another name than ${name}; connect by a name that it has, or issue it again`
+  const problem = error instanceof CertificateError
+    ? error.message
     : tls!.until_ms < Date.now()
     ? "has expired; renew it, or check the clock of this machine"
     : `is not valid yet, or not signed by its authority (${code}); check it, and the clock of this machine`;

@@ -62,7 +62,7 @@ async function authorityOf(secret: string): Promise<Party> {
   const { d: _private, ...open } = whole;
   const isExtractable = true;
   return {
-    name: `${AUTHORITY_NAME} ${fingerprintOfSecret(secret).slice(0, 16)}`,
+    name: `CN=${AUTHORITY_NAME} ${fingerprintOfSecret(secret).slice(0, 16)}`,
     publicKey: await crypto.subtle.importKey("jwk", open, KEY, isExtractable, ["verify"]),
     privateKey: await crypto.subtle.importKey("jwk", whole, KEY, !isExtractable, ["sign"]),
   };

@@ -1,6 +1,7 @@
 /** TLS on the sockets of the wire protocol. @module */
 import type { SecureContext } from "node:tls";
 import type { Socket } from "../connection/line_channel.ts";
+import type { Verified } from "./chain.ts";
 import { HANDSHAKE_BYTE, type Side, TlsStream } from "./stream.ts";
 
 const READ_BYTES = 32 * 1024;
@@ -31,6 +32,11 @@ export class SecureSocket implements Socket {
     });
     if (first !== undefined) this.#stream.feed(first);
     this.secured = this.#shakeHands();
+  }
+
+  /** For a client, set once `secured` has resolved. */
+  get verified(): Verified | undefined {
+    return this.#stream.verified;
   }
 
   /** Requires: `secured` has resolved. */

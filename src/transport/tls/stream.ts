@@ -7,18 +7,21 @@
  */
 import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
-import { connect, type SecureContext, TLSSocket } from "node:tls";
+import { checkServerIdentity, connect, type SecureContext, TLSSocket } from "node:tls";
+import { type Trust, type Verified, verifyChain } from "./chain.ts";
 
 export type { SecureContext };
 
 /** The first byte of a TLS handshake. No line of JSON and no HTTP request begins with it. */
 export const HANDSHAKE_BYTE = 0x16;
 
-/** A server with its certificate, or a client with the authority and the name that it expects. */
-export type Side = { readonly context: SecureContext } | {
-  readonly authority: string;
-  readonly name: string;
-};
+/** A server with its certificate, or a client with those whom it trusts. */
+export type Side = { readonly context: SecureContext } | Trust;
+
+/** The client has rejected the server. The message continues the words "the certificate of r1". */
+export class CertificateError extends Error {}
+
+type Socket = ConstructorParameters<typeof TLSSocket>[0];
 
 export interface StreamPorts {
   /** Writes all bytes to the real socket. */
@@ -30,6 +33,8 @@ export interface StreamPorts {
 }
 
 export class TlsStream {
+  /** For a client, set when the server's certificate has been accepted. */
+  verified: Verified | undefined;
   readonly #ports: StreamPorts;
   readonly #inner: Duplex;
   readonly #tls: TLSSocket;
@@ -48,19 +53,13 @@ export class TlsStream {
         this.#sent.then(() => done(), done);
       },
     });
-    const socket = this.#inner as ConstructorParameters<typeof TLSSocket>[0];
+    const socket = this.#inner as Socket;
     if ("context" in side) {
       this.#tls = new TLSSocket(socket, { isServer: true, secureContext: side.context });
+      this.#tls.once("secure", ports.onSecure);
     } else {
-      const isAddress = /^[\d.]+$|:/.test(side.name);
-      this.#tls = connect({
-        socket,
-        ca: side.authority,
-        host: side.name,
-        ...(!isAddress && { servername: side.name }),
-      });
+      this.#tls = this.#connect(socket, side);
     }
-    this.#tls.once("context" in side ? "secure" : "secureConnect", ports.onSecure);
     this.#tls.on("data", ports.onData).on("end", () => this.#end()).on("error", (error) => this.#end(error));
     this.#inner.on("error", (error) => this.#end(error));
     nextTick(() => this.#isStarted = true);
@@ -93,10 +92,52 @@ export class TlsStream {
     this.#end(new Error("the connection was closed"));
   }
 
+  #connect(socket: Socket, trust: Trust): TLSSocket {
+    let verified: Verified | undefined;
+    const tls = connect({
+      socket,
+      ca: [...trust.authorities, ...trust.pinned].map(({ pem }) => pem),
+      // Otherwise NODE_TLS_REJECT_UNAUTHORIZED decides.
+      rejectUnauthorized: true,
+      checkServerIdentity: (_host, certificate) =>
+        checkServerIdentity(verified!.name, certificate) && new CertificateError(
+          `is for another name than ${verified!.name}; connect by a name that it has, or issue it again`,
+        ),
+    });
+    // The platform's listener parses the certificates, and would throw where nobody can catch it. So it is called
+    // only for a chain that has passed here.
+    const platform = tls.listeners("secure");
+    tls.removeAllListeners("secure").once("secure", () => {
+      try {
+        const result = verifyChain(shownTo(tls), trust, Date.now());
+        if (!result.ok) throw new CertificateError(result.failure);
+        verified = result.value;
+        for (const listener of platform) listener.call(tls);
+      } catch (error) {
+        this.#end(error);
+      }
+    });
+    return tls.once("secureConnect", () => {
+      this.verified = verified;
+      this.#ports.onSecure();
+    });
+  }
+
   #end(error?: unknown): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
     clearTimeout(this.#ending);
     this.#ports.onEnd(error);
   }
+}
+
+/** The certificates of the server, its own first. */
+function shownTo(tls: TLSSocket): Uint8Array[] {
+  // Deno's handle has the bytes as they were sent, which is what its own check has seen.
+  const { _handle } = tls as { _handle?: { getPeerCertificateChain?(): { certificates: Uint8Array[] } } };
+  if (_handle?.getPeerCertificateChain) return _handle.getPeerCertificateChain().certificates;
+  const isDetailed = true;
+  const shown = new Set([tls.getPeerCertificate(isDetailed)]);
+  for (const { issuerCertificate } of shown) if (issuerCertificate) shown.add(issuerCertificate);
+  return [...shown].map(({ raw }) => raw);
 }

@@ -1,0 +1,152 @@
+/**
+ * Decides whether the certificates that a server has shown lead to a trusted authority (RFC 5280, section 6).
+ *
+ * The platform's handshake checks this too, and both must agree. It cannot be left to the platform: for a certificate
+ * that it cannot parse, such as one of version 1, Deno compares only the names of the issuers, and does not even ask
+ * whether the server has the key. It also checks nothing about a root, so that it would accept what Node rejects.
+ * @module
+ */
+import { Buffer } from "node:buffer";
+import { isIP } from "node:net";
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { AUTHORITY_NAME, REPLICA_NAME } from "./authority.ts";
+import {
+  type Certificate,
+  isIssuedBy,
+  isRoot,
+  parseCertificate,
+  type Subtrees,
+  USAGE,
+} from "./certificate.ts";
+
+/** A server may show this many certificates. The search for a path is quadratic in their number. */
+const SHOWN_MAX = 10;
+
+/** Whom the dialling side trusts. */
+export interface Trust {
+  /** The operator's file. As in openssl, only its roots are trusted; the others may complete a path. */
+  readonly authorities: readonly Certificate[];
+  /** Certificates of keys whose fingerprint is known. Anybody may have written the rest of them. */
+  readonly pinned: readonly Certificate[];
+  /** The host that was dialled. */
+  readonly host: string;
+}
+
+export interface Verified {
+  /** From the server's certificate to the trusted authority, which may be the same certificate. */
+  readonly path: readonly Certificate[];
+  /** The name that the server's certificate must have. The caller checks it. */
+  readonly name: string;
+}
+
+/** `shown` begins with the server's own certificate. A failure continues the words "the certificate of r1". */
+export function verifyChain(
+  shown: readonly Uint8Array[],
+  trust: Trust,
+  nowMs: number,
+): Result<Verified, string> {
+  if (shown.length > SHOWN_MAX) return fail(`comes with more than ${SHOWN_MAX - 1} others; remove some`);
+  const parsed = shown.flatMap((der) => parseCertificate(der) ?? []);
+  const [own, ...others] = parsed;
+  if (own === undefined || parsed.length < shown.length) return fail("is malformed; issue it again");
+  if (own.version !== 3) return fail(`has version ${own.version}; issue it again with a subjectAltName`);
+  const anchors = [...trust.authorities.filter(isRoot), ...trust.pinned];
+  const results = pathsOf(own, anchors, [...trust.authorities, ...others], nowMs).map((path) => {
+    const name = path.at(-1)!.name.startsWith(AUTHORITY_NAME) ? REPLICA_NAME : trust.host;
+    const problem = path.map((_, depth) => problemAt(path, depth, name, nowMs)).find(Boolean);
+    return problem === undefined ? ok({ path, name }) : fail(problem);
+  });
+  return results.find((result) => result.ok) ?? results[0] ??
+    fail(
+      "is not signed by its authority; check that the root and all intermediate certificates are there, and that none uses SHA-1 or RSA below 2048 bits",
+    );
+}
+
+/** The shortest paths of signatures to anchors. Each has at least one signature, even that of a lone certificate. */
+function pathsOf(
+  own: Certificate,
+  anchors: readonly Certificate[],
+  intermediates: readonly Certificate[],
+  nowMs: number,
+): Certificate[][] {
+  const isCurrent = ({ fromMs, untilMs }: Certificate): number => Number(fromMs <= nowMs && nowMs <= untilMs);
+  const unused = new Set([...intermediates].sort((a, b) => isCurrent(b) - isCurrent(a)));
+  const [open, complete] = [[[own]], [] as Certificate[][]];
+  for (const path of open) {
+    const last = path.at(-1)!;
+    for (const anchor of anchors.filter((each) => isIssuedBy(last, each))) {
+      complete.push(anchor.pem === last.pem ? path : [...path, anchor]);
+    }
+    for (const next of unused) {
+      if (isIssuedBy(last, next) && unused.delete(next)) open.push([...path, next]);
+    }
+  }
+  return complete;
+}
+
+function problemAt(
+  path: readonly Certificate[],
+  depth: number,
+  name: string,
+  nowMs: number,
+): string | undefined {
+  const certificate = path[depth]!;
+  const problem = ownProblem(certificate, nowMs);
+  if (depth === 0) {
+    const maySign = (certificate.usage & USAGE.handshake) !== 0;
+    return problem ?? (maySign ? undefined : "lacks the key usage digitalSignature; issue it again");
+  }
+  const asIssuer = problem ??
+    issuerProblem(certificate, path.slice(1, depth), depth === path.length - 1, name);
+  return asIssuer && `depends on the authority "${certificate.name}", which ${asIssuer}`;
+}
+
+function ownProblem(certificate: Certificate, nowMs: number): string | undefined {
+  const { fromMs, untilMs, isForServers, hasUnknownCritical } = certificate;
+  const date = (ms: number): string => new Date(ms).toISOString();
+  if (nowMs > untilMs) return `has expired on ${date(untilMs)}; renew it, or check the clock of this machine`;
+  if (nowMs < fromMs) return `is not valid before ${date(fromMs)}; check the clock of this machine`;
+  if (!isForServers) return "is not for servers; issue it again with the extended key usage serverAuth";
+  return hasUnknownCritical ? "has an unknown critical extension; issue it again without" : undefined;
+}
+
+/** `below` has the intermediate authorities between `issuer` and the server. */
+function issuerProblem(
+  issuer: Certificate,
+  below: readonly Certificate[],
+  isAnchor: boolean,
+  name: string,
+): string | undefined {
+  const isAuthority = issuer.version === 3 ? issuer.isAuthority : isAnchor;
+  if (!isAuthority || (issuer.usage & USAGE.certificates) === 0) {
+    return "may not sign certificates; it needs CA:TRUE and the key usage keyCertSign";
+  }
+  if (below.filter((each) => !isRoot(each)).length > issuer.depthMax) {
+    return `allows only ${issuer.depthMax} intermediate authorities; use a shorter chain`;
+  }
+  const isAllowed = covers(issuer.permitted, name) !== false && covers(issuer.excluded, name) !== true;
+  return isAllowed ? undefined : `may not sign for ${name}; use a name within its constraints`;
+}
+
+/** Undefined if the subtrees have no name of this kind. */
+function covers({ domains, networks }: Subtrees, name: string): boolean | undefined {
+  if (isIP(name) === 0) {
+    const isUnder = (domain: string): boolean =>
+      domain === "" ||
+      (domain.startsWith(".") ? name : `.${name}`).toLowerCase().endsWith(domain.replace(/^\.?/, "."));
+    return domains.length === 0 ? undefined : domains.some(isUnder);
+  }
+  const address = addressBytes(name);
+  const isInside = (network: Uint8Array): boolean =>
+    network.length === 2 * address.length &&
+    address.every((byte, at) => ((byte ^ network[at]!) & network[address.length + at]!) === 0);
+  return networks.length === 0 ? undefined : networks.some(isInside);
+}
+
+function addressBytes(address: string): Uint8Array {
+  if (isIP(address) === 4) return Uint8Array.from(address.split("."), Number);
+  const [head, tail = ""] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::").map((half) =>
+    half.split(":").map((group) => group.padStart(4, "0")).join("")
+  );
+  return Buffer.from(head!.padEnd(32 - tail.length, "0") + tail, "hex");
+}
