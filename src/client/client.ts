@@ -4,8 +4,8 @@
  * simulator.
  *
  * A client keeps using one coordinator. The client fails over automatically only if connecting to the
- * coordinator failed, or if the coordinator is out of service (`elsewhere`). In both cases the request had no
- * effect. All other failures are returned without another attempt.
+ * coordinator failed, if the handshake was refused, or if the coordinator is out of service (`elsewhere`). In
+ * these cases the request had no effect. All other failures are returned without another attempt.
  * @module
  */
 import { fail, type Result } from "../base/failure.ts";
@@ -31,6 +31,8 @@ export interface Attempt {
 export type AttemptEnd =
   /** The result came from the replica, or from the connection to the replica. */
   | { readonly kind: "answered"; readonly result: Result<Reply, Failure> }
+  /** One side has refused the other in the handshake, so the request was not sent. */
+  | { readonly kind: "refused"; readonly failure: Failure }
   /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string };
 
@@ -64,7 +66,14 @@ export interface Outcome {
   readonly replica: string;
 }
 
-const NO_REFUSALS: Pending["refusals"] = [];
+/** A replica that did not take a request. `refusal` is set if the handshake was refused. */
+interface Miss {
+  readonly replica: string;
+  readonly reason: string;
+  readonly refusal?: Failure;
+}
+
+const NO_MISSES: readonly Miss[] = [];
 
 interface Pending {
   readonly request: Request;
@@ -73,7 +82,7 @@ interface Pending {
   /** Replicas that may be asked, in this order, and the index of the current one. */
   readonly candidates: readonly string[];
   at: number;
-  refusals: readonly { readonly replica: string; readonly reason: string }[];
+  misses: readonly Miss[];
   /** The answer of the first replica that was out of service. */
   outOfService?: Outcome;
   readonly isSticky: boolean;
@@ -195,7 +204,7 @@ export class Client {
       timeoutMs,
       candidates,
       at: 0,
-      refusals: NO_REFUSALS,
+      misses: NO_MISSES,
       isSticky: candidates.length > 1,
       done,
     };
@@ -226,12 +235,14 @@ export class Client {
           }
           pending.outOfService ??= { result, replica };
         }
-        const reason = end.kind === "answered" ? "out of service" : end.reason;
-        pending.refusals = [...pending.refusals, { replica, reason }];
+        const reason = end.kind === "unreachable" ? end.reason : "out of service";
+        const refusal = end.kind === "refused" ? end.failure : undefined;
+        pending.misses = [...pending.misses, { replica, reason, refusal }];
         if (at === candidates.length - 1 || laterMs >= deadlineMs) {
-          // An out-of-service answer takes precedence. Why: that answer names the cause and the fix, and the
-          // error of an unreachable replica does not.
-          if (pending.outOfService !== undefined) return this.#end(pending, pending.outOfService);
+          // An answer or a refusal names the cause and the fix. The error of an unreachable replica does not.
+          const refused = refusalOf(pending);
+          const named = refused?.isFinal ? refused.outcome : pending.outOfService ?? refused?.outcome;
+          if (named !== undefined) return this.#end(pending, named);
           mark("client: no replica can be reached");
           return this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });
         }
@@ -248,8 +259,28 @@ export class Client {
   }
 }
 
-function unreachable({ request, candidates, at, refusals, isSticky }: Pending, wayOut: string): Failure {
-  const reasons = refusals.map(({ replica, reason }) => isSticky ? `${replica}: ${reason}` : reason).join(
+/**
+ * The most frequent refusal, if there is any. It is final if all replicas have refused, or if most of them
+ * have refused the credentials: a revocation needs only a majority, and must end a watch while the others are
+ * down. Otherwise it has `elsewhere`, because a replica that is down now may accept the client later.
+ */
+function refusalOf(
+  { candidates, misses }: Pending,
+): { readonly outcome: Outcome; readonly isFinal: boolean } | undefined {
+  const refusals = misses.flatMap(({ replica, refusal }) => refusal ? [{ replica, refusal }] : []);
+  if (refusals.length === 0) return undefined;
+  const count = (field: "code" | "message", text: string): number =>
+    refusals.filter(({ refusal }) => refusal[field] === text).length;
+  const isFinal = refusals.length === candidates.length ||
+    2 * count("code", "unauthorized") > candidates.length;
+  const { replica, refusal: { elsewhere: _, ...failure } } = refusals.reduce((most, each) =>
+    count("message", each.refusal.message) > count("message", most.refusal.message) ? each : most
+  );
+  return { outcome: { result: fail(isFinal ? failure : { ...failure, elsewhere: true }), replica }, isFinal };
+}
+
+function unreachable({ request, candidates, at, misses, isSticky }: Pending, wayOut: string): Failure {
+  const reasons = misses.map(({ replica, reason }) => isSticky ? `${replica}: ${reason}` : reason).join(
     "; ",
   );
   const untried = candidates.slice(at + 1);

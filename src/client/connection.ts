@@ -35,6 +35,8 @@ export interface ConnectOptions extends Credentials {
   readonly timeoutMs: number;
   /** Aborts the attempt. */
   readonly signal?: AbortSignal;
+  /** The reason not to use a server. Called before the server gets a token or a proof. */
+  readonly serverProblem?: (hello: ServerHello) => Failure | undefined;
 }
 
 /** The time limits of one request. */
@@ -416,7 +418,7 @@ function ended(signal: AbortSignal, address: string, timeoutMs: number): Connect
 async function shakeHands(
   { channel, first, rest }: Greeting,
   address: string,
-  credentials: Credentials,
+  { serverProblem, ...credentials }: ConnectOptions,
 ): Promise<ServerHello> {
   const { secret } = credentials;
   const hello = parseServerHello(arrived(first, channel, address));
@@ -433,7 +435,7 @@ async function shakeHands(
         : `${address} is not a quartet replica: ${failure.message}`,
     });
   }
-  const problem = secretProblem(secret !== undefined, hello.value);
+  const problem = serverProblem?.(hello.value) ?? secretProblem(secret !== undefined, hello.value);
   if (problem !== undefined) throw new ConnectError("rejected", problem);
   if (secret === undefined) return hello.value;
   const nonce = drawNonce();

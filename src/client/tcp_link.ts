@@ -5,10 +5,12 @@
  */
 import { fail, type Result } from "../base/failure.ts";
 import { type Credentials, placeText } from "../config/cluster.ts";
+import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Attempt, AttemptEnd, Link } from "./client.ts";
 import { ConnectError, Connection, type RequestOptions } from "./connection.ts";
+import { KnownCluster } from "./known_cluster.ts";
 
 /** The address of a replica. */
 export interface ReplicaAddress {
@@ -21,8 +23,14 @@ export interface ReplicaAddress {
 
 /** Options of a TCP link. */
 export interface TcpLinkOptions extends Credentials {
-  /** The expected cluster; absent if only an address is known. */
+  /** The expected cluster; absent if only an address is known. The first contact then decides. */
   readonly cluster?: string;
+  /**
+   * Whether every replica must show the identity of the cluster, once one has shown it. Applications need
+   * that. An administrator must also reach a replica that has not joined yet, and with `cluster` even one that
+   * has begun a second cluster.
+   */
+  readonly needsIdentity?: boolean;
   /** The advice to show if the secret is missing. */
   readonly secretAdvice?: string;
 }
@@ -42,10 +50,11 @@ const SILENCE_MS = 400;
 /** Connections to the replicas of one cluster. */
 export class TcpLink implements Link {
   readonly #options: TcpLinkOptions;
+  readonly #known: KnownCluster | undefined;
   readonly #addresses = new Map<string, ReplicaAddress>();
   /** The latest connection to each replica. The connection may still be opening, or be closed already. */
   readonly #connections = new Map<string, Promise<Connection>>();
-  /** Connections that have passed the check of `#mismatch`. May include closed connections. */
+  /** Connections that have passed the handshake. May include closed connections. */
   readonly #open = new Map<string, Connection>();
   /** All connections that have not ended, including those that have gone silent. */
   readonly #all = new Set<Connection>();
@@ -54,13 +63,16 @@ export class TcpLink implements Link {
   /** Called with the id of a replica when a connection to that replica has ended. */
   onLost: (replica: string) => void = () => {};
 
-  constructor(options: TcpLinkOptions) {
+  constructor(options: TcpLinkOptions, known?: KnownCluster) {
+    const { cluster, needsIdentity = false } = options;
     this.#options = options;
+    this.#known = known ??
+      (cluster === undefined || needsIdentity ? new KnownCluster({ needsIdentity }) : undefined);
   }
 
   /** Returns a link to the same cluster with its own connections. */
   another(): TcpLink {
-    return new TcpLink(this.#options);
+    return new TcpLink(this.#options, this.#known);
   }
 
   /** Adds the addresses of replicas. */
@@ -74,6 +86,8 @@ export class TcpLink implements Link {
       // Uses no promise, and does not read the clock after a success. Why: both cost too much with many
       // requests in flight.
       const onAnswer = (result: Result<Reply, Failure>): void => {
+        // The cluster may have got its identity since this connection was opened.
+        if (result.ok && result.value.kind === "status") this.#known?.learn(result.value.status);
         // The replica may have raised its line limit since this connection was opened.
         if (!result.ok && result.failure.code === "too_large" && open.isClosed) this.#begin(attempt, done);
         else done(result.ok ? 0 : performance.now(), { kind: "answered", result });
@@ -114,8 +128,6 @@ export class TcpLink implements Link {
       if (cause instanceof ConnectError) return endOf(cause, this.#addresses.get(replica)!, this.#options);
       throw cause;
     }
-    const mismatch = this.#mismatch(replica, connection);
-    if (mismatch !== undefined) return { kind: "answered", result: fail(mismatch) };
     this.#open.set(replica, connection);
     return { kind: "answered", result: await connection.request(attempt.request, optionsOf(attempt)) };
   }
@@ -160,9 +172,17 @@ export class TcpLink implements Link {
       ...this.#options,
       ...place,
       signal: attempt.signal,
+      serverProblem: (hello) => this.#mismatch(place, hello),
       timeoutMs: Math.max(1, Math.round(timeoutMs)),
     });
     const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, attempt));
+    // Another connection may have made the first contact during this handshake.
+    const mismatch = this.#mismatch(place, connection.hello);
+    if (mismatch !== undefined) {
+      connection.close();
+      throw new ConnectError("rejected", mismatch);
+    }
+    this.#known?.learn(connection.hello);
     this.#all.add(connection);
     connection.closed.then(() => {
       this.#all.delete(connection);
@@ -171,17 +191,15 @@ export class TcpLink implements Link {
     return connection;
   }
 
-  /**
-   * The failure if the wrong cluster or replica answers at this address; undefined if the right one answers,
-   * or if no cluster is expected.
-   */
-  #mismatch(replica: string, { hello }: Connection): Failure | undefined {
+  /** The failure if the wrong cluster or replica answers at this address. */
+  #mismatch(address: ReplicaAddress, hello: Connection["hello"]): Failure | undefined {
     const { cluster } = this.#options;
-    const address = this.#addresses.get(replica)!;
     const at = placeText(address);
     const { expected } = address;
     if (expected !== undefined) {
-      if (hello.cluster === expected.cluster && hello.id === expected.id) return undefined;
+      if (hello.cluster === expected.cluster && hello.id === expected.id) {
+        return this.#known?.problem(at, hello);
+      }
       const message =
         `${at} is ${hello.id} of cluster "${hello.cluster}", not ${expected.id} of "${expected.cluster}"`;
       return { code: "unavailable", message, elsewhere: true };
@@ -192,13 +210,13 @@ export class TcpLink implements Link {
         message: `${at} belongs to cluster "${hello.cluster}", but the configuration says "${cluster}"`,
       };
     }
-    if (cluster !== undefined && hello.id !== replica) {
+    if (cluster !== undefined && hello.id !== address.id) {
       return {
         code: "wrong_cluster",
-        message: `${at} is ${hello.id}, but the configuration says ${replica}`,
+        message: `${at} is ${hello.id}, but the configuration says ${address.id}`,
       };
     }
-    return undefined;
+    return this.#known?.problem(at, hello);
   }
 }
 
@@ -248,17 +266,14 @@ function endOf(
   place: ReplicaAddress,
   { secret, cluster, secretAdvice = "add --config FILE, or set QUARTET_SECRET" }: TcpLinkOptions,
 ): AttemptEnd {
-  // A failed handshake counts as an answer, not as an unreachable replica. Why: all replicas would reject the
-  // same secret or protocol, and the error would be hidden. A replica at its connection limit sets
-  // `elsewhere`, so that another replica is tried.
   if (error.failure !== undefined) {
     const { code, message } = error.failure;
     const isBare = code === "unauthorized" && secret === undefined && cluster === undefined;
     const way = `; this cluster has a secret: ${secretAdvice}`;
-    return {
-      kind: "answered",
-      result: fail(isBare ? { ...error.failure, message: message.split("; ")[0] + way } : error.failure),
-    };
+    const failure = isBare ? { ...error.failure, message: message.split("; ")[0] + way } : error.failure;
+    // A replica at its connection limit has nothing against this client, and sets `elsewhere` itself.
+    const isRefusal = ERRORS[code].exit === ERRORS.unauthorized.exit;
+    return isRefusal ? { kind: "refused", failure } : { kind: "answered", result: fail(failure) };
   }
   return {
     kind: "unreachable",

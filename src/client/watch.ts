@@ -194,6 +194,6 @@ class Asker {
 }
 
 /** Whether another attempt is useless: the request was rejected, its cursor is too old, or there is a bug. */
-function isFinal({ code }: Failure): boolean {
-  return code === "compacted" || code === "internal" || [2, 8].includes(ERRORS[code].exit);
+function isFinal({ code, elsewhere }: Failure): boolean {
+  return !elsewhere && (code === "compacted" || code === "internal" || [2, 8].includes(ERRORS[code].exit));
 }

@@ -171,6 +171,7 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
   const hints = { hints: 0, hint_bytes: 0 };
   return {
     ...{ id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms, counters: {} },
+    identity: status.identity,
     peers: status.peers.map(({ id, address, alive, recovering }) => ({
       id,
       address,

@@ -12,7 +12,7 @@ const AROUND = /^[\p{Cc}\p{Cf}\p{Z}]+|[\p{Cc}\p{Cf}\p{Z}]+$/gu;
  * the error.
  */
 export function parseSecret(text: string): Result<string, string> {
-  const secret = text.replace(AROUND, "");
+  const secret = trimSecret(text);
   const characters = [...secret];
   const index = characters.findIndex((character) => invisibleName(character) !== undefined);
   if (index >= 0) {
@@ -24,6 +24,11 @@ export function parseSecret(text: string): Result<string, string> {
   const { length } = characters;
   if (length >= LENGTH_MIN && length <= LENGTH_MAX) return ok(secret);
   return fail(`has ${length} characters; a secret has ${LENGTH_MIN} to ${LENGTH_MAX}`);
+}
+
+/** Removes surrounding white space and invisible characters, such as the line end of a file. */
+export function trimSecret(text: string): string {
+  return text.replace(AROUND, "");
 }
 
 /** Removes surrounding quotes, which `docker run --env-file` keeps as part of the value. */

@@ -167,6 +167,7 @@ export const FAULTS = list(
 export const STATUS = record({
   id: word(),
   cluster: word(),
+  "identity?": text("tells clusters of the same name apart; set by the first change of the configuration"),
   epoch: word("identifies the data directory"),
   version: text("the version of the program"),
   "commit?": text("the commit of the program, with + if its files differed from it"),

@@ -638,10 +638,12 @@ export class Replica {
   status(): Status {
     const { config, id, epoch, version } = this.#options;
     const { peers } = this.#core;
+    const identity = this.#core.config.agreement?.identity;
     const warnings = this.#core.warnings.list();
     const status = {
       id,
       cluster: config.cluster,
+      ...(identity !== undefined && { identity }),
       epoch,
       version,
       ready: this.#requests.refusal === undefined,

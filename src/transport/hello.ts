@@ -59,6 +59,8 @@ export interface TlsOffer {
 /** The server's first line. */
 export interface ServerHello extends ProcessClaim, KnownVersions {
   readonly cluster: string;
+  /** Tells clusters of the same name apart. Empty if the replica knows none yet; absent from 0.2.0. */
+  readonly identity?: string;
   readonly id: ReplicaId;
   /** The server's directory epoch. */
   readonly epoch: string;
@@ -146,7 +148,7 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
   if (!versions.ok) return versions;
   const claim = parseClaim(fields.value);
   if (!claim.ok) return claim;
-  const { peer_line_bytes_max } = fields.value;
+  const { peer_line_bytes_max, identity } = fields.value;
   const limits = { line_bytes_max, ...(isCount(peer_line_bytes_max) && { peer_line_bytes_max }) };
   return ok({
     cluster,
@@ -155,6 +157,7 @@ export function parseServerHello(input: unknown): Result<ServerHello, Failure> {
     nonce,
     auth,
     ...limits,
+    ...(typeof identity === "string" && { identity }),
     ...offerIn(fields.value),
     ...claim.value,
     ...versions.value,

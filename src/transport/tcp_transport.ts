@@ -378,6 +378,9 @@ export class TcpTransport {
       get self() {
         return claims().self;
       },
+      get identity() {
+        return options().config.agreement?.identity;
+      },
       get settings() {
         return options().config.settings;
       },

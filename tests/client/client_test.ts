@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { fail, ok } from "../../src/base/failure.ts";
 import { type Attempt, type AttemptEnd, Client, type Link, type Outcome } from "../../src/client/client.ts";
-import { isDefinite } from "../../src/protocol/failure.ts";
+import { type Failure, isDefinite } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
 
@@ -213,4 +213,36 @@ Deno.test("requests in flight end independently, in any order", () => {
   link.attempts[0]!.done(6, ANSWERED);
   client.onTick(1001);
   assertEquals(ended, [2, 0, 1]);
+});
+
+function refusal(code: Failure["code"], message: string = code): AttemptEnd {
+  return { kind: "refused", failure: { code, message } };
+}
+
+/** The result of a put whose attempts end like this. */
+function resultAfter(...ends: AttemptEnd[]): Outcome["result"] {
+  const { link, client, outcomes } = started();
+  client.request(0, PUT, (outcome) => outcomes.push(outcome));
+  for (const end of ends) link.end(1, end);
+  assertEquals(link.asked().length, ends.length);
+  return outcomes[0]!.result;
+}
+
+Deno.test("the refusal of one replica is not the cluster's, but that of most replicas is", () => {
+  const [revoked, foreign] = [refusal("unauthorized", "revoked"), refusal("wrong_cluster")];
+  const final = { code: "unauthorized", message: "revoked" } as const;
+  assertEquals(resultAfter(revoked, foreign, ANSWERED), ok(DONE));
+  assertEquals(resultAfter(foreign, revoked, revoked), fail(final));
+  assertEquals(resultAfter(revoked, REFUSED, revoked), fail(final));
+  assertEquals(resultAfter(REFUSED, revoked, REFUSED), fail({ ...final, elsewhere: true }));
+  const other = { code: "wrong_cluster", message: "wrong_cluster" } as const;
+  assertEquals(resultAfter(foreign, foreign, REFUSED), fail({ ...other, elsewhere: true }));
+  assertEquals(resultAfter(foreign, foreign, foreign), fail(other));
+  const stopping = fail({ code: "unavailable", message: "r2 stops", elsewhere: true } as const);
+  assertEquals(resultAfter(revoked, { kind: "answered", result: stopping }, REFUSED), stopping);
+});
+
+Deno.test("a token that is revoked during a request is not tried on a replica that may lag behind", () => {
+  const revoked = fail({ code: "unauthorized", message: "revoked" } as const);
+  assertEquals(resultAfter({ kind: "answered", result: revoked }), revoked);
 });

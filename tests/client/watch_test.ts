@@ -202,3 +202,9 @@ Deno.test("A watch does not keep the changes that it has reported", async () => 
   assert(heapBytes() - before < 10_000_000);
   end.abort();
 });
+
+Deno.test("a watch outlasts a refusal that other replicas may not share, and ends at the cluster's", async () => {
+  const ofOne = fail({ code: "unauthorized", message: "another secret", elsewhere: true } as const);
+  const { batches, end } = await run({}, [ofOne, changes("1.a", "k"), failed("unauthorized")]);
+  assertEquals([batches.length, end?.message], [1, "unauthorized"]);
+});

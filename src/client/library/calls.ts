@@ -42,8 +42,8 @@ const TEMPORARY: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Whether another attempt may succeed. */
-export function isTemporary({ code }: Failure): boolean {
-  return TEMPORARY.has(code);
+export function isTemporary({ code, elsewhere }: Failure): boolean {
+  return TEMPORARY.has(code) || elsewhere === true;
 }
 
 /** Whether an entry of a batch has failed temporarily. */
@@ -73,6 +73,9 @@ function isDecision({ code, coordinator }: Failure): boolean {
 
 /** Delays between attempts. The last delay applies to all further attempts. */
 const PAUSES_MS = [5, 20, 50, 100, 250];
+
+/** After a refused handshake, a shorter attempt could time out, and the timeout would hide the refusal. */
+const AFTER_REFUSAL_MS_MIN = 500;
 
 /** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
 const TIMEOUT_MS_MAX = 1_201_000;
@@ -200,7 +203,8 @@ export class Calls {
     const pauseMs = PAUSES_MS[Math.min(call.attempts++, PAUSES_MS.length - 1)]!;
     call.leftMs = Math.round(call.limits.endMs - this.clock.nowMs() - pauseMs);
     if (this.isClosed) return call.resolve(fail(call.unknown ?? CLOSED));
-    const isOver = !isTemporary(failure) || call.leftMs <= 0 ||
+    const neededMs = TEMPORARY.has(failure.code) ? 0 : AFTER_REFUSAL_MS_MIN;
+    const isOver = !isTemporary(failure) || call.leftMs <= neededMs ||
       call.unknown !== undefined && !call.isRepeatable ||
       call.limits.isJoined === true && call.unknown === undefined && failure.code === "unavailable";
     // The client switches coordinators even after the last attempt. Why: later calls must not wait for the

@@ -11,6 +11,7 @@ import { type Credentials, credentialsOf } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
 import { parseToken } from "../../protocol/rights.ts";
+import { trimSecret, withoutQuotes } from "../../protocol/secret_text.ts";
 import { Caller } from "../caller.ts";
 import type { KvClient } from "./kv_client.ts";
 import { ATTEMPT_MS, openClient } from "./open_client.ts";
@@ -29,7 +30,7 @@ export interface ConnectOptions {
    * in these options or in the environment.
    */
   readonly config?: string;
-  /** The secret of the cluster, if any. */
+  /** The secret of the cluster, if any. White space around it does not count. */
   readonly secret?: string;
   /** A token from `quartet client token create`, instead of the secret. It also identifies the cluster's authority. */
   readonly token?: string;
@@ -90,13 +91,22 @@ function credentialsIn(
   if (authority !== undefined && !String(authority).includes("-----BEGIN CERTIFICATE-----")) {
     throw new TypeError("connect: `authority` is the text of a certificate in PEM, not its path");
   }
-  const given = token?.trim() ?? secret;
   return {
     ...file,
-    ...(given !== undefined && { secret: given, oldSecret: undefined }),
+    ...(secret !== undefined && secretsIn(String(secret))),
+    ...(token !== undefined && { secret: token.trim(), oldSecret: undefined }),
     ...(authority !== undefined && { authority: String(authority) }),
     ...(tls !== undefined && { requiresTls: true }),
   };
+}
+
+/**
+ * A replica removes the quotes around a secret from a secret file or a variable, but not from `cluster.toml`.
+ * So a secret in quotes is proven in both forms.
+ */
+function secretsIn(text: string): Credentials {
+  const [secret, literal] = [trimSecret(withoutQuotes(text)), trimSecret(text)];
+  return { secret, oldSecret: literal === secret ? undefined : literal };
 }
 
 function clusterAt(options: ConnectOptions): Cluster {
@@ -108,6 +118,7 @@ function clusterAt(options: ConnectOptions): Cluster {
   return {
     link: new TcpLink({
       ...credentialsIn(options),
+      needsIdentity: true,
       secretAdvice: "pass it to connect as `secret`, or a `token`",
     }),
     replicas: texts.map((text) => ({ id: text, ...placeOf(text) })),
@@ -123,7 +134,11 @@ async function clusterIn(path: string, options: ConnectOptions): Promise<Cluster
   if (!config.ok) throw new TypeError(config.failure.join("; "));
   const { cluster, members, settings } = config.value;
   return {
-    link: new TcpLink({ cluster, ...credentialsIn(options, credentialsOf(config.value)) }),
+    link: new TcpLink({
+      cluster,
+      needsIdentity: true,
+      ...credentialsIn(options, credentialsOf(config.value)),
+    }),
     replicas: members,
     attemptMs: settings.requestTimeoutMs + GRACE_MS,
   };

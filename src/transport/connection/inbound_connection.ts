@@ -39,6 +39,8 @@ import { RequestQueue, type Share } from "./request_queue.ts";
 /** The part of the transport that accepted connections use. */
 export interface InboundContext {
   readonly self: Self;
+  /** The identity of the cluster, once it has one. */
+  readonly identity?: string | undefined;
   readonly lineBytesMax: number;
   /** Whether the replica is stopping and accepts no more requests. */
   readonly isDraining: boolean;
@@ -155,6 +157,7 @@ export class InboundConnection {
     const { id, cluster, epoch, hmac } = this.#self;
     this.#hello = {
       cluster,
+      identity: context.identity ?? "",
       id,
       epoch,
       nonce: context.drawNonce(),

@@ -19,6 +19,9 @@ clusterTest(
       "pass it to connect as `secret`",
     );
     assertEquals([error.code, error.definite], ["unauthorized", true]);
+    for (const text of [`${secret}\n`, `\ufeff ${secret}\r\n`, `"${secret}"\n`]) {
+      await (await connect({ addresses, secret: text })).close();
+    }
     await using kv = await connect({ addresses, secret, level: "TWO" });
     assertEquals((await kv.put(7, "hello")).coordinator, "r1");
     await kv.put(8, "long", { ttl_ms: 60_000 });

@@ -1,6 +1,7 @@
 /** Tests of `src/client/library/members.ts`. @module */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
+import { QuartetError } from "../../../src/client/library/quartet_error.ts";
 import { eventually } from "../../harness/eventually.ts";
 import { RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
@@ -26,4 +27,34 @@ Deno.test("An idle client and its watch follow to a member that has joined later
   assertEquals(await kv.get("k"), "r3");
   for await (const { key } of watch) if (key === "r3") break;
   assertEquals(stranger.received, []);
+});
+
+Deno.test("A client learns an identity that its cluster gets later, and still uses replicas of 0.2.0", async () => {
+  const first = replica("r1");
+  await using stranger = replica("r2");
+  await using older = replica("r3");
+  stranger.identity = "b.2";
+  first.peers = { r2: stranger.address, r3: older.address };
+  await using kv = await connect({ addresses: first.address });
+  first.identity = "a.1";
+  const count = first.statusCount;
+  await eventually(() => first.statusCount > count, { withinMs: 20_000, what: "the client asks again" });
+  assertEquals(await kv.get("k"), "r1");
+  await first[Symbol.asyncDispose]();
+  assertEquals(await kv.get("k"), "r3");
+  assertEquals(stranger.received, []);
+});
+
+Deno.test("While one replica refuses and the other is down, a call keeps trying, and at last names the refusal", async () => {
+  const first = replica("r1");
+  await using odd = replica("r2");
+  odd.needsSecret = true;
+  first.peers = { r2: odd.address };
+  await using kv = await connect({ addresses: first.address });
+  await first[Symbol.asyncDispose]();
+  const error = await assertRejects(() => kv.get("k", { timeout_ms: 1500 }), QuartetError);
+  assertEquals(error.code, "unauthorized");
+  const getting = kv.get("k", { timeout_ms: 20_000 });
+  setTimeout(() => odd.needsSecret = false, 200);
+  assertEquals(await getting, "r2");
 });

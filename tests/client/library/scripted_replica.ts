@@ -47,6 +47,10 @@ export class ScriptedReplica implements AsyncDisposable {
   /** The addresses that `status` reports, by id. */
   peers: Readonly<Record<string, string>> = {};
   statusCount = 0;
+  /** The identity in the hello and the status. Replicas of 0.2.0 send none. */
+  identity: string | undefined;
+  /** Whether new connections are told that they need a secret. */
+  needsSecret = false;
   readonly #name: { readonly id: string; readonly cluster: string };
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #answer: (request: Received) => Answer;
@@ -89,7 +93,8 @@ export class ScriptedReplica implements AsyncDisposable {
     try {
       await send({
         hello: {
-          ...{ protocol: 1, ...this.#name, epoch: "ab", nonce: "0".repeat(32), auth: false },
+          ...{ protocol: 1, ...this.#name, epoch: "ab", nonce: "0".repeat(32), auth: this.needsSecret },
+          identity: this.identity,
           line_bytes_max: this.lineBytesMax,
         },
       });
@@ -120,7 +125,7 @@ export class ScriptedReplica implements AsyncDisposable {
     if (request.op === "status") {
       this.statusCount++;
       const peers = Object.entries(this.peers).map(([id, address]) => ({ ...PEER, id, address }));
-      return { ok: true, status: { ...STATUS, ...this.#name, peers, counters: {} } };
+      return { ok: true, status: { ...STATUS, ...this.#name, identity: this.identity, peers, counters: {} } };
     }
     if (request.op === "register") {
       this.registered.push(request.client);

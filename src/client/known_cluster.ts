@@ -1,0 +1,48 @@
+/** Remembers which cluster a client has met first, so that the client never goes on in another one. @module */
+import type { Failure } from "../protocol/failure.ts";
+
+/** What a hello or a status says about the cluster. */
+interface Claim {
+  readonly cluster: string;
+  readonly identity?: string | undefined;
+}
+
+export class KnownCluster {
+  readonly #needsIdentity: boolean;
+  #name: string | undefined;
+  /** Empty until the cluster has made its first change of the configuration. */
+  #identity = "";
+
+  /** See `TcpLinkOptions.needsIdentity`. */
+  constructor({ needsIdentity }: { readonly needsIdentity: boolean }) {
+    this.#needsIdentity = needsIdentity;
+  }
+
+  /** Keeps the first name and the first identity. Requires: the replica has passed the handshake. */
+  learn({ cluster, identity = "" }: Claim): void {
+    this.#name ??= cluster;
+    this.#identity ||= identity;
+  }
+
+  /** The failure if the server at the address `at` belongs to another cluster. */
+  problem(at: string, { cluster, identity }: Claim): Failure | undefined {
+    if (this.#name !== undefined && cluster !== this.#name) {
+      return otherCluster(
+        `${at} belongs to cluster "${cluster}", but this client began with "${this.#name}"`,
+      );
+    }
+    // A replica of 0.2.0 does not tell its identity.
+    if (this.#identity === "" || identity === undefined || identity === this.#identity) return undefined;
+    if (identity !== "") {
+      return otherCluster(`${at} belongs to another cluster that is also named "${cluster}"`);
+    }
+    if (!this.#needsIdentity) return undefined;
+    return otherCluster(
+      `${at} belongs to a new cluster that is also named "${cluster}", or has not joined yet`,
+    );
+  }
+}
+
+function otherCluster(problem: string): Failure {
+  return { code: "wrong_cluster", message: `${problem}; if the cluster was replaced, connect again` };
+}
