@@ -10,6 +10,7 @@ import { clientPage } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
+import { withoutSecrets } from "../protocol/secret_text.ts";
 import { EXIT_MISUSE, EXIT_OUTPUT_LOST } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
 import { Output, OutputLostError, writeAll, writeNote } from "./text/output.ts";
@@ -60,7 +61,9 @@ export function topCommand(args: readonly string[]): number {
     return 0;
   }
   if (word === "--help" || word === "-h" || word === "help") return help(about, output);
-  if (word !== undefined) output.note(`error: unknown subcommand "${printable(word)}"; ${hintFor(word)}\n`);
+  if (word !== undefined) {
+    output.note(`error: unknown subcommand "${printable(withoutSecrets(word))}"; ${hintFor(word)}\n`);
+  }
   showHelp(topPage(), output, { isAsked: false });
   return EXIT_MISUSE;
 }

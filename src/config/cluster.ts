@@ -328,7 +328,7 @@ function parseLocal(
   top: Table,
 ): Pick<ClusterConfig, "secret" | "secretFile" | "oldSecret" | "oldSecretFile" | "tlsFiles"> {
   const pathOf = (name: string, what: string): string | undefined =>
-    top.has(name) ? top.text(name, /^[^\0]{1,4096}$/s, `the path of a file with ${what}`) : undefined;
+    top.has(name) ? top.filePath(name, what) : undefined;
   const [[secret, secretFile], [oldSecret, oldSecretFile]] = (["secret", "old_secret"] as const).map(
     (name) => {
       if (top.has(name) && top.has(`${name}_file`)) {

@@ -1,7 +1,7 @@
 /** Reads the fields of a TOML table and collects all problems, instead of stopping at the first. @module */
 import { fail } from "../base/failure.ts";
 import { plainWord, ungrouped } from "../base/typed_text.ts";
-import { parseSecret } from "../protocol/secret_text.ts";
+import { parseSecret, withoutSecrets } from "../protocol/secret_text.ts";
 
 /** A problem in a configuration. */
 export interface ConfigProblem {
@@ -36,7 +36,8 @@ export class Table {
   }
 
   problem(name: string, message: string): void {
-    this.#problems.push({ path: [this.#path, name].filter((part) => part !== "").join("."), message });
+    const path = [this.#path, name].filter((part) => part !== "").join(".");
+    this.#problems.push({ path, message: withoutSecrets(message) });
   }
 
   text(name: string, form: RegExp, allowed: string): string {
@@ -76,6 +77,16 @@ export class Table {
       : fail("is not a string; write it in quotes");
     if (secret.ok) return secret.value;
     this.problem(name, secret.failure);
+    return "";
+  }
+
+  /** Reads the path of a file with `what`. Error messages omit the value, which may be the content of the file. */
+  filePath(name: string, what: string): string {
+    const value = this.#get(name);
+    if (typeof value === "string" && /^[^\0]{1,4096}$/s.test(value) && !value.includes("-----BEGIN")) {
+      return value;
+    }
+    this.problem(name, `is not a path; allowed: the path of a file with ${what}`);
     return "";
   }
 

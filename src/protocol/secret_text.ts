@@ -43,3 +43,13 @@ export const SECRET_PREFIX = "quartet-secret.";
 export function isGenerated(secret: string): boolean {
   return /^quartet-secret\.[0-9a-f]{64}$/.test(secret);
 }
+
+/** Whether a text that was given as something else, such as a path, is long enough to be a secret. */
+export function mayBeSecret(text: string): boolean {
+  return text.length >= LENGTH_MIN;
+}
+
+/** Hides generated secrets and tokens in an error message that repeats what a user has given. */
+export function withoutSecrets(message: string): string {
+  return message.replace(/(quartet-secret\.|quartet-token\.[\w-]+\.)[0-9a-f]{16,}[\w.]*/g, "$1…");
+}

@@ -7,10 +7,15 @@ import { parseArgs } from "node:util";
 import { nearestOf } from "../../base/nearest.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import { plainWord, ungrouped } from "../../base/typed_text.ts";
+import { withoutSecrets } from "../../protocol/secret_text.ts";
 
 /** An error that the user can correct, for example in the command line or in an input file. */
 export class UsageError extends TypeError {
   override readonly name = "UsageError";
+
+  constructor(message: string) {
+    super(withoutSecrets(message));
+  }
 }
 
 /** A flag of a command. */

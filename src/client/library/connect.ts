@@ -11,7 +11,7 @@ import { type Credentials, credentialsOf } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
 import { parseToken } from "../../protocol/rights.ts";
-import { trimSecret, withoutQuotes } from "../../protocol/secret_text.ts";
+import { trimSecret, withoutQuotes, withoutSecrets } from "../../protocol/secret_text.ts";
 import { Caller } from "../caller.ts";
 import type { KvClient } from "./kv_client.ts";
 import { ATTEMPT_MS, openClient } from "./open_client.ts";
@@ -149,5 +149,7 @@ function placeOf(text: string): { readonly host: string; readonly port: number }
   if (host !== "" && Number(port) >= 1 && Number(port) <= 65_535) {
     return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
   }
-  throw new TypeError(`"${text}" is not an address; allowed: HOST:PORT, such as 127.0.0.1:7411`);
+  throw new TypeError(
+    `"${withoutSecrets(String(text))}" is not an address; allowed: HOST:PORT, such as 127.0.0.1:7411`,
+  );
 }

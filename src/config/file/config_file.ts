@@ -14,6 +14,7 @@ import {
 } from "../cluster.ts";
 import type { ConfigProblem } from "../table.ts";
 import { nearestOf } from "../../base/nearest.ts";
+import { withoutSecrets } from "../../protocol/secret_text.ts";
 import { findSecret } from "./secret.ts";
 import { textOf } from "./text_file.ts";
 import { parseToml, withPlainComments } from "./toml_text.ts";
@@ -39,7 +40,7 @@ export async function readConfigFile(path: string): Promise<Result<ClusterConfig
 /** Reads the cluster file and the secret like `readConfigFile`, and also returns the source of the secret. */
 export async function loadConfigFile(path: string): Promise<Result<LoadedConfig, readonly string[]>> {
   const config = await parseConfigFile(path);
-  if (!config.ok) return config;
+  if (!config.ok) return fail(config.failure.map(withoutSecrets));
   const secret = await findSecret(config.value, path);
   if (!secret.ok) return fail([secret.failure]);
   const { oldSecret, oldSecretFile, tlsFiles } = config.value;

@@ -7,7 +7,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
 import { type ClusterConfig, isLoopback } from "../cluster.ts";
 import { TOKEN_PREFIX } from "../../protocol/rights.ts";
-import { parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
+import { mayBeSecret, parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
 
 /** The cluster's secret and its source. */
 export interface Secret {
@@ -35,10 +35,11 @@ export async function findSecret(
     return fail(`both ${valueName} and ${fileName} are set; unset one of them`);
   }
   if (value.value !== undefined) return secretIn(value.value, valueName);
-  if (file.value !== undefined) return await readSecret(file.value, fileName);
+  if (file.value !== undefined) return await readSecret(file.value, { by: fileName, given: file.value });
   if (config?.secret !== undefined) return ok({ value: config.secret, from: path });
   if (config?.secretFile === undefined) return ok(undefined);
-  return await readSecret(resolve(dirname(path), config.secretFile), `${path}: ${name}_file`);
+  const given = config.secretFile;
+  return await readSecret(resolve(dirname(path), given), { by: `${path}: ${name}_file`, given });
 }
 
 /**
@@ -101,7 +102,11 @@ function variable(name: string): Result<string | undefined, string> {
   }
 }
 
-async function readSecret(path: string, by: string): Promise<Result<Secret, string>> {
+/** `given` is the path as the user has written it, under the name `by`. */
+async function readSecret(
+  path: string,
+  { by, given }: { readonly by: string; readonly given: string },
+): Promise<Result<Secret, string>> {
   let bytes: Uint8Array;
   try {
     const file = await Deno.stat(path);
@@ -113,11 +118,17 @@ async function readSecret(path: string, by: string): Promise<Result<Secret, stri
     }
     bytes = await Deno.readFile(path);
   } catch (cause) {
+    // The user may have given the secret itself instead of a path.
+    const shown = mayBeSecret(given) ? "the file" : path;
     if (cause instanceof Deno.errors.NotFound) {
-      return fail(`${by}: ${path} does not exist; create it with the secret on one line and mode 600`);
+      const hint = mayBeSecret(given) ? ", and give its path, not the secret" : "";
+      return fail(
+        `${by}: ${shown} does not exist; create it with the secret on one line and mode 600${hint}`,
+      );
     }
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    return fail(`${by}: ${path} cannot be read: ${reason}; its owner must be the user who runs quartet`);
+    // The runtime's message has the path after a colon.
+    const reason = (cause instanceof Error ? cause.message : String(cause)).split(":")[0];
+    return fail(`${by}: ${shown} cannot be read: ${reason}; its owner must be the user who runs quartet`);
   }
   const text = parseTextInput(bytes);
   if (!text.ok) return fail(`${by}: ${path} ${fileTextProblem(text.failure)}`);
