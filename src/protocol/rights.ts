@@ -184,6 +184,16 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
   };
 }
 
+/** Whether `visibleStatus` has left out parts. A whole status always has counters, in replicas of 0.2.0 too. */
+export function isLimited({ counters, wall_ms }: Status): boolean {
+  return wall_ms !== undefined && Object.keys(counters).length === 0;
+}
+
+/** The failure of a command that cannot tell the truth from a limited status. */
+export function lacksMonitor(what: string): Failure {
+  return { code: "forbidden", message: `the token may not do this: ${what} needs the right monitor` };
+}
+
 function ownConfig(
   grant: Grant | undefined,
   { replica, number, running, format, content, restores = {} }: ConfigStatus,

@@ -10,7 +10,8 @@ import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
 export const HEALTH_STATES = ["healthy", "degraded", "failing"] as const;
 
 export interface Health {
-  readonly state: typeof HEALTH_STATES[number];
+  /** `unknown`: nothing that the client may see is wrong, but it may not see everything. */
+  readonly state: typeof HEALTH_STATES[number] | "unknown";
   /** Such as `degraded: 3 of 4 replicas are ready`. */
   readonly summary: string;
   /** What is wrong, why, and what to do. The texts come from other processes, and may contain anything. */
@@ -18,11 +19,24 @@ export interface Health {
 }
 
 export function healthIn(views: readonly StatusView[]): Health {
-  return healthOf(views.map(({ replica }) => replica.id), statusesIn(views));
+  const health = healthOf(views.map(({ replica }) => replica.id), statusesIn(views));
+  if (!views.some(({ isLimited }) => isLimited)) return health;
+  const state = health.state === "healthy" ? "unknown" : health.state;
+  return {
+    state,
+    summary: health.summary.replace(health.state, state),
+    problems: [
+      ...health.problems,
+      "the token lacks the right monitor, so most problems and numbers are hidden",
+    ],
+  };
 }
 
 /** `asked` has the ids of all replicas that were asked, and `statuses` the answers. */
-export function healthOf(asked: readonly string[], statuses: readonly Status[]): Health {
+export function healthOf(
+  asked: readonly string[],
+  statuses: readonly Status[],
+): Health & { readonly state: typeof HEALTH_STATES[number] } {
   const silent = statuses.length === 0
     ? []
     : asked.filter((id) => !statuses.some((status) => status.id === id));

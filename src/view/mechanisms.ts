@@ -6,6 +6,7 @@ import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { RepairedPeer, Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
+import { isLimited, lacksMonitor } from "../protocol/rights.ts";
 import type { Status } from "../protocol/status.ts";
 import { clockTables } from "./clocks.ts";
 import { bytesText } from "./machines.ts";
@@ -61,7 +62,11 @@ async function fromAll(
   );
   const silent = answers.flatMap(({ id, result }) => result.ok ? [] : [{ id, failure: result.failure }]);
   if (silent.length === answers.length) return fail(silent[0]!.failure);
-  const tables = tablesOf(answers.flatMap(({ result }) => result.ok ? [result.value] : []));
+  const replies = answers.flatMap(({ result }) => result.ok ? [result.value] : []);
+  if (replies.some((reply) => reply.kind === "status" && isLimited(reply.status))) {
+    return fail(lacksMonitor("showing the state of replicas"));
+  }
+  const tables = tablesOf(replies);
   const notes = silent.map(({ id, failure }) => `${id} did not answer: ${failure.message}`);
   return ok(notes.length === 0 ? tables : [...tables, { rows: [], notes }]);
 }

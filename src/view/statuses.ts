@@ -9,6 +9,8 @@ import type { Status } from "../protocol/status.ts";
 export interface StatusView {
   readonly replica: Place & { readonly id: string };
   readonly result: Result<Status, Failure>;
+  /** Set if the client's token lacks the right `monitor`, so that the status has no warnings and no numbers. */
+  readonly isLimited?: true;
 }
 
 /** The statuses of the replicas that answered. */

@@ -1,6 +1,7 @@
 /** Tokens on real replicas: what each right allows in every request and route, and how tokens end. @module */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Caller } from "../../src/client/caller.ts";
+import { Connection } from "../../src/client/connection.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
 import type { Request } from "../../src/protocol/request.ts";
@@ -290,5 +291,52 @@ clusterTest(
     assertEquals(await Promise.all(lines.map(exitOf)), [2, 0, 0, 8]);
     await using kv = await connect({ addresses: `${host}:${port}`, token, keyspace: "ledger" });
     assert((await kv.transaction({ then: [{ op: "get", key: KEY }] })).succeeded);
+  },
+);
+
+clusterTest(
+  "rights: a token without monitor gets no verdict that needs it, and no copies of other keyspaces",
+  CLUSTER,
+  async (cluster) => {
+    const [{ host, port, httpPort }] = cluster.places as [Place];
+    const [shop, monitor] = [
+      await create(cluster, "shop --read main"),
+      await create(cluster, "eye --monitor"),
+    ];
+    const run = (token: string, line: string) =>
+      runQuartet(["client", "--connect", `${host}:${port}`, ...line.split(" ")], "", {
+        QUARTET_TOKEN: token,
+      });
+    const expected = {
+      "status --check": 8,
+      "status": 0,
+      "status --json": 0,
+      "top --for 1ms": 0,
+      "show events": 8,
+      "wait safe-to-stop r2": 8,
+    };
+    assertEquals((await cluster.client("wait", "up")).code, 0);
+    for (const [line, exit] of Object.entries(expected)) {
+      const { code, stdout, stderr } = await run(shop, line);
+      const text = stdout + stderr;
+      assertEquals(
+        [code, text.includes("the right monitor"), text.includes("healthy")],
+        [exit, true, false],
+        `${line}: ${text}`,
+      );
+    }
+    assertEquals([(await run(shop, "wait up")).code, (await run(monitor, "show events")).code], [0, 0]);
+    const statuses = await Promise.all(["main", "other", "none"].map(async (keyspace) => {
+      const response = await fetch(`http://${host}:${httpPort}/v1/keyspaces/${keyspace}/copies/${KEY}`, {
+        headers: { authorization: `Bearer ${shop}` },
+      });
+      await response.body?.cancel();
+      return response.status;
+    }));
+    assertEquals(statuses, [200, 403, 403]);
+    const { identity } = JSON.parse((await run(shop, "status --json")).stdout).replicas[0].status;
+    const connection = await Connection.open({ host, port, secret: shop, timeoutMs: 20_000 });
+    connection.close();
+    assert(identity && connection.hello.identity === identity, "the hello and the status show the identity");
   },
 );

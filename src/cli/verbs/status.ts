@@ -1,6 +1,7 @@
 /** `status`: shows the state of every replica in tables. @module */
 import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
+import { lacksMonitor } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import type { Paint } from "../text/output.ts";
@@ -39,7 +40,8 @@ export const STATUS: Verb = {
 
 The verdict follows the first table: healthy, degraded, or failing if requests at the default level of a keyspace fail. Below it are
 the problems, such as levels that cannot be served, and the progress of any key move. The last lines name cluster files that differ
-from the agreed configuration.
+from the agreed configuration. With a token that lacks the right monitor, the verdict is unknown instead of healthy, and --check
+then exits with 8.
 
 --watch refreshes the tables every second until q or Ctrl-C. With --json it prints one object for each refresh.
 
@@ -69,6 +71,10 @@ EXAMPLES
       const views = await Promise.all(
         (await askStatuses(caller, cluster.value.members)).map((view) => explainSilence(caller, view)),
       );
+      const { state } = healthIn(views);
+      if (flags.has("check") && state === "unknown") {
+        return reportFailure(lacksMonitor("status --check"), output);
+      }
       const isAnyUp = views.some(({ result }) => result.ok);
       const move = isAnyUp ? await findMove(call, views) : undefined;
       const files = await differingFiles(call, views);
@@ -85,9 +91,7 @@ EXAMPLES
       if (!isAnyUp && !isRefused && !output.isJson && caller.wayOut !== undefined) {
         output.note(`no replica answers; ${caller.wayOut}`);
       }
-      return (flags.has("check") ? healthIn(views).state === "healthy" : isAnyUp)
-        ? 0
-        : ERRORS.unavailable.exit;
+      return (flags.has("check") ? state === "healthy" : isAnyUp) ? 0 : ERRORS.unavailable.exit;
     };
   },
 };
@@ -190,7 +194,7 @@ function securityRows(statuses: readonly Status[]): string[][] {
 /** The first table: the state of each replica. */
 export function statusLines(views: readonly StatusView[], paint: Paint, widthMax?: number): string[] {
   const rows = [["replica", "address", "state", "epoch", "up for", "sees", "hints waiting"]];
-  for (const { replica, result } of views) {
+  for (const { replica, result, isLimited } of views) {
     const address = placeText(replica);
     if (!result.ok) {
       rows.push([replica.id, address, `down: ${printable(result.failure.message)}`]);
@@ -204,7 +208,7 @@ export function statusLines(views: readonly StatusView[], paint: Paint, widthMax
       status.epoch,
       durationText(status.uptime_ms),
       seesText(status),
-      hintsText(status),
+      isLimited ? "" : hintsText(status),
     ]);
   }
   const paintCell = (text: string, row: number, column: number): string => {

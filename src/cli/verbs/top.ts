@@ -97,7 +97,7 @@ function replicaRows(
 ): string[][] {
   return [
     ["replica", "state", "up for", "requests/s", "memory", "data", "hints waiting"],
-    ...views.map(({ replica, result }) => {
+    ...views.map(({ replica, result, isLimited }) => {
       if (!result.ok) {
         return [replica.id, `down: ${printable(result.failure.message)} (${placeText(replica)})`];
       }
@@ -107,10 +107,10 @@ function replicaRows(
         replica.id,
         stateOf(status),
         durationText(status.uptime_ms),
-        perSecond === undefined ? "" : countText(perSecond),
+        perSecond === undefined || isLimited ? "" : countText(perSecond),
         bytesText(status.machine?.memory_bytes),
         bytesText(status.machine?.data_bytes),
-        hintsText(status),
+        isLimited ? "" : hintsText(status),
       ];
     }),
   ];

@@ -3,6 +3,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { lacksMonitor } from "../../protocol/rights.ts";
 import { configOf } from "../../config/agreed.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
 import { presentCluster } from "../cluster/present.ts";
@@ -32,7 +33,7 @@ export const WAIT: Verb = {
   safe-to-stop ID  every key has a majority of its replicas without ID, and no keys move
 
 Exits with 0 as soon as the condition holds. After --timeout (default 10s) it prints why the condition does not hold, and exits
-with 6.
+with 6. With a token that lacks the right monitor, up checks only the keyspaces of the token, and safe-to-stop exits with 8.
 
 EXAMPLES
   quartet client wait up --timeout 30s
@@ -158,6 +159,7 @@ async function missingForStop(
 ): Promise<Result<string[], Failure>> {
   const [newest, views] = await Promise.all([newestConfiguration(call), askStatuses(call.caller, members)]);
   if (!newest.ok) return newest;
+  if (views.some(({ isLimited }) => isLimited)) return fail(lacksMonitor("wait safe-to-stop"));
   const config = configOf(newest.value);
   if (!config.ok || newest.value.step !== undefined) return ok(["keys move; see quartet client config"]);
   return ok(majorityProblems(config.value, statusesIn(views), stopping));

@@ -8,6 +8,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
+import { isLimited } from "../../protocol/rights.ts";
 import type { StatusView } from "../../view/statuses.ts";
 import { UsageError } from "../text/arguments.ts";
 import type { Call } from "../text/verb.ts";
@@ -68,8 +69,9 @@ export function askStatuses(
   return Promise.all(replicas.map(async (replica): Promise<StatusView> => {
     const { result } = await caller.ask(replica.id, { op: "status" }, timeoutMs);
     if (!result.ok) return { replica, result };
-    if (result.value.kind === "status") return { replica, result: ok(result.value.status) };
-    return { replica, result: fail(unexpectedAnswer(result.value.kind)) };
+    if (result.value.kind !== "status") return { replica, result: fail(unexpectedAnswer(result.value.kind)) };
+    const { status } = result.value;
+    return { replica, result: ok(status), ...(isLimited(status) && { isLimited: true }) };
   }));
 }
 

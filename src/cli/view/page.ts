@@ -38,7 +38,9 @@ export function headedTable(
 export function healthLines(views: readonly StatusView[], { paint, widthMax }: PageStyle): string[] {
   const { state, summary, problems } = healthIn(views);
   return [
-    paint[({ healthy: "green", degraded: "yellow", failing: "red" } as const)[state]](summary),
+    paint[({ healthy: "green", unknown: "yellow", degraded: "yellow", failing: "red" } as const)[state]](
+      summary,
+    ),
     ...problems.flatMap((text) => paint.yellow(wrapLine(printable(text), widthMax)).split("\n")),
   ];
 }

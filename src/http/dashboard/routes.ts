@@ -45,12 +45,13 @@ const SHOW_FIELDS = [
   { name: "key", description: "for clocks", schema: { type: "string" } },
 ];
 
-/** Error codes that mean the request is invalid. Such an error from any member is returned to the client. */
+/** Error codes that mean the request is invalid or not allowed. Such an error from any member is returned. */
 const REQUEST_ERRORS: ReadonlySet<string> = new Set([
   "malformed_request",
   "key_out_of_range",
   "unknown_keyspace",
   "too_large",
+  "forbidden",
 ]);
 
 /** The fields of a request that injects a fault. */
