@@ -1,28 +1,33 @@
 /**
  * Starts clusters on data directories that releases wrote: `testdata/data-v1.tar.gz` is from commit 3b0eaf2, and
- * `testdata/data-f54faa71.tar.gz` from that commit. `expected.json` in each archive has the last known content of
- * each key.
+ * the other archives are named after their commits. `expected.json` in each has the last known content of each key.
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
+import { X509Certificate } from "node:crypto";
+import { decodeStored, encodeStored } from "../../src/replica/configuration/stored.ts";
 import type { Transaction } from "../../src/protocol/request.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { LocalCluster, runCommand, withLogs } from "../harness/processes.ts";
+import { PATIENT } from "../harness/cluster_toml.ts";
+import { LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
 
 const TEXT = { keys: "text", partitioner: "consistent-hash", replication: 3 };
 
+interface Expiring {
+  readonly value?: string;
+  readonly expires_ms?: number;
+}
+
 /** The last known content of a key. */
-interface Expected {
+interface Expected extends Expiring {
   readonly keyspace: string;
   readonly key: string;
-  readonly value?: string;
   /** The bytes of a binary value. */
   readonly hex?: string;
   readonly stamp?: number;
-  readonly expires_ms?: number;
-  readonly siblings?: readonly string[];
+  readonly siblings?: readonly (string | Expiring)[];
   readonly deleted?: true;
 }
 
@@ -40,6 +45,19 @@ interface Release {
   }[];
 }
 
+/** What `expected.json` has in addition since version 0.2.0. */
+interface SecuredRelease extends Release {
+  readonly secret: string;
+  readonly tokens: Readonly<Record<"shop" | "monitor" | "revoked", string>>;
+  readonly certificate: string;
+  /** The number of the last lock that was given out. */
+  readonly fencing: number;
+  /** A keyspace that was dropped, and whose keys are still on disk. */
+  readonly dropped: { readonly name: string; readonly settings: readonly string[] };
+  /** The output of `backup --json`, by file. */
+  readonly backups: Readonly<Record<string, { readonly sha256: string; readonly keyspaces: unknown }>>;
+}
+
 /** Unpacks an archive as the directory `data` of the cluster. */
 async function unpack(name: string, { directory }: LocalCluster): Promise<string> {
   const archive = fromFileUrl(new URL(`testdata/${name}.tar.gz`, import.meta.url));
@@ -49,27 +67,61 @@ async function unpack(name: string, { directory }: LocalCluster): Promise<string
   return join(directory, "data");
 }
 
+/** Siblings in one order and one form. Deletes are left out. */
+function sorted(siblings: readonly (string | Expiring)[]): Expiring[] {
+  return siblings.map((each): Expiring => typeof each === "string" ? { value: each } : each)
+    .flatMap(({ value, expires_ms }) =>
+      value === undefined ? [] : [{ value, ...(expires_ms && { expires_ms }) }]
+    )
+    .sort((a, b) => a.value < b.value ? -1 : 1);
+}
+
 /** Reads a key from all its copies, and returns the fields that `expected` has. */
 async function found(client: ClusterClient, expected: Expected): Promise<unknown> {
   const { keyspace, key } = expected;
-  const level = keyspace === "ledger" || keyspace === "bank" ? "LINEARIZABLE" : "ALL";
-  const named = keyspace === "main" || keyspace === "ranges" ? Number(key) : key;
+  const level = ["ledger", "bank", "slots"].includes(keyspace) ? "LINEARIZABLE" : "ALL";
+  const named = ["main", "ranges", "slots", "pairs"].includes(keyspace) ? Number(key) : key;
   const result = await client.ask("r1", { op: "get", keyspace, key: named, level });
   if (!result.ok) {
     return result.failure.code === "not_found" ? { keyspace, key, deleted: true } : result.failure;
   }
   assert(result.value.kind === "value");
   const { value, siblings, receipt: { version } } = result.value;
-  const content = expected.hex !== undefined
-    ? { hex: Uint8Array.fromBase64(value!).toHex() }
-    : keyspace === "carts"
-    ? { siblings: siblings?.map((each) => each.value).toSorted() ?? [value] }
-    : { value };
-  return {
-    ...{ keyspace, key, ...content },
-    ...(expected.stamp !== undefined && { stamp: version?.stamp }),
-    ...(version?.expires_ms !== undefined && { expires_ms: version.expires_ms }),
-  };
+  const expiry = version?.expires_ms !== undefined && { expires_ms: version.expires_ms };
+  const content = expected.siblings !== undefined
+    ? { siblings: sorted(siblings ?? [{ value: value!, ...expiry }]) }
+    : {
+      ...expected.hex !== undefined ? { hex: Uint8Array.fromBase64(value!).toHex() } : { value },
+      ...expiry,
+    };
+  return { keyspace, key, ...content, ...(expected.stamp !== undefined && { stamp: version?.stamp }) };
+}
+
+/** Checks the keys. Their expiry times may differ by `toleranceMs`. */
+async function assertFound(
+  client: ClusterClient,
+  expected: readonly Expected[],
+  { toleranceMs = 0 } = {},
+): Promise<void> {
+  for (const each of expected) {
+    const wanted = { ...each, ...(each.siblings && { siblings: sorted(each.siblings) }) };
+    const times = [wanted, ...sorted(each.siblings ?? [])].flatMap(({ expires_ms }) => expires_ms ?? []);
+    const text = JSON.stringify(
+      await found(client, each),
+      (name, value) =>
+        name === "expires_ms" && times.find((ms) => Math.abs(ms - value) <= toleranceMs) || value,
+    );
+    assertEquals(JSON.parse(text), wanted);
+  }
+}
+
+/** A repeated transaction gets its first answer. The keys show later that it did not happen again. */
+async function assertRepeats(client: ClusterClient, { repeats }: Release): Promise<void> {
+  for (const { keyspace, request, succeeded, values } of repeats!) {
+    const reply = await client.expect("r1", { op: "txn", keyspace, if: [], then: [], else: [], ...request });
+    assert(reply.kind === "transacted");
+    assertEquals([reply.succeeded, reply.results.map(({ value }) => value ?? null)], [succeeded, values]);
+  }
 }
 
 /** Checks that the replicas have kept their directories, and returns the number of keys that are as expected. */
@@ -84,7 +136,7 @@ async function countRead(
   }
   // The keyspace kv is from a replica outside the cluster.
   const own = expected.filter(({ keyspace }) => keyspace !== "kv");
-  for (const each of own) assertEquals(await found(client, each), each);
+  await assertFound(client, own);
   return own.length;
 }
 
@@ -132,20 +184,119 @@ Deno.test(
       const { number, content } = JSON.parse((await cluster.client("--json", "config")).stdout);
       assertEquals({ number, content }, release.configuration);
       using client = new ClusterClient(cluster, 10_000, "lab");
-      // A repeated transaction gets its first answer. The keys below show that it did not happen again.
-      for (const { keyspace, request, succeeded, values } of release.repeats!) {
-        const reply = await client.expect("r1", {
-          op: "txn",
-          keyspace,
-          if: [],
-          then: [],
-          else: [],
-          ...request,
-        });
-        assert(reply.kind === "transacted");
-        assertEquals([reply.succeeded, reply.results.map(({ value }) => value ?? null)], [succeeded, values]);
-      }
+      await assertRepeats(client, release);
       assertEquals(await countRead(client, release, cluster.ids), 1055);
     });
   },
 );
+
+/** Runs the client, which must succeed, and returns its output. */
+async function printed(cluster: LocalCluster, ...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await cluster.client(...args);
+  assertEquals(code, 0, `${args.join(" ")}: ${stderr}`);
+  return stdout;
+}
+
+Deno.test(
+  unless(
+    WHY_NOT_LINUX,
+    "Directories of format 5 are read completely, with their tokens, locks and dropped keys",
+  ),
+  async () => {
+    await using cluster = await LocalCluster.create({ replicas: 5 });
+    const data = await unpack("data-42fc3a84", cluster);
+    const { host, port } = cluster.places[0]!;
+    const moved = (text: string): string => text.replaceAll("127.0.0.1:", `${host}:`);
+    for (const path of cluster.ids.map((id) => join(data, id, "configuration.json"))) {
+      // The file is encoded again because it has a checksum.
+      const stored = decodeStored(await Deno.readFile(path));
+      assert(stored !== undefined, path);
+      await Deno.writeFile(path, encodeStored(JSON.parse(moved(JSON.stringify(stored)))));
+    }
+    await Deno.writeTextFile(cluster.config, moved(await Deno.readTextFile(join(data, "cluster.toml"))));
+    const release: SecuredRelease = JSON.parse(moved(await Deno.readTextFile(join(data, "expected.json"))));
+    const { secret, tokens, dropped } = release;
+    await withLogs(cluster, async () => {
+      await Promise.all(cluster.ids.map((id) => cluster.start(id)));
+      await printed(cluster, "--timeout", "60s", "wait", "up");
+      const { number, content } = JSON.parse(await printed(cluster, "--json", "config"));
+      assertEquals({ number, content }, release.configuration);
+      // The authority's certificate is made anew each time, from the same key.
+      const keyOf = (pem: string): unknown => new X509Certificate(pem).publicKey.export({ format: "jwk" });
+      assertEquals(keyOf(await printed(cluster, "certificate")), keyOf(release.certificate));
+      using client = new ClusterClient({ places: cluster.places, secret }, 10_000, "lab");
+      await assertRepeats(client, release);
+      await printed(cluster, "keyspace", "create", dropped.name, ...dropped.settings, "--yes");
+      assertEquals(await countRead(client, release, cluster.ids), 1244);
+
+      const exitWith = async (token: string, ...args: string[]): Promise<number> =>
+        (await runQuartet(["client", "--connect", `${host}:${port}`, ...args], "", { QUARTET_TOKEN: token }))
+          .code;
+      assertEquals([
+        await exitWith(tokens.shop, "--keyspace", "items", "put", "by-token", "1"),
+        await exitWith(tokens.shop, "--keyspace", "bank", "get", "new-else"),
+        await exitWith(tokens.shop, "--keyspace", "bank", "put", "by-token", "1"),
+        await exitWith(tokens.monitor, "status"),
+        await exitWith(tokens.monitor, "--keyspace", "bank", "get", "new-else"),
+        await exitWith(tokens.revoked, "--keyspace", "bank", "get", "new-else"),
+      ], [0, 0, 8, 0, 8, 8]);
+
+      const path = join(cluster.directory, "fencing");
+      await printed(
+        cluster,
+        "--keyspace",
+        "ledger",
+        "lock",
+        "next",
+        "--",
+        "sh",
+        "-c",
+        `echo $QUARTET_FENCING > '${path}'`,
+      );
+      assert(Number(await Deno.readTextFile(path)) > release.fencing);
+    });
+  },
+);
+
+Deno.test("Backups and exports of version 0.2.0 are verified, and restored completely", async () => {
+  await using cluster = await LocalCluster.create({
+    keyspaces: { main: { keys: "byte", partitioner: "all", replication: 4 } },
+    settings: PATIENT,
+  });
+  const data = await unpack("data-42fc3a84", cluster);
+  const files = join(cluster.directory, "files");
+  await Deno.rename(data, files);
+  const { backups, expected, dropped }: SecuredRelease = JSON.parse(
+    await Deno.readTextFile(join(files, "expected.json")),
+  );
+  for (const [name, { sha256, keyspaces }] of Object.entries(backups)) {
+    const verified = JSON.parse(await printed(cluster, "--json", "backup", "verify", join(files, name)));
+    assertEquals([verified.sha256, verified.keyspaces], [sha256, keyspaces]);
+  }
+  // A restore writes new versions, and a backup has no dropped keyspaces.
+  const saved = expected.filter(({ keyspace }) => keyspace !== dropped.name).map(({ stamp: _, ...rest }) =>
+    rest
+  );
+  await withLogs(cluster, async () => {
+    await cluster.startAll();
+    await printed(cluster, "restore", join(files, "backup.ndjson.gz"));
+    using client = new ClusterClient(cluster, 10_000);
+    // A restore sends the time that is left, so an expiry moves by the duration of its request.
+    await assertFound(client, saved, { toleranceMs: 60_000 });
+    // CSV has no expiry times, and ten of the items expire.
+    const exports = [["carts", "carts.ndjson", [46, 0]], ["items", "items.csv", [439, 10]]] as const;
+    for (const [keyspace, name, counts] of exports) {
+      const counted = await printed(
+        cluster,
+        "--json",
+        "--keyspace",
+        keyspace,
+        "import",
+        join(files, name),
+        "--dry-run",
+      );
+      const { equal, changed, new: added, surplus } = JSON.parse(counted);
+      assertEquals([equal, changed, added, surplus], [...counts, 0, 0]);
+    }
+  });
+});
