@@ -20,7 +20,7 @@ import type { ConfigProblem } from "./table.ts";
 /** The content of a cluster file as JSON, without the secret. */
 export type ClusterTable = Readonly<Record<string, unknown>>;
 
-/** The format of data and messages that this release brings. The first change of the configuration raises it. */
+/** The newest format of data that this release reads. The first change of the configuration sets it. */
 export const FORMAT = 5;
 
 /** The steps of a change that moves keys. */
@@ -62,7 +62,7 @@ export interface Agreed {
   readonly tokens?: Readonly<Record<string, Grant>>;
   /** For each change of the secret: the old authority's own certificate, and its certificate for the new one, as PEM. */
   readonly certificates?: readonly string[];
-  /** Absent as long as replicas of the previous release can take part. */
+  /** Absent until the first change. */
   readonly format?: number;
   /** Random, and chosen together with `format`. */
   readonly identity?: string;

@@ -6,7 +6,7 @@ import type { Placed } from "./keyspace.ts";
 /** The settings that all members must share: `members`, and one entry for each keyspace. */
 export type Digest = Readonly<Record<string, string>>;
 
-/** The number of a replica's configuration, and whether that has a format. Earlier releases do not send this. */
+/** The number of a replica's configuration, and whether that has a format. */
 export interface Standing {
   readonly number: number;
   readonly upgraded: boolean;

@@ -39,7 +39,6 @@ import { LocalClient } from "./local_client.ts";
 import { MachineGauge } from "./machine_gauge.ts";
 import { MemberClient } from "./member_client.ts";
 import { MemoryGauge } from "./memory_gauge.ts";
-import { followOlderPeers } from "./older_peers.ts";
 import { pickPlaces, type Places } from "./open_files.ts";
 import { OpenStore, TICK_MS } from "./open_store.ts";
 import { storageStatus } from "./storage_status.ts";
@@ -123,9 +122,6 @@ export class Host {
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
     this.#stops.push(() => this.#ticker.stop(), certificates.watch(() => this.#onCertificate()));
     this.#onCertificate();
-    if (options.start) {
-      this.#stops.push(followOlderPeers((request) => this.#local.ask(request), this.#members));
-    }
     this.#ticker.tick();
   }
 

@@ -9,8 +9,9 @@ import { TcpLink } from "../client/tcp_link.ts";
 import { type ClusterConfig, credentialsOf } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
-import type { Reply } from "../protocol/reply.ts";
+import type { ConfigStatus, Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
+import type { Known } from "../replica/messages/configuration.ts";
 
 /** Connections are closed this long after the timeout of the last request. */
 const IDLE_MS = 10_000;
@@ -68,4 +69,23 @@ export class MemberClient {
     this.#caller?.close();
     this.#caller = undefined;
   }
+}
+
+/** The configuration in an answer to `config`. */
+export function configIn(reply: Result<Reply, Failure>): ConfigStatus | undefined {
+  return reply.ok && reply.value.kind === "config" ? reply.value.config : undefined;
+}
+
+/** Leaves out what a replica reports only about itself. */
+export function knownIn(status: ConfigStatus): Known {
+  const {
+    number,
+    replica: _id,
+    running: _running,
+    waits_for: _waits,
+    older: _older,
+    file_differs: _file,
+    ...value
+  } = status;
+  return { number, value };
 }

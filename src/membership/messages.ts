@@ -54,7 +54,7 @@ export interface Heartbeat {
   readonly checked?: number;
   /** Why the sender does not count or vote, and what to do about it. */
   readonly reason?: string;
-  /** Absent in earlier releases. */
+  /** Absent if the sender runs with a fixed configuration, as in tests. */
   readonly configuration?: ConfigurationReport;
   /** Members that the sender cannot reach. The receiver is asked which of them it can reach. */
   readonly unreached?: readonly string[];

@@ -4,17 +4,14 @@ import { assert } from "../base/assert.ts";
 /** The protocol version in `hello`. Wire format: raise it for an incompatible change. */
 export const PROTOCOL_VERSION = 1;
 
-/** The newest version of the peer protocol that this replica supports. */
-export const REPLICA_PROTOCOL_VERSION = 5;
+/** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
+export const REPLICA_PROTOCOL_VERSION = 6;
 
-/** The first version of the peer protocol that supports transactions, watches and expiring values. */
+/** The oldest version of the peer protocol that this replica supports: that of the previous release. */
+export const REPLICA_PROTOCOL_VERSION_MIN = 5;
+
+/** The first version of the peer protocol with expiring values. A client may still meet an older replica. */
 export const TRANSACTIONS_VERSION = 4;
-
-/**
- * The oldest version of the peer protocol that this replica supports. Raise it only several releases after
- * raising `REPLICA_PROTOCOL_VERSION`, because a cluster is upgraded one replica at a time.
- */
-export const REPLICA_PROTOCOL_VERSION_MIN = 3;
 
 /** Maximum size of a text key in UTF-8. */
 export const TEXT_KEY_BYTES_MAX = 1024;

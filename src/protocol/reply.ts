@@ -166,9 +166,9 @@ export interface ConfigStatus {
   readonly step?: "copy" | "hand over";
   /** Set at the end of the step `copy`, while requests need their level among the old and the new replicas. */
   readonly joint?: true;
-  /** The format of the cluster; absent while replicas can go back to the previous release. */
+  /** The format of the cluster; absent until the first change. */
   readonly format?: number;
-  /** The members that ran an earlier release when this replica last heard them. */
+  /** The members that ran an earlier release when this replica last connected to them. */
   readonly older?: readonly string[];
   /** What the cluster file of this replica had at its start that differs from `content`. */
   readonly file_differs?: string;
@@ -256,8 +256,6 @@ export type Reply =
   | { readonly kind: "led"; readonly keyspace: string; readonly leader: string; readonly term: number }
   /** The agreed configuration, as one replica knows it. */
   | { readonly kind: "config"; readonly config: ConfigStatus }
-  /** The answer to a `vote` (`consensus/register.ts`). */
-  | { readonly kind: "voted"; readonly answer: Readonly<Record<string, unknown>> }
   /** The active faults of one replica after the request. */
   | { readonly kind: "faults"; readonly replica: string; readonly faults: readonly ActiveFault[] };
 

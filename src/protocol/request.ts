@@ -219,10 +219,9 @@ export interface TransactionRequest extends Transaction {
  * JSON.
  */
 export type ConfigRequest =
-  /** Requests the agreed configuration. If the sender is a replica, `from` is its id. */
+  /** Requests the agreed configuration. */
   | {
     readonly op: "config";
-    readonly from?: string;
     /** Also return the tokens and certificates. */
     readonly whole?: true;
   }
@@ -244,8 +243,8 @@ export type ConfigRequest =
     /** Makes the change without a majority. */
     readonly force?: true;
   }
-  /** A consensus request from another replica about a configuration change (`consensus/register.ts`). */
-  | { readonly op: "vote"; readonly question: Readonly<Record<string, unknown>>; readonly from?: string };
+  /** Only replicas of version 0.1.0 send this. It is always refused. */
+  | { readonly op: "vote" };
 
 /** Whether a request is about the agreed configuration. */
 export function isAboutConfig(request: Request): request is ConfigRequest {

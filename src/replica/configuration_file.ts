@@ -36,7 +36,7 @@ export function parseConfiguration(bytes: Uint8Array): StoredConfiguration {
 export async function keepConfiguration(disk: Disk, bytes: Uint8Array): Promise<boolean> {
   const { chosen, accepted } = parseConfiguration(bytes).vote;
   try {
-    // Earlier releases would misread such a configuration.
+    // Version 0.1.0 would misread such a configuration.
     if ((accepted ?? chosen).value.format !== undefined) await closeWayBack(disk);
     await replaceFile(disk, CONFIGURATION_FILE, bytes);
     return true;

@@ -6,26 +6,18 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
-import {
-  PAGE_COUNT_MAX,
-  REQUESTS_IN_FLIGHT_MAX,
-  SMALL_VALUE_BYTES,
-  TRACES_MAX,
-  TRANSACTIONS_VERSION,
-} from "../protocol/limits.ts";
+import { PAGE_COUNT_MAX, REQUESTS_IN_FLIGHT_MAX, SMALL_VALUE_BYTES, TRACES_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/status.ts";
 import {
   type ConfigRequest,
   type Expectation,
   type ForwardedRequest,
   type GetManyRequest,
-  type IncrementRequest,
   isAboutConfig,
   type KeyRequest,
   type PutManyRequest,
   type Request,
   type StrongRequest,
-  type TransactionRequest,
   type WatchRequest,
   type WireKey,
 } from "../protocol/request.ts";
@@ -324,8 +316,8 @@ export class Requests {
       const message = `level ${level} needs ${required} copies; keyspace "${name}" has ${replication}`;
       return fail({ code: "malformed_request", message });
     }
-    if (isCounted) {
-      const problem = this.#transactionProblem(keyspace, request);
+    if (request.op === "txn") {
+      const problem = transactionProblem(keyspace, request, this.#core.config.settings.valueBytesMax);
       if (problem !== undefined) return fail(problem);
     }
     if (!("key" in request) && request.op !== "txn") {
@@ -336,10 +328,6 @@ export class Requests {
     if (request.op === "put" || request.op === "delete") {
       const refusal = this.#checkValue(request.op === "put" ? request.value : "", request.expect);
       if (refusal) return fail(refusal);
-    }
-    if (request.op === "put" && request.ttl_ms !== undefined) {
-      const older = this.#core.peers.olderThan(TRANSACTIONS_VERSION, keyspace.replicasOf(key.value));
-      if (older.length > 0) return fail(failures.notKnownTo(older, "expiry times"));
     }
     const context = "context" in request ? request.context : undefined;
     if (isStrong && context !== undefined) return fail(failures.contextInStrong(name));
@@ -362,17 +350,6 @@ export class Requests {
     const keyspace = this.#parts.keyspaces.get(name);
     if (keyspace !== undefined) return this.#parts.watches.start(id, keyspace, request, from);
     this.#core.queue.refuse(id, failures.unknownKeyspace(name, [...this.#parts.keyspaces.keys()]));
-  }
-
-  #transactionProblem(
-    keyspace: Keyspace,
-    request: IncrementRequest | TransactionRequest,
-  ): Failure | undefined {
-    const { peers, config } = this.#core;
-    const older = peers.olderThan(TRANSACTIONS_VERSION, keyspace.replicasOfCell(0));
-    if (older.length > 0) return failures.notKnownTo(older, "transactions and increments");
-    if (request.op === "increment") return undefined;
-    return transactionProblem(keyspace, request, config.settings.valueBytesMax);
   }
 
   #repair(id: RequestId, { keyspace: name, dry_run, brief }: Extract<Request, { op: "repair" }>): void {

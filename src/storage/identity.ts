@@ -18,7 +18,7 @@ import { logNumbers } from "./log/wal.ts";
 export const LOCK_FILE = "LOCK";
 /** The two copies of the identity. Why: a store that loses its only copy cannot be used (HAZARD H17). */
 export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
-/** Format 2 has the same content as format 1. It only keeps earlier releases out; see `closeWayBack`. */
+/** Format 2 has the same content as format 1. It only keeps version 0.1.0 out; see `closeWayBack`. */
 export const IDENTITY_FORMAT = 2;
 
 const EPOCH = /^[0-9a-f]{8}$/;

@@ -252,11 +252,6 @@ function configurationProblem(
   { digest = {}, standing }: Welcome,
   id: ReplicaId,
 ): Failure | undefined {
-  if (self.standing?.upgraded && standing === undefined) {
-    const message =
-      `the cluster has been upgraded, and ${id} runs an earlier release of quartet; start it with the newer one`;
-    return { code: "unsupported_version", message };
-  }
   return isReconcilable(self.standing, standing) ? undefined : digestProblem(self, digest, id);
 }
 

@@ -1,14 +1,14 @@
-/** Upgrades a cluster of the last release to the present code while clients use it. @module */
-import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+/** Upgrades clusters of the last release to the present code while clients use them, and one of an older release. @module */
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { QUARTET_VERSION } from "../../src/base/quartet_version.ts";
-import { StartError } from "../../src/cli/local/replica_process.ts";
 import { FORMAT } from "../../src/config/agreed.ts";
 import { requiredInCi } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { removeReplicas } from "../harness/cluster_toml.ts";
-import { Installation, LAST_RELEASE, whyNoLastRelease } from "../harness/last_release.ts";
-import { LocalCluster, runCommand, withLogs } from "../harness/processes.ts";
+import { eventually } from "../harness/eventually.ts";
+import { Installation, LAST_RELEASE, OLDER_RELEASE, whyNoRelease } from "../harness/last_release.ts";
+import { LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
 import { untilMoreWritten, WorkloadProcess } from "../harness/workload_process.ts";
 
 const KEYSPACES = {
@@ -23,79 +23,147 @@ const STEPS = [["r1", "present"], ["r1", "last"], ["r1", "present"], ["r2", "pre
   "present",
 ]] as const;
 
+/** Checks that the command line of a release puts, gets and shows the status. */
+async function assertClientWorks(
+  { last: [deno, ...args] }: Installation,
+  { config }: LocalCluster,
+): Promise<void> {
+  const old = await runCommand(deno, [...args, "client", "--config", config], "put k v\nget k\nstatus\n");
+  assertMatch(old.stdout, /^v\n[^]*r3/, `the client of the release fails: ${old.stderr}`);
+}
+
+async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }): Promise<void> {
+  await using installation = await Installation.make(LAST_RELEASE);
+  await using cluster = await LocalCluster.create({
+    replicas: 4,
+    keyspaces: KEYSPACES,
+    launcher: installation.launcher,
+  });
+  await withLogs(cluster, async () => {
+    await removeReplicas(cluster.config, "r4");
+    await Promise.all(["r1", "r2", "r3"].map((id) => cluster.start(id)));
+    await cluster.waitUp();
+    let rate = 100;
+    const changeThrough = async (id: string): Promise<void> => {
+      const changed = await cluster.client("--coordinator", id, "setting", "hints_per_second", `${rate++}`);
+      assertEquals(changed.code, 0, changed.stderr);
+    };
+    if (hasChanged) await changeThrough("r1");
+    using client = new ClusterClient(cluster, 10_000);
+    await using running = new AsyncDisposableStack();
+    const workloads = Object.entries(MODELS).map(([keyspace, model]) => {
+      const history = join(cluster.directory, `${keyspace}.ndjson`);
+      const flags = ["--keyspace", keyspace, "--rate", "100", "--clients", "4"];
+      return {
+        model,
+        history,
+        process: running.use(new WorkloadProcess(cluster.config, history, ...flags)),
+      };
+    });
+    const work = (): Promise<unknown> =>
+      Promise.all(workloads.map(({ history }) => untilMoreWritten(history, 30)));
+    await work();
+    const restart = async (id: string, code: "last" | "present"): Promise<void> => {
+      await installation.install(code);
+      assertEquals(await cluster.stop(id), "ended with exit code 0");
+      await work();
+      await cluster.start(id);
+      // Only replicas that accept each other are up, and have a vote in the strong keyspace.
+      await cluster.waitUp();
+      assertEquals(
+        (await client.status(id)).version,
+        code === "last" ? LAST_RELEASE.version : QUARTET_VERSION,
+      );
+      await work();
+    };
+    for (const [id, code] of STEPS) {
+      if (id === "r3") {
+        const early = await cluster.client("upgrade", "finish");
+        assertEquals(early.code, 5, early.stderr);
+        assertStringIncludes(early.stderr, "nothing has changed: r3 still ran an earlier release");
+        assertEquals((await cluster.client("upgrade", "finish", "--gone", "r3", "--dry-run")).code, 0);
+        // Each release proposes a change on which the other one votes.
+        if (hasChanged) { for (const through of ["r1", "r3"]) await changeThrough(through); }
+      }
+      await restart(id, code);
+    }
+    const finished = await cluster.client("upgrade", "finish");
+    assertEquals(
+      [finished.code, finished.stdout],
+      [0, hasChanged ? "" : `the cluster gets format ${FORMAT}\n`],
+      finished.stderr,
+    );
+    // The way back stays open, and keys move between the two releases.
+    await restart("r2", "last");
+    await installation.install("present");
+    const { host, port } = cluster.places[3]!;
+    const [added] = await Promise.all([
+      cluster.client("--timeout", "60s", "member", "add", "r4", `${host}:${port}`, "--yes"),
+      cluster.start("r4"),
+    ]);
+    assertEquals(added.code, 0, added.stderr);
+    await work();
+    for (const { model, process } of workloads) await process.assertJudged(model);
+    await assertClientWorks(installation, cluster);
+    assertEquals(cluster.deaths, []);
+  });
+}
+
+for (const [hasChanged, past] of [[false, "without changes"], [true, "with changes"]] as const) {
+  Deno.test(
+    requiredInCi(
+      await whyNoRelease(LAST_RELEASE),
+      `A cluster of the last release ${past} is upgraded replica by replica, grows, and loses nothing`,
+    ),
+    () => upgradeUnderLoad({ hasChanged }),
+  );
+}
+
 Deno.test(
   requiredInCi(
-    await whyNoLastRelease(),
-    "A cluster of the last release is upgraded replica by replica, grows, and loses nothing",
+    await whyNoRelease(OLDER_RELEASE),
+    "Replicas of an older release are refused and must all stop once, and its client keeps working",
   ),
   async () => {
-    await using installation = await Installation.make();
+    await using installation = await Installation.make(OLDER_RELEASE);
     await using cluster = await LocalCluster.create({
-      replicas: 4,
+      replicas: 3,
       keyspaces: KEYSPACES,
       launcher: installation.launcher,
     });
-    await withLogs(cluster, async () => {
-      await removeReplicas(cluster.config, "r4");
-      await Promise.all(["r1", "r2", "r3"].map((id) => cluster.start(id)));
-      await cluster.waitUp();
-      using client = new ClusterClient(cluster, 10_000);
-      await using running = new AsyncDisposableStack();
-      const workloads = Object.entries(MODELS).map(([keyspace, model]) => {
-        const history = join(cluster.directory, `${keyspace}.ndjson`);
-        const flags = ["--keyspace", keyspace, "--rate", "100", "--clients", "4"];
-        return {
-          model,
-          history,
-          process: running.use(new WorkloadProcess(cluster.config, history, ...flags)),
-        };
-      });
-      const work = (): Promise<unknown> =>
-        Promise.all(workloads.map(({ history }) => untilMoreWritten(history, 30)));
-      await work();
-      for (const [id, code] of STEPS) {
-        if (id === "r3") {
-          const early = await cluster.client("upgrade", "finish");
-          assertEquals(early.code, 5, early.stderr);
-          assertStringIncludes(early.stderr, "nothing has changed: r3 still ran an earlier release");
-        }
-        await installation.install(code);
-        assertEquals(await cluster.stop(id), "ended with exit code 0");
-        await work();
-        await cluster.start(id);
-        // Only replicas that accept each other are up, and have a vote in the strong keyspace.
-        await cluster.waitUp();
-        assertEquals(
-          (await client.status(id)).version,
-          code === "last" ? LAST_RELEASE.version : QUARTET_VERSION,
-        );
-        await work();
-      }
-      const finished = await cluster.client("upgrade", "finish");
-      assertEquals(
-        [finished.code, finished.stdout],
-        [0, `the cluster gets format ${FORMAT}\n`],
-        finished.stderr,
-      );
-      const { host, port } = cluster.places[3]!;
-      const [added] = await Promise.all([
-        cluster.client("--timeout", "60s", "member", "add", "r4", `${host}:${port}`, "--yes"),
-        cluster.start("r4"),
+    const check = () =>
+      runQuartet([
+        "replica",
+        "--check",
+        "--config",
+        cluster.config,
+        "--id",
+        "r1",
+        "--data",
+        join(cluster.directory, "data", "r1"),
       ]);
-      assertEquals(added.code, 0, added.stderr);
-      await work();
-      for (const { model, process } of workloads) await process.assertJudged(model);
-      const [deno, ...args] = installation.last;
-      const old = await runCommand(
-        deno,
-        [...args, "client", "--config", cluster.config],
-        "put k v\nget k\nstatus\n",
-      );
-      assertMatch(old.stdout, /^v\n[^]*r3/, `the client of the last release fails: ${old.stderr}`);
-      assertEquals(cluster.deaths, []);
+    await withLogs(cluster, async () => {
+      await cluster.startAll();
+      assertEquals((await cluster.client("put", "old", "kept")).code, 0);
       await cluster.stop("r1");
-      await installation.install("last");
-      await assertRejects(() => cluster.start("r1"), StartError, "newer version of quartet");
+      const early = await check();
+      assertEquals(early.code, 64, early.stdout);
+      assertMatch(early.stdout, /warn +data +the directory was last used by quartet 0\.1\.0.*must stop once/);
+      assertMatch(early.stdout, /FAIL +peer +r2 .*all replicas must stop once/);
+      await installation.install("present");
+      await cluster.start("r1");
+      using client = new ClusterClient(cluster, 10_000);
+      await eventually(
+        () => cluster.logs().includes("and 4); stop r2 and start it with the newer version"),
+        { withinMs: 20_000, what: "r1 says why it refuses r2" },
+      );
+      assertEquals((await client.status("r1")).peers.map(({ alive }) => alive), [false, false]);
+      for (const id of cluster.ids) await cluster.stop(id);
+      assertEquals((await check()).stdout.match(/0\.1\.0/), null);
+      await cluster.startAll();
+      assertEquals((await cluster.client("upgrade", "finish")).stdout, `the cluster gets format ${FORMAT}\n`);
+      assertEquals((await cluster.client("get", "old")).stdout, "kept\n");
+      await assertClientWorks(installation, cluster);
     });
   },
 );

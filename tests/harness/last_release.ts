@@ -1,4 +1,4 @@
-/** Builds the last release from the history, for clusters in which it runs beside the present code. @module */
+/** Builds a release from the history, for clusters in which it runs beside the present code. @module */
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { quartetProgram } from "../../scripts/quartet_command.ts";
@@ -6,17 +6,20 @@ import { type Program, programOf } from "../../src/cli/local/program.ts";
 import { binaryUnderTest, runCommand } from "./processes.ts";
 
 /** A cluster of this release can be upgraded to the present code, one replica at a time. */
-export const LAST_RELEASE = { commit: "f54faa71", version: "0.1.0" };
+export const LAST_RELEASE = { commit: "42fc3a84", version: "0.2.0" };
 
-/** The reason why the last release cannot be built here; undefined if it can. */
-export async function whyNoLastRelease(): Promise<string | undefined> {
-  const { code } = await runCommand("sh", ["-c", `git cat-file -e ${LAST_RELEASE.commit}^{tree}`]);
+/** The release before that. All its replicas must stop once for an upgrade. */
+export const OLDER_RELEASE = { commit: "f54faa71", version: "0.1.0" };
+
+/** The reason why a release cannot be built here; undefined if it can. */
+export async function whyNoRelease({ commit }: typeof LAST_RELEASE): Promise<string | undefined> {
+  const { code } = await runCommand("sh", ["-c", `git cat-file -e ${commit}^{tree}`]);
   return code === 0
     ? undefined
-    : `commit ${LAST_RELEASE.commit} is not in the history here; git fetch --unshallow gets it`;
+    : `commit ${commit} is not in the history here; git fetch --unshallow gets it`;
 }
 
-/** A program that is either the last release or the present code. It begins as the last release. */
+/** A program that is either a release (`last`) or the present code. It begins as the release. */
 export class Installation implements AsyncDisposable {
   /** The path of the program, for `ClusterOptions`. */
   readonly launcher: string;
@@ -29,11 +32,11 @@ export class Installation implements AsyncDisposable {
     this.last = programOf(join(directory, "main.js"));
   }
 
-  static async make(): Promise<Installation> {
+  static async make({ commit }: typeof LAST_RELEASE): Promise<Installation> {
     const made = new Installation(await Deno.makeTempDir({ prefix: "quartet-release-" }));
     const build = `git archive "$1" deno.json deno.lock main.ts src | tar -x -C "$2" && cd "$2" &&
       "$3" bundle --quiet --platform deno --output main.js main.ts`;
-    const args = ["-c", build, "sh", LAST_RELEASE.commit, made.#directory, Deno.execPath()];
+    const args = ["-c", build, "sh", commit, made.#directory, Deno.execPath()];
     const { code, stderr } = await runCommand("sh", args);
     assertEquals(code, 0, stderr);
     await made.install("last");

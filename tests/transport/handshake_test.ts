@@ -65,13 +65,15 @@ Deno.test("Two replicas with the same secret and configuration accept each other
 });
 
 Deno.test("A replica whose version exchanges other messages is refused by the newer one, whoever dials", () => {
-  const { replicas: _, replicas_min: _min, ...old } = serverHello("r1", NONCE_A);
+  // The versions in the hellos of quartet 0.1.0.
+  const versions = { replicas: 4, replicas_min: 3 };
+  const old = { ...serverHello("r1", NONCE_A), ...versions };
   const expected = "r2 and r1 run incompatible versions of quartet " +
-    `(replica protocol ${REPLICA_PROTOCOL_VERSION} and 1); stop r1 and start it with the newer version`;
+    `(replica protocol ${REPLICA_PROTOCOL_VERSION} and 4); stop r1 and start it with the newer version`;
   const failure = { code: "unsupported_version" as const, message: expected };
   assertEquals(serverProblem(self("r2"), old, "r1"), failure);
   const server = serverHello("r2", NONCE_A);
-  const { replicas: __, replicas_min: __min, ...hello } = peerHello(self("r1"), server, NONCE_B);
+  const hello = { ...peerHello(self("r1"), server, NONCE_B), ...versions };
   assertEquals(refusal(self("r2"), server, hello), failure);
 });
 

@@ -57,7 +57,6 @@ Deno.test("The requests of the protocol page are valid, and every op has an exam
     "status",
     "transfer",
     "txn",
-    "vote",
     "watch",
   ]);
 });
@@ -86,7 +85,6 @@ Deno.test("The replies of the protocol page are exactly those of a replica", () 
     "transacted",
     "value",
     "values",
-    "voted",
     "written",
   ]);
 });

@@ -119,11 +119,7 @@ export async function changeConfiguration(
     views.filter(isDown).map(({ replica }) => replica.id),
   );
   if (!changed.ok) return reportFailure(changed.failure, output);
-  const { number, format, down } = changed.value;
-  if (options.isUpgrade && format === undefined) {
-    const message = "a replica of an earlier release has answered; upgrade all replicas first";
-    return reportFailure({ code: "unavailable", message }, output);
-  }
+  const { number, down } = changed.value;
   const tookMs = Math.round(performance.now() - beganMs);
   const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
   if (output.isJson) output.json({ ok: true, number, ...plan, replicas, took_ms: tookMs });
@@ -199,7 +195,7 @@ async function planChange(
   const notice = isForced
     ? "without a majority, changes and writes that only the other replicas know are lost"
     : isRaising
-    ? "after this change, no replica can go back to the previous release of quartet"
+    ? "after this change, no replica can go back to quartet 0.1.0"
     : undefined;
   const problem = segmentProblem(before.settings, after.settings, statusesIn(views)) ??
     tlsProblem(before, after, statusesIn(views));

@@ -7,7 +7,11 @@ import { dirname } from "@std/path";
 import { fail } from "../../base/failure.ts";
 import type { ClusterConfig, Member } from "../../config/cluster.ts";
 import { editsBetween, editsText } from "../../config/edits.ts";
-import { type ConfigurationStart, runningConfig } from "../../replica/configuration/stored.ts";
+import {
+  CONFIGURATION_FILE,
+  type ConfigurationStart,
+  runningConfig,
+} from "../../replica/configuration/stored.ts";
 import { isNoFile, loadConfigFile } from "../../config/file/config_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
@@ -17,7 +21,7 @@ import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { findStart } from "./find_cluster.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 import { checkListen } from "./listen_check.ts";
-import { checkPeer, type PeerCheck } from "./peer_check.ts";
+import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
 
 /** The startup options to check. */
 export interface StartOptions {
@@ -90,17 +94,19 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   return findings;
 }
 
-/** Where the file differs from the agreed configuration, and whether the previous release can still be used. */
+/** Where the file differs from the agreed configuration, and whether the directory is too old for a rolling upgrade. */
 function agreementFindings({ stored, file }: ConfigurationStart, config: ClusterConfig): Finding[] {
-  const { content, format } = stored.vote.chosen.value;
+  const { content } = stored.vote.chosen.value;
   const differences = editsText(editsBetween(content, file.content));
   const text = `the file differs from the agreed configuration (${configText(config)}) in: ${differences}`;
-  const wayBack = "the previous release can use this directory until the next change, or upgrade finish";
+  // Since version 0.2.0, each start stores `voter`.
+  const isOld = stored.voter === undefined && !stored.mayFound;
+  const old = `the directory was last used by quartet 0.1.0, or has lost ${CONFIGURATION_FILE}`;
   return [
     ...differences === ""
       ? []
       : [warning("config", text, "quartet client config prints a file to replace it")],
-    ...format === undefined && !stored.mayFound ? [fine("config", wayBack)] : [],
+    ...isOld ? [warning("data", old, `to upgrade from 0.1.0, ${STOP_ONCE}`)] : [],
   ];
 }
 

@@ -3,8 +3,7 @@ import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { MemberClient } from "../../host/member_client.ts";
-import { configIn, knownIn } from "../../host/older_peers.ts";
+import { configIn, knownIn, MemberClient } from "../../host/member_client.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import {
   CONFIGURATION_FILE,

@@ -6,7 +6,7 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type ClusterTable, isWithout, memberTables } from "../../config/agreed.ts";
 import { withEdits } from "../../config/edits.ts";
-import { configIn, knownIn } from "../../host/older_peers.ts";
+import { configIn, knownIn } from "../../host/member_client.ts";
 import type { Backend, ChangedView, LiveView } from "../../http/routes/route.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
@@ -33,8 +33,6 @@ export interface ViewOptions {
   /** The value of `K`. */
   readonly copies: number | undefined;
   readonly secret: string | undefined;
-  /** The time of the last view that an earlier release has stored, which its members compare with theirs. */
-  readonly viewMs: number;
 }
 
 export class LiveMembers implements LiveView {
@@ -52,13 +50,13 @@ export class LiveMembers implements LiveView {
   }
 
   async describe(): Promise<unknown> {
-    const { self, copies, viewMs } = this.#options;
+    const { self, copies } = this.#options;
     const { config: { content, agreement }, selfId } = this.#backend;
     const tables = memberTables(content).toSorted((a, b) => a.id < b.id ? -1 : 1);
     return {
       address: self,
       empty: await this.#isEmpty(),
-      view: { at_ms: viewMs, members: tables.map(({ http }) => http), copies },
+      view: { at_ms: 0, members: tables.map(({ http }) => http), copies },
       member: tables.find(({ id }) => id === selfId),
       configuration: { number: agreement!.number, identity: agreement!.identity },
     };

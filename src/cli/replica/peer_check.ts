@@ -2,7 +2,7 @@
 import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import { type ClusterConfig, credentialsOf, type Member, placeText } from "../../config/cluster.ts";
-import { configIn } from "../../host/older_peers.ts";
+import { configIn } from "../../host/member_client.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
 import type { Status } from "../../protocol/status.ts";
 import { digestProblem, versionProblem } from "../../transport/handshake.ts";
@@ -11,6 +11,9 @@ import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./
 
 /** Timeout for connecting, and for the request. */
 const WAIT_MS = 2000;
+
+/** How to upgrade from a release before the previous one. */
+export const STOP_ONCE = "all replicas must stop once: copy their directories, then upgrade all";
 
 /** Result of checking one peer. */
 export interface PeerCheck {
@@ -71,11 +74,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
     if ((hello.replicas ?? 1) < REPLICA_PROTOCOL_VERSION_MIN) {
       const text =
         "runs a version of quartet that cannot work with this one, and a start converts the data for good";
-      return fails(
-        text,
-        "all replicas must stop once: copy their directories, then upgrade all",
-        FAIL_EXIT.change,
-      );
+      return fails(text, STOP_ONCE, FAIL_EXIT.change);
     }
     const newer = versionProblem("this program", hello);
     if (newer !== undefined) return fails(...splitWayOut(newer.message, ""), FAIL_EXIT.change);

@@ -10,7 +10,7 @@ import { emptyOut, finishEmptying } from "./set_aside.ts";
 import { findView } from "./view_directory.ts";
 import { parseView, SPELLINGS } from "./view_start.ts";
 
-/** The file in which earlier releases kept the members. It counts until the directory has a configuration. */
+/** The file in which version 0.1.0 kept the members. It counts until the directory has a configuration. */
 export const VIEW_FILE = "view.json";
 
 /** The content of that file. */
@@ -76,14 +76,14 @@ export async function openView(
     ? earlier.value.view
     : undefined;
   const isNew = isRebuilt || !await hasStore(dataDirectory);
-  // A configuration that the earlier release has outlived, after a step back to it, is still number 0.
+  // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
   const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
   const start = isViewNewer ? startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
   if (!start.ok) return start;
   return ok({
     ...{ id, dataDirectory, afterLeaving },
     start: start.value,
-    view: new LiveMembers({ self, copies, secret, viewMs: view?.at_ms ?? 0 }),
+    view: new LiveMembers({ self, copies, secret }),
   });
 }
 

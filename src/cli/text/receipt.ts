@@ -166,8 +166,6 @@ export function replyObject(reply: Reply): Record<string, unknown> {
       return { ok: true, keyspace: reply.keyspace, leader: reply.leader, term: reply.term };
     case "config":
       return { ok: true, config: reply.config };
-    case "voted":
-      return { ok: true, voted: reply.answer };
     case "faults":
       return { ok: true, replica: reply.replica, faults: reply.faults };
   }

@@ -2,17 +2,20 @@
 import { fail, ok } from "../../base/failure.ts";
 import { membersOf } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
+import { answered, askConfigurations } from "../cluster/newest.ts";
 import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { reportFailure } from "../text/receipt.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The `upgrade` verb. */
 export const UPGRADE: Verb = {
   name: "upgrade",
   words: "finish [IDS]",
-  summary: "ends an upgrade, and closes the way back",
+  summary: "ends an upgrade when all replicas run the new release",
   details:
-    `Replicas are upgraded one after the other, and each can go back to the previous release. upgrade finish gives the cluster
-the new format when all replicas run the new release. The first change of the configuration does so too.
+    `Replicas are upgraded one after the other, from the previous release only. upgrade finish fails while a replica is known to
+run that release. It also gives the cluster the newest data format, if it does not have it yet. Version 0.2.0 reads this format
+too, so each replica can still go back.
 
 EXAMPLES
   quartet client upgrade finish
@@ -28,13 +31,22 @@ EXAMPLES
     if (flags.has("gone") !== gone.length > 0) {
       throw new UsageError("name lost replicas like this: upgrade finish --gone r3,r4");
     }
-    return (call) =>
-      changeConfiguration(call, (current) => {
+    return async (call) => {
+      const reported = answered(await askConfigurations(call)).flatMap(({ older = [] }) => older);
+      const older = [...new Set(reported)].filter((id) => !gone.includes(id)).sort();
+      if (older.length > 0) {
+        const message =
+          `nothing has changed: ${older.join(" ")} still ran an earlier release of quartet when last ` +
+          "heard; upgrade all replicas first, or name lost ones with quartet client upgrade finish --gone ID";
+        return reportFailure({ code: "unavailable", message }, call.output);
+      }
+      return await changeConfiguration(call, (current) => {
         const members = membersOf(current);
         const wrong = gone.find((id) => !members.includes(id));
         return wrong === undefined
           ? ok(current.content)
           : fail(`"${wrong}" is not a replica; known: ${members.join(" ")}`);
       }, { ...changeOptions(flags), isAgreed: true, isUpgrade: true, gone });
+    };
   },
 };

@@ -14,9 +14,6 @@
  *
  * **Force.** A change without a majority gets the time as its number, so that the later one wins when two branches
  * meet. Replicas of the losing branch fetch all keys again.
- *
- * **Earlier releases** vote through client requests. While a member runs one, this replica votes with them and
- * proposes nothing.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -53,7 +50,7 @@ import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { RequestId } from "../core/event.ts";
-import { isQuestion, type Known, type VotedMessage, type VoteMessage } from "../messages/configuration.ts";
+import type { Known, VotedMessage, VoteMessage } from "../messages/configuration.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
 import { changedMeanwhile, Proposals } from "./proposals.ts";
 import { type ConfigurationStart, openEdits, runningConfig, startProblem } from "./stored.ts";
@@ -85,8 +82,7 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
 
 /** The last heartbeat of a member, or of a replica that this one does not know. */
 interface Heard {
-  /** Undefined for an earlier release. */
-  readonly report: ConfigurationReport | undefined;
+  readonly report: ConfigurationReport;
   /** The first directory of this replica that the sender has known. */
   readonly firstEpoch: string | undefined;
 }
@@ -131,8 +127,7 @@ export class Configuration {
 
   /** Stores what the start has changed. Requires: the other parts have recovered. */
   recover(): void {
-    const { older = this.#core.peers.ids(), voter = this.#options.life() } = this.#voter.latest;
-    this.#voter.change({ older, voter });
+    this.#voter.change({ older: [], voter: this.#voter.latest.voter ?? this.#options.life() });
     this.#begin();
   }
 
@@ -181,10 +176,9 @@ export class Configuration {
 
   /** Whether messages about data may be exchanged with a member: neither has missed a move that the other knows. */
   accepts(from: ReplicaId): boolean {
-    const { number, value: { identity, settled = 0 } } = this.#running;
+    const { number, value: { settled = 0 } } = this.#running;
     const heard = this.#heard.get(from);
     if (heard === undefined) return true;
-    if (heard.report === undefined) return identity === undefined;
     return !this.#isForeign(heard.report) && heard.report.running >= settled &&
       number >= (heard.report.settled ?? 0);
   }
@@ -193,11 +187,10 @@ export class Configuration {
   onHeartbeat(from: ReplicaId, { type, configuration: report, known_epochs: [first] }: Heartbeat): boolean {
     const { peers, queue } = this.#core;
     const isMember = peers.has(from);
+    if (report === undefined) return isMember;
     // Only the last stranger is remembered, so that they take no memory.
     if (!isMember) { for (const id of this.#heard.keys()) if (!peers.has(id)) this.#heard.delete(id); }
     this.#heard.set(from, { report, firstEpoch: first });
-    if (isMember) this.#noteRelease(from, { isOlder: report === undefined });
-    if (report === undefined) return isMember && this.#running.value.identity === undefined;
     const isForeign = this.#isForeign(report);
     if (!isMember || isForeign || report.number < this.report.number) {
       mark("configuration: sent to a replica that has another one");
@@ -239,7 +232,10 @@ export class Configuration {
       queue.reply(id, { kind: "config", config: "whole" in request ? this.#status : shown });
     };
     if (request.op === "config") return reply();
-    if (request.op === "vote") return this.#voteWithOlder(id, request.question);
+    if (request.op === "vote") {
+      const message = "this replica does not vote with quartet 0.1.0; stop all replicas, and upgrade them";
+      return queue.refuse(id, { code: "malformed_request", message });
+    }
     const { chosen } = this.#voter;
     if (request.number !== chosen.number) return queue.refuse(id, changedMeanwhile(chosen.number));
     const next = this.#successor(request, { checksAddresses: true });
@@ -355,38 +351,6 @@ export class Configuration {
     return false;
   }
 
-  /** Answers a proposer of an earlier release. Its moves would replace replicas, which this release cannot do. */
-  #voteWithOlder(id: RequestId, question: unknown): void {
-    const { queue } = this.#core;
-    const isValid = isQuestion(question);
-    if (!isValid || this.#voter.chosen.value.format !== undefined) {
-      const message = isValid
-        ? "this cluster has been upgraded"
-        : "the configuration vote request is malformed";
-      return queue.refuse(id, { code: "malformed_request", message });
-    }
-    const before = this.#voter.chosen;
-    if (question.kind === "learn") this.#voter.learn(question.chosen);
-    const isVoted = question.kind === "prepare" ||
-      question.kind === "accept" && question.value.step === undefined;
-    this.#voter.answer(isVoted && !this.#hasGoneBack ? question : undefined, (answer) => {
-      const isGranted = answer.isGranted || question.kind === "learn" && answer.chosen !== before;
-      queue.reply(id, { kind: "voted", answer: { ...answer, isGranted } });
-    });
-  }
-
-  #noteRelease(id: ReplicaId, { isOlder }: { readonly isOlder: boolean }): void {
-    const { older = [] } = this.#voter.latest;
-    if (older.includes(id) === isOlder) return;
-    this.#voter.change({ older: isOlder ? [...older, id].sort() : older.filter((other) => other !== id) });
-  }
-
-  /** The members that keep the cluster from raising its format. */
-  get #older(): readonly ReplicaId[] {
-    const { latest: { older = [] }, chosen } = this.#voter;
-    return chosen.value.format === undefined ? older.filter((id) => this.#core.peers.has(id)) : [];
-  }
-
   get #hasGoneBack(): boolean {
     return this.#voter.latest.voter !== this.#options.life();
   }
@@ -416,13 +380,6 @@ export class Configuration {
     if (this.refusal !== undefined) return fail(this.refusal);
     if (this.#proposals.count >= PROPOSALS_MAX) {
       return fail({ code: "overloaded", message: `${PROPOSALS_MAX} changes are waiting; try again` });
-    }
-    const older = this.#older.filter((id) => !change.gone?.includes(id));
-    if (older.length > 0) {
-      const message =
-        `nothing has changed: ${older.join(" ")} still ran an earlier release of quartet when last ` +
-        "heard; upgrade all replicas first, or name lost ones with quartet client upgrade finish --gone ID";
-      return fail({ code: "unavailable", message });
     }
     const refuse = (problem: string) =>
       fail({ code: "malformed_request", message: `nothing has changed: ${problem}` } as const);
@@ -631,11 +588,10 @@ export class Configuration {
   }
 
   get #status(): ConfigStatus {
-    const { selfId } = this.#core;
+    const { selfId, peers: { older } } = this.#core;
     const { chosen: { number, value }, durable: { file } } = this.#voter;
     const waitsFor = number === this.#running.number ? this.#mover?.waitsFor : undefined;
     const differences = editsText(editsBetween(value.content, file.content));
-    const older = this.#older;
     return {
       replica: selfId,
       number,

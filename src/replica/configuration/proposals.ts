@@ -100,7 +100,10 @@ export class Proposals {
     );
   }
 
-  /** A proposer may die as the only one that knows of its success. Earlier releases complete their own proposals. */
+  /**
+   * A proposer may die as the only one that knows of its success. A proposal without a format is left alone: it is
+   * from version 0.1.0, and may begin a move that this release cannot carry out.
+   */
   #completeAccepted(accepted: Proposal<Agreed> | undefined): void {
     if (accepted !== this.#accepted.proposal) this.#accepted = { proposal: accepted, sinceMs: this.#nowMs };
     if (accepted?.value.format === undefined || this.#nowMs - this.#accepted.sinceMs < PROPOSE_MS) return;

@@ -42,7 +42,7 @@ export interface StoredConfiguration {
   readonly voter?: string;
   /** Set while a new directory does not know whether it is among the founders of a cluster. */
   readonly mayFound?: true;
-  /** The members that ran an earlier release when last heard. If absent, all members did. */
+  /** Written as an empty list. Without it, version 0.2.0 refuses changes until it has heard all members. */
   readonly older?: readonly ReplicaId[];
   /**
    * Without a cluster file: the configuration before this replica was removed. A start goes back to it, because the
@@ -58,7 +58,7 @@ export interface ConfigurationStart {
   readonly file: ClusterConfig;
 }
 
-/** Encodes the file. The checksum is a field, so that earlier releases can still read the file. */
+/** Encodes the file, with its checksum as a field. */
 export function encodeStored(stored: StoredConfiguration): Uint8Array {
   return encodeText(JSON.stringify({ crc: crc32(encodeText(JSON.stringify(stored))), ...stored }));
 }
@@ -98,7 +98,7 @@ export function startOf(
     stored: !isUnjoined ? withFile(asMember(stored, id), content) : {
       vote: { chosen: joined ?? { number: 0, value: { content } }, abstains: true },
       file: content,
-      ...((isNew || stored?.mayFound) && { mayFound: true, older: [] }),
+      ...((isNew || stored?.mayFound) && { mayFound: true }),
     } satisfies StoredConfiguration,
   };
   const problem = startProblem(start.stored.vote.chosen.value, id);
@@ -133,7 +133,7 @@ function withFile(stored: StoredConfiguration, content: ClusterTable): StoredCon
   if (edits.length === 0) return stored;
   const { vote, vote: { chosen } } = stored;
   if (chosen.value.identity !== undefined) return withoutAgreed({ ...stored, past: [] }, content);
-  // Until the first change, replicas may differ under one number, as those of earlier releases do.
+  // Until the first change, replicas may differ under one number.
   const local = localEdits(chosen.value, edits);
   const value = { ...chosen.value, content: withEdits(chosen.value.content, local) };
   return withoutAgreed({ ...stored, vote: { ...vote, chosen: { ...chosen, value } }, past: [] }, content);

@@ -419,16 +419,6 @@ export function notStrong(name: string): Failure {
   };
 }
 
-/** Some replicas run an older version that does not support the request. The request was not sent to them. */
-export function notKnownTo(older: readonly ReplicaId[], what: string): Failure {
-  return {
-    code: "unavailable",
-    message:
-      `${older.join(" and ")} ${older.length === 1 ? "runs" : "run"} an older version of quartet without ` +
-      `${what}; update ${older.length === 1 ? "it" : "them"}, then try again`,
-  };
-}
-
 /** Strong keyspaces need no anti-entropy: their log keeps the copies equal. */
 export function notCompared(name: string): Failure {
   return {

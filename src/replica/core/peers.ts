@@ -27,8 +27,6 @@ const CLOCK_SET_MS = 10 * 60_000;
 /** After such a jump of its wall clock a replica asks for the others, which may have jumped too. */
 const JUMP_MS_MIN = 1000;
 
-const NONE: readonly ReplicaId[] = [];
-
 interface Peer {
   member: Member;
   /**
@@ -83,8 +81,6 @@ export class Peers {
    * that this replica never knew its old directory.
    */
   #isRecovered = false;
-  /** The smallest known `version` of all peers. */
-  #oldestVersion = Infinity;
   #leadMs: number | undefined;
   /** The wall clock at time 0 of the monotonic clock, according to the last tick. */
   #zeroMs: number | undefined;
@@ -263,13 +259,9 @@ export class Peers {
     for (const id of alive) this.#sendHeartbeat(this.#peers.get(id)!, { unreached });
   }
 
-  /**
-   * The peers in `ids` that do not support this protocol version. A peer that has not connected since startup
-   * is assumed to support it. Why: otherwise a dead replica would block new features.
-   */
-  olderThan(version: number, ids: readonly ReplicaId[]): readonly ReplicaId[] {
-    if (this.#oldestVersion >= version) return NONE;
-    return ids.filter((id) => (this.#peers.get(id)?.version ?? version) < version);
+  /** The peers that ran an earlier release at their last connection. Omits those not reached since the start. */
+  get older(): ReplicaId[] {
+    return this.ids().filter((id) => (this.#peers.get(id)!.version ?? Infinity) < REPLICA_PROTOCOL_VERSION);
   }
 
   /**
@@ -286,7 +278,6 @@ export class Peers {
     if (peer && state === "up") {
       peer.version = version;
       peer.roundTrip = new RoundTrip();
-      this.#oldestVersion = Math.min(...Array.from(this.#peers.values(), (each) => each.version ?? Infinity));
       this.#sendHeartbeat(peer);
     }
     if (state === "up" || !peer?.wasAlive || this.isAlive(id)) return;

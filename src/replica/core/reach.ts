@@ -33,7 +33,7 @@ export class Reach {
     return true;
   }
 
-  /** Records the answer of a peer. Replicas that run an older version do not answer. */
+  /** Records the answer of a peer. */
   onAnswer(from: ReplicaId, reached: readonly ReplicaId[]): void {
     if (!this.#awaited.delete(from)) return;
     this.#reached.set(from, reached);

@@ -206,7 +206,7 @@ export interface CompareMessage {
   readonly type: "compare";
   readonly round: number;
   readonly keyspace: string;
-  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  /** `Keyspace.placementHash` of the sender. */
   readonly placed?: string;
   readonly width: number;
   readonly parts: number;
@@ -235,7 +235,7 @@ export interface ListMessage extends WithFloor {
   readonly type: "list";
   readonly round: number;
   readonly keyspace: string;
-  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  /** `Keyspace.placementHash` of the sender. */
   readonly placed?: string;
   /** The first cell of each span, and the cell after its last one. */
   readonly spans: readonly number[];
@@ -272,7 +272,7 @@ export interface GiveMessage extends WithFloor {
   readonly type: "give";
   readonly round: number;
   readonly keyspace: string;
-  /** `Keyspace.placementHash` of the sender; absent in earlier releases. */
+  /** `Keyspace.placementHash` of the sender. */
   readonly placed?: string;
   readonly entries: readonly Entry[];
   /**

@@ -232,7 +232,7 @@ export class Lineage {
   #follow(peer: ReplicaId, { start, checked }: Heartbeat): void {
     const known = Object.hasOwn(this.#peers, peer) ? this.#peers[peer] : undefined;
     const isSame = start?.token === known?.token;
-    // A peer without a start runs an earlier version, or cannot write.
+    // A peer without a start cannot write.
     const hasChecked = start === undefined || known === undefined || checked === known.token ||
       isSame && start.ceiling >= known.ceiling;
     this.#met.set(peer, { hasChecked });

@@ -43,7 +43,6 @@ import { MemberSpace } from "./member_space.ts";
 import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
-import { partsFor } from "./older_members.ts";
 import { GroupWaits, Proposals, type Waiting } from "./proposals.ts";
 import { NO_COPY, type Ranked, Restoring } from "./restoring.ts";
 import { hasDeletedLog } from "./state/deleted_log.ts";
@@ -678,8 +677,6 @@ export class Group {
     this.#hasReported ||= body.kind === "appended" && this.#identity.isDamaged;
     const copy = body.kind === "appended" ? this.#copies.report() : undefined;
     const room = body.kind === "appended" ? this.#space.report : undefined;
-    for (const part of partsFor(this.#core, to, body)) {
-      this.#core.queue.send(part.to.map(replicaOf), this.#identity.message(part.to, part.body, copy, room));
-    }
+    this.#core.queue.send(to.map(replicaOf), this.#identity.message(to, body, copy, room));
   }
 }

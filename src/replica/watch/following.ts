@@ -11,9 +11,7 @@ import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { TRANSACTIONS_VERSION } from "../../protocol/limits.ts";
 import type { Core } from "../core/core.ts";
-import { notKnownTo } from "../core/failures.ts";
 import type { ForwardedMessage } from "../messages/copies.ts";
 import type { ChangedState } from "./history.ts";
 
@@ -71,19 +69,15 @@ export class Following {
 
   /** Picks the replicas and sends the first requests, or sets `problem`. */
   begin(): void {
-    const { selfId, config, counted, peers } = this.#core;
+    const { selfId, config, counted } = this.#core;
     const open = new Set(this.#keyspace.replicasAfter(undefined).filter((list) => !list.includes(selfId)));
-    const counting = counted(config.members.map(({ id }) => id));
-    const older = peers.olderThan(TRANSACTIONS_VERSION, counting);
-    const live = counting.filter((id) => !older.includes(id));
+    const live = counted(config.members.map(({ id }) => id));
     while (open.size > 0) {
       const countOf = (id: ReplicaId): number => [...open].filter((list) => list.includes(id)).length;
       const best = live.reduce((a, b) => countOf(b) > countOf(a) ? b : a, live[0] ?? selfId);
       const lists = [...open].filter((list) => list.includes(best));
       if (lists.length === 0) {
         const ids = [...open][0]!;
-        const outdated = older.filter((id) => ids.includes(id));
-        if (outdated.length > 0) return void (this.#problem = notKnownTo(outdated, "watches"));
         return this.#fail(`the replicas of some keys are not live or are recovering (${ids.join(" ")})`);
       }
       for (const list of lists) {

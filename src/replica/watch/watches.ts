@@ -18,13 +18,7 @@ import { dataKey, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreChange, StoreWrite } from "../../ports.ts";
 import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import {
-  PAGE_COUNT_MAX,
-  TRANSACTIONS_VERSION,
-  WATCH_MS_DEFAULT,
-  WATCH_MS_MAX,
-  WATCHES_MAX,
-} from "../../protocol/limits.ts";
+import { PAGE_COUNT_MAX, WATCH_MS_DEFAULT, WATCH_MS_MAX, WATCHES_MAX } from "../../protocol/limits.ts";
 import type { Change, Changes } from "../../protocol/reply.ts";
 import type { WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
@@ -302,12 +296,10 @@ export class Watches {
     });
   }
 
-  /** The other live members of a strong keyspace that can answer a watch. */
+  /** The other live members of a strong keyspace. */
   #otherMembers(keyspace: Keyspace): ReplicaId[] {
     const { selfId, peers } = this.#core;
-    const members = keyspace.replicasOfCell(0);
-    const older = peers.olderThan(TRANSACTIONS_VERSION, members);
-    return members.filter((id) => id !== selfId && !older.includes(id) && peers.isAlive(id));
+    return keyspace.replicasOfCell(0).filter((id) => id !== selfId && peers.isAlive(id));
   }
 
   /** Answers or forwards a watch, or lets it wait. */

@@ -94,8 +94,6 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
     }
     case "config":
       return `${head}"config":${JSON.stringify(reply.config)}}`;
-    case "voted":
-      return `${head}"voted":${JSON.stringify(reply.answer)}}`;
     case "faults": {
       const { replica, faults } = reply;
       return head + JSON.stringify({ replica, faults }).slice(1);
@@ -301,9 +299,6 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
   }
   if (input.config !== undefined) {
     return isConfigStatus(input.config) ? ok({ kind: "config", config: input.config }) : undefined;
-  }
-  if (input.voted !== undefined) {
-    return isFields(input.voted) ? ok({ kind: "voted", answer: input.voted }) : undefined;
   }
   if (input.faults !== undefined) {
     const { replica, faults } = input;

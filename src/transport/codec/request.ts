@@ -138,11 +138,6 @@ function parseRequest(input: Fields): ParsedRequest {
   return { isRequest: true, id, request: result.value };
 }
 
-/** The id of the replica that sent the request; undefined for a client. */
-function askerIn({ from }: Fields): string | undefined {
-  return isString(from) ? from : undefined;
-}
-
 function parseOperation(input: Fields): Result<Request, Failure> {
   switch (input.op) {
     case "put":
@@ -174,12 +169,11 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "compact":
       return ok({ op: "compact" });
     case "config":
-      return ok(present({ op: "config", from: askerIn(input), whole: flag(input.whole) }));
+      return ok(present({ op: "config", whole: flag(input.whole) }));
     case "configure":
       return parseConfigure(input);
     case "vote":
-      if (!isFields(input.question)) return refuseField("question", input.question, "an object");
-      return ok(present({ op: "vote", question: input.question, from: askerIn(input) }));
+      return ok({ op: "vote" });
     case "fault":
       return parseFaultRequest(input);
     default:

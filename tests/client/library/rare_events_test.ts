@@ -10,7 +10,6 @@ import { TcpLink } from "../../../src/client/tcp_link.ts";
 import { PATIENT } from "../../harness/cluster_toml.ts";
 import { eventually } from "../../harness/eventually.ts";
 import { LocalCluster } from "../../harness/processes.ts";
-import { StagedCluster } from "../../harness/staged_cluster.ts";
 import { errorOf, RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 
 Deno.test("A late answer does not bring the client back to a replica that it has left", () => {
@@ -94,28 +93,6 @@ Deno.test("A replica of an older version gets no value that expires, because it 
   assertEquals(result.ok || [result.failure.code, result.failure.elsewhere], ["unavailable", true]);
   connection.close();
   await connection.closed;
-});
-
-Deno.test("Concurrent puts succeed while an old replica is down for its upgrade", async () => {
-  const cluster = new StagedCluster({ memberCount: 3, main: { mode: "strong", keys: "text" } });
-  cluster.tick(1000);
-  const r1 = cluster.stage("r1");
-  r1.linkUp("r3", 3); // r3 runs protocol 3,
-  cluster.crash("r3"); // and is stopped for its upgrade
-  const txn = r1.request({ op: "txn", if: [], then: [{ op: "put", key: "a", value: "1" }], else: [] });
-  cluster.tick(50);
-  const { code, message } = r1.failure(txn); // unavailable: r3 runs an older version …
-  await using replica = new ScriptedReplica(
-    ({ op }) =>
-      op === "txn"
-        ? { ok: false, error: code, message, definite: true }
-        : { ...RECEIPT, level: "LINEARIZABLE" },
-    { isStrong: true },
-  );
-  await using kv = await connect({ addresses: replica.address });
-  await kv.put("a", "1");
-  const ends = await Promise.allSettled([kv.put("a", "2"), kv.put("b", "2")]);
-  assertEquals(ends.map(({ status }) => status), ["fulfilled", "fulfilled"]);
 });
 
 Deno.test("A put does not wait for a connection that another request opens with more time", async () => {

@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Agreed, ClusterTable } from "../../../src/config/agreed.ts";
 import type { Answer } from "../../../src/consensus/register.ts";
-import type { VoteMessage } from "../../../src/replica/messages/configuration.ts";
+import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
+import { isKnown, type VoteMessage } from "../../../src/replica/messages/configuration.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { configOf, type ReplicaStage } from "../../harness/replica_stage.ts";
 
@@ -52,8 +53,7 @@ Deno.test("H17: a vote on a change is on disk before it is answered, and is not 
   assertEquals([ask(r1, prepare(5001)), ask(r1, prepare(5001))], [[], []]);
 });
 
-Deno.test("A malformed configuration in a question is refused, and ends no replica", () => {
-  const changing = new ChangingCluster(table());
+Deno.test("A malformed configuration is not taken for a known one", () => {
   const content = table();
   const other = { ...content, keyspace: { ...content.keyspace as object, carts: {} } };
   const moving = { content: other, former: content, step: "hand over" };
@@ -65,10 +65,9 @@ Deno.test("A malformed configuration in a question is refused, and ends no repli
       { ...moving, dropped: { carts: { partitioner: "all", replication: 1 } } },
     ]
   ) {
-    const question = { kind: "learn", chosen: { number: 1, value } };
-    const outcome = changing.ask("r1", { op: "vote", question, from: "r2" });
-    assertEquals(outcome, "malformed_request definite", JSON.stringify(value));
+    assert(!isKnown({ number: 1, value }), JSON.stringify(value));
   }
+  assert(isKnown({ number: 1, value: moving }));
 });
 
 Deno.test("A change without a majority names the replicas that voted", () => {
@@ -164,4 +163,15 @@ Deno.test("A new replica places no keys by its own file while the members have a
   changing.isCarried = () => true;
   changing.end();
   assertStringIncludes(changing.ask("r4", put), "written");
+});
+
+Deno.test("The configuration names the members of the previous release, and they hold up no change", () => {
+  const changing = new ChangingCluster(table());
+  const stage = changing.cluster.stage("r1");
+  const older = (): unknown => changing.status("r1").older;
+  stage.linkUp("r3", REPLICA_PROTOCOL_VERSION_MIN);
+  changing.change(table(100));
+  assertEquals([stage.stored!.vote.chosen.number, stage.stored!.older, older()], [1, [], ["r3"]]);
+  stage.linkUp("r3");
+  assertEquals(older(), undefined);
 });

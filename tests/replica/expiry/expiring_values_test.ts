@@ -109,16 +109,6 @@ Deno.test("A session that has found a key expired does not see it on a replica w
   );
 });
 
-Deno.test("While a replica of the key runs an older version, an expiry time is refused, and others are not", () => {
-  const cluster = three();
-  cluster.stage("r1").linkUp("r3", 3);
-  assertEquals(
-    outcome(cluster, "r1", { op: "put", key: 7, value: "x", ttl_ms: 1000 }),
-    "unavailable definite",
-  );
-  assertMatch(outcome(cluster, "r1", { op: "put", key: 7, value: "x" }), /^written/);
-});
-
 Deno.test("A clock that jumps ahead expires nothing, and a clock that jumps back shows nothing again", () => {
   const cluster = three();
   put(cluster, { ttl_ms: 60_000 });

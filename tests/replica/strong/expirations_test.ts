@@ -1,7 +1,7 @@
 /** Tests of values that expire in strong keyspaces: `src/replica/strong/expirations.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Result } from "../../../src/base/failure.ts";
-import { type Failure, isDefinite } from "../../../src/protocol/failure.ts";
+import type { Failure } from "../../../src/protocol/failure.ts";
 import type { Reply } from "../../../src/protocol/reply.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { STAGE_WALL_MS } from "../../harness/replica_stage.ts";
@@ -192,20 +192,6 @@ Deno.test("The answers to transactions and increments have the expiry time of ea
   const times = done.value.results.map(({ version }) => version!.expires_ms);
   assertEquals(times.toSpliced(2, 1), [expires_ms, expires_ms, undefined]);
   assert(times[2]! >= expires_ms!);
-});
-
-Deno.test("While a member runs an older version, an expiry time is refused before anything is logged", () => {
-  const cluster = three();
-  const leader = leaderOf(cluster);
-  const [older] = ["r1", "r2", "r3"].filter((id) => id !== leader);
-  cluster.stage(leader).linkUp(older!, 3);
-  const refused = put(cluster, "a");
-  assert(!refused.ok);
-  assertEquals([refused.failure.code, isDefinite(refused.failure)], ["unavailable", true]);
-  assertMatch(refused.failure.message, new RegExp(`^${older} runs an older version of quartet`));
-  assert(put(cluster, "a", { ttl_ms: undefined! }).ok);
-  cluster.stage(leader).linkUp(older!);
-  assert(put(cluster, "a").ok);
 });
 
 Deno.test("A wiped member gets expiry times with the snapshot, and a restarted one from its disk", () => {

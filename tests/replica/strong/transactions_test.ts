@@ -160,47 +160,6 @@ Deno.test("A snapshot with the largest value and large results fits into lines",
   assertEquals(cluster.stage("r3").values("n"), ["1"]);
 });
 
-Deno.test("Until all replicas know transactions, they are refused, and the message names the older replicas", () => {
-  const cluster = ledCluster();
-  for (const id of ["r1", "r2"]) cluster.stage(id).linkUp("r3", 3);
-  for (const id of ["r1", "r2"]) {
-    assertEquals(
-      failureOf(cluster, id, { op: "increment", key: "n" }),
-      "unavailable: r3 runs an older version of quartet without transactions and increments; update it, " +
-        "then try again",
-    );
-  }
-  assertMatch(ask(cluster, "r2", { op: "put", key: "n", value: "1" }), /^written/);
-  for (const id of ["r1", "r2"]) cluster.stage(id).linkUp("r3", 4);
-  assertMatch(ask(cluster, "r2", { op: "increment", key: "n" }), /^value 2 /);
-});
-
-Deno.test("A member that returns with an older version gets heartbeats in place of transactions", () => {
-  const cluster = ledCluster();
-  cluster.crash("r3");
-  ask(cluster, "r1", { op: "increment", key: "n" });
-  cluster.start("r3");
-  cluster.isCarried = ({ to, message }) => {
-    const hasTransaction = message.type === "group" && message.body.kind === "append" &&
-      message.body.entries.some(({ command }) => command?.op === "txn");
-    assert(to !== "r3" || !hasTransaction, "an older replica got a transaction");
-    return true;
-  };
-  cluster.crash("r3");
-  ask(cluster, "r1", { op: "increment", key: "n" });
-  // The link tells the version before the first message.
-  cluster.isCarried = ({ from, to }) => from !== "r3" && to !== "r3";
-  cluster.start("r3");
-  for (const id of ["r1", "r2"]) cluster.stage(id).linkUp("r3", 3);
-  cluster.isCarried = () => true;
-  cluster.tick(3000);
-  assertEquals(cluster.stage("r1").status().groups![0]!.role, "leader");
-  assertEquals(cluster.stage("r3").held("n"), []);
-  cluster.stage("r1").linkUp("r3", 4);
-  cluster.tick(3000);
-  assertEquals(cluster.stage("r3").values("n"), ["2"]);
-});
-
 Deno.test("Invalid transactions are refused definitely, with the reason", () => {
   const cluster = new StagedCluster({
     memberCount: 3,

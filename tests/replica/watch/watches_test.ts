@@ -160,19 +160,6 @@ Deno.test("A replica without some keys follows another one, and its cursors end 
   );
 });
 
-Deno.test("A watch that needs a replica of an older version says so at once", () => {
-  const stage = ReplicaStage.whole({
-    main: { keys: "byte", partitioner: "byte-ordered", replication: 1 },
-    memberCount: 2,
-  });
-  stage.linkUp("r2", 3);
-  assertStringIncludes(
-    stage.failure(watch(stage)).message,
-    "r2 runs an older version of quartet without watches",
-  );
-  assertEquals(stage.takeSent("forward"), []);
-});
-
 Deno.test("A watch of a quiet key that ends to make room keeps its place, whatever has changed elsewhere", () => {
   const stage = ReplicaStage.whole({ main: { keys: "text" }, memberCount: 1 });
   const reply = stage.reply(watch(stage));

@@ -143,11 +143,6 @@ class Restore {
       );
     }
     const open = mode === undefined ? await this.#withoutRestored() : this.#targets;
-    if (open.length > 0 && this.#job.agreed.format === undefined) {
-      this.#job.note(
-        "this is the first change of the cluster: its replicas cannot go back to an earlier release afterwards",
-      );
-    }
     // A restore of a prefix does not complete another one, so it leaves that record alone.
     const recorded = open.filter(({ part: { keyspace, prefix }, id }) =>
       prefix === undefined || !this.#job.isHalfRestored(keyspace) ||
