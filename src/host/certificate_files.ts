@@ -7,7 +7,9 @@ import { type Trust, verifyChain } from "../transport/tls/chain.ts";
 import { CertificateError, type Side, TlsStream } from "../transport/tls/stream.ts";
 import { reasonOf } from "./disk_error.ts";
 
-const FIT = "issue it with CA:FALSE, and with keys of P-256, P-384, Ed25519, or RSA with at least 2048 bits";
+const NAMED_MAX = 3;
+const FIT =
+  "issue it with CA:FALSE, only names that its authorities allow, and keys of P-256, P-384, Ed25519, or RSA with at least 2048 bits";
 
 /** What a replica shows, as PEM. */
 export interface Papers {
@@ -49,30 +51,28 @@ export async function checkFiles(files: Files, host: string): Promise<Papers> {
   if (!createPublicKey(privateKey).export({ type: "spki", format: "der" }).equals(given[0]!.publicKey)) {
     throw problem(`belongs to another key than ${files.key.path}`);
   }
-  const meet = async (chain: readonly Certificate[], trust: Trust): Promise<readonly Certificate[]> => {
-    const verified = verifyChain(chain.map(({ der }) => der), trust, Date.now());
-    if (!verified.ok) throw problem(verified.failure);
-    await shakeHands(pemsOf(chain), key, trust).catch((error) => {
+  const verified = verifyChain(given.map(({ der }) => der), { authorities, pinned: [], host }, Date.now());
+  if (!verified.ok) throw problem(verified.failure);
+  const { path } = verified.value;
+  const root = path.at(-1)!;
+  // A token knows only the root, so the replica also shows the intermediate certificates of the authority's file.
+  const chain = distinct([given[0]!, ...path.slice(0, -1), ...given]);
+  for (const trust of [{ authorities, pinned: [] }, { authorities: [], pinned: [root] }]) {
+    await shakeHands(pemsOf(chain), key, { ...trust, host }).catch((error) => {
       throw problem(
         error instanceof CertificateError
           ? error.message
           : `fails in a handshake (${error.code ?? error}); ${FIT}`,
       );
     });
-    return verified.value.path;
-  };
-  const path = await meet(given, { authorities, pinned: [], host });
-  const root = path.at(-1)!;
-  // A token knows only the root, so the replica also shows the intermediate certificates of the authority's file.
-  const chain = distinct([given[0]!, ...path.slice(0, -1), ...given]);
-  await meet(chain, { authorities: [], pinned: [root], host });
+  }
   const untilMs = Math.min(...path.map((each) => each.untilMs));
   const ordered = distinct([root, ...authorities]);
   return {
     chain: pemsOf(chain),
     key,
     authorities: pemsOf(ordered),
-    roots: ordered.filter(isRoot).map(({ name }) => name),
+    roots: namesOf([root, ...ordered.slice(1).filter(isRoot)]),
     untilMs,
   };
 }
@@ -95,6 +95,14 @@ async function shakeHands(chain: readonly string[], key: string, trust: Trust): 
   } finally {
     for (const stream of streams) stream.destroy();
   }
+}
+
+/** Two roots may have one name, and a system's bundle has a hundred. */
+function namesOf(roots: readonly Certificate[]): string[] {
+  const names = roots.slice(0, NAMED_MAX).map(({ name, fingerprint }) =>
+    `${name} (${fingerprint.slice(0, 8)})`
+  );
+  return roots.length > NAMED_MAX ? [...names, `${roots.length - NAMED_MAX} more`] : names;
 }
 
 function pemsOf(certificates: readonly Certificate[]): string[] {

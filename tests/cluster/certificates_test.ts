@@ -225,7 +225,8 @@ Deno.test(
     const untilAllTrust = (names: readonly string[]) =>
       until(
         `all trust ${names}`,
-        (status) => status.split(`"authorities":${JSON.stringify(names)}`).length === 4,
+        (status) =>
+          status.replaceAll(/ \(\w{8}\)"/g, '"').split(`"authorities":${JSON.stringify(names)}`).length === 4,
       );
     await trust(former.pem);
     for (const id of cluster.ids) {

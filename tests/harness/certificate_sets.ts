@@ -70,12 +70,12 @@ export class Openssl {
     return { pem, key };
   }
 
-  /** Whether `openssl verify` accepts a server that shows this chain. */
+  /** Whether `openssl verify` accepts a server that shows this chain, if all of the authority's file is trusted. */
   async accepts({ certificate, authority, host }: FileSet): Promise<boolean> {
     const [chain, name] = [this.file(certificate), /^[\d.]+$/.test(host) ? "-verify_ip" : "-verify_hostname"];
     const { code } = await runCommand("openssl", [
       ...["verify", "-no-CApath", "-no-CAstore", "-auth_level", "2", "-purpose", "sslserver", name, host],
-      ...["-CAfile", this.file(authority), "-untrusted", chain, chain],
+      ...["-partial_chain", "-CAfile", this.file(authority), "-untrusted", chain, chain],
     ]);
     return code === 0;
   }
@@ -183,6 +183,30 @@ const RECIPES: readonly (readonly [name: string, Recipe, refusal?: string, host?
     const expired = await kit.root({ days: -1 });
     return [[await kit.server(expired)], [expired, await kit.root({ key: expired })]];
   }],
+  ["only the intermediate as the authority", indirect((server, middle) => [[server], [middle]])],
+  [
+    "an expired intermediate in the authority's file, and its renewal in the chain",
+    indirect(async (server, expired, root, kit) => [
+      [server, await kit.middle(root, { key: expired })],
+      [expired, root],
+    ], { middle: { days: -1 } }),
+    "which has expired",
+  ],
+  ["roots that have signed each other", async (kit) => {
+    const [old, next] = [await kit.root({}, "old"), await kit.root()];
+    const crossed = [await kit.root({ key: next, by: old }), await kit.root({ key: old, by: next }, "old")];
+    return [[await kit.server(next)], [...crossed, old, next]];
+  }],
+  ["a new key of the root, signed by the old one", async (kit) => {
+    const old = await kit.root();
+    const link = await kit.root({ by: old });
+    return [[await kit.server(link)], [link, old]];
+  }],
+  ["a root with a name like ours", async (kit) => {
+    const root = await kit.root({}, "quartet authority");
+    return [[await kit.server(root)], [root]];
+  }],
+  ["RSA for encipherment", direct({}, { key: "rsa", ...serverWith("keyUsage=keyEncipherment") })],
   ["its own authority", async (kit) => {
     const own = await kit.server(undefined, serverWith(...AUTHORITY));
     return [[own], [own]];
@@ -224,7 +248,6 @@ const RECIPES: readonly (readonly [name: string, Recipe, refusal?: string, host?
   ["a weak authority", direct({ key: "weak" }), UNSIGNED],
   ["an authority as server", direct({}, serverWith(...AUTHORITY)), "fails in a handshake"],
   ["no intermediate", indirect((server, _, root) => [[server], [root]]), UNSIGNED],
-  ["no root", indirect((server, middle) => [[server], [middle]]), UNSIGNED],
   [
     "a stale chain",
     indirect(async (server, _, root, kit) => [[server, await kit.middle(root)], [root]]),

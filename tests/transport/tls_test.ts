@@ -133,6 +133,15 @@ Deno.test("tls: a damaged authority in the hello fails only that connection", as
   }
 });
 
+Deno.test("tls: authorities in the hello that name each other as issuer do not hold up a client", async () => {
+  const { authority } = await materialsOf(OURS);
+  const { subject } = parseCertificate(authority)!;
+  const circle = [authority.indexOf(subject, 0, "hex"), authority.lastIndexOf(subject, undefined, "hex")]
+    .map((at) => pemOf(Buffer.from(authority).fill("X", at + 12, at + 13)));
+  const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
+  assertStringIncludes(await heardBy(derOf(certificate), key, circle), RANDOM);
+});
+
 Deno.test("tls: a handshake that is garbage, or is given up at once, ends only its own stream", async () => {
   const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
   const sides = [

@@ -124,7 +124,8 @@ export async function authorityOf({ caller, credentials = {} }: Call): Promise<s
   }
   if (proven.length > 0) return proven[0];
   const { secret = "", authority = "" } = credentials;
-  const roots = certificatesIn(authority).flatMap((pem) => parseCertificate(pem) ?? []).filter(isRoot);
+  const trusted = certificatesIn(authority).flatMap((pem) => parseCertificate(pem) ?? []);
+  const roots = trusted.some(isRoot) ? trusted.filter(isRoot) : trusted;
   if (new Set(roots.map(({ fingerprint }) => fingerprint)).size > 1) {
     throw new UsageError(
       "the file of the authority has several roots, and no replica shows which one has signed; set tls to preferred first",

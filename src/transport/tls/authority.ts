@@ -12,8 +12,10 @@ import { fingerprintOfKey } from "./certificate.ts";
 /** The name in every certificate of a derived authority. No public authority signs it, and it holds behind any NAT. */
 export const REPLICA_NAME = "replica.quartet.invalid";
 
-/** The name of a derived authority begins with this. */
-export const AUTHORITY_NAME = "quartet authority";
+/** The common name of a derived authority. */
+export function authorityName(fingerprint: string): string {
+  return `quartet authority ${fingerprint.slice(0, 16)}`;
+}
 
 /** The key pair of the authority of a secret. Changing this derivation would invalidate all tokens. */
 export function authorityKey(secret: string): JsonWebKey {

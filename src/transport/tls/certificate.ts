@@ -30,6 +30,7 @@ const EXTENSION = {
   issuerId: "551d23",
   purposes: "551d25",
 };
+const COMMON_NAME = "550403";
 const SERVER_PURPOSE = "2b06010505070301";
 const [ED25519, RSA_PSS] = ["2b6570", "2a864886f70d01010a"];
 
@@ -49,7 +50,7 @@ const HASHES: Readonly<Record<string, string>> = {
 const RSA_BITS_MIN = 2048;
 
 /** The bits of the extension "key usage". */
-export const USAGE = { handshake: 0x80, certificates: 0x04 };
+export const USAGE = { handshake: 0xa8, certificates: 0x04 };
 
 /** The names under an authority: domains, and addresses followed by their mask. */
 export interface Subtrees {
@@ -61,7 +62,7 @@ export interface Certificate {
   readonly der: Uint8Array;
   readonly pem: string;
   readonly version: number;
-  /** The last part of the subject, for messages. */
+  /** The common name, or else the last part of the subject. */
   readonly name: string;
   /** Encoded, for comparisons. */
   readonly subject: string;
@@ -109,13 +110,17 @@ export function fingerprintOfKey(publicKey: Uint8Array): string {
   return createHash("sha256").update(publicKey).digest("hex").slice(0, 32);
 }
 
-export function isRoot({ subject, issuer }: Certificate): boolean {
-  return subject === issuer;
+/** Whether it names itself as its issuer, and not an earlier key of the same name. */
+export function isRoot({ subject, issuer, keyId, issuerKeyId }: Certificate): boolean {
+  return subject === issuer && agree(keyId, issuerKeyId);
+}
+
+function agree(a: Buffer | undefined, b: Buffer | undefined): boolean {
+  return a === undefined || b === undefined || a.equals(b);
 }
 
 /** Whether `certificate` names `issuer` as its issuer, and has its signature. A weak signature does not count. */
 export function isIssuedBy(certificate: Certificate, issuer: Certificate): boolean {
-  const agree = (a?: Buffer, b?: Buffer): boolean => a === undefined || b === undefined || a.equals(b);
   if (certificate.issuer !== issuer.subject) return false;
   if (!agree(certificate.issuerKeyId, issuer.keyId)) return false;
   if (!agree(certificate.issuerSerial, issuer.serial)) return false;
@@ -147,14 +152,15 @@ function decode(der: Buffer): Certificate {
     signature!.content[0] === 0;
   if (!isCanonical) throw new RangeError("not the one encoding of a certificate");
   const [from, until] = partsOf(validity);
-  const lastName = partsOf(partsOf(partsOf(subject).at(-1))[0])[1];
+  const parts = partsOf(subject).map((part) => partsOf(partsOf(part)[0]));
+  const [, name] = parts.find(([id]) => hex(id) === COMMON_NAME) ?? parts.at(-1) ?? [];
   return {
     der,
     pem: `-----BEGIN CERTIFICATE-----\n${
       der.toString("base64").replace(/.{1,64}/g, "$&\n")
     }-----END CERTIFICATE-----\n`,
     version,
-    name: (lastName?.content.toString("latin1", 0, 64) ?? "").replace(/[^ -~]/g, "?"),
+    name: (name?.content.toString("latin1", 0, 64) ?? "").replace(/[^ -~]/g, "?"),
     subject: hex(subject),
     issuer: hex(issuer),
     fromMs: timeOf(from!),

@@ -9,7 +9,7 @@
 import { Buffer } from "node:buffer";
 import { isIP } from "node:net";
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { AUTHORITY_NAME, REPLICA_NAME } from "./authority.ts";
+import { authorityName, REPLICA_NAME } from "./authority.ts";
 import {
   type Certificate,
   isIssuedBy,
@@ -24,7 +24,7 @@ const SHOWN_MAX = 10;
 
 /** Whom the dialling side trusts. */
 export interface Trust {
-  /** The operator's file. As in openssl, only its roots are trusted; the others may complete a path. */
+  /** The operator's file. A path ends at one of its roots, or if it reaches none, at another of its certificates. */
   readonly authorities: readonly Certificate[];
   /** Certificates of keys whose fingerprint is known. Anybody may have written the rest of them. */
   readonly pinned: readonly Certificate[];
@@ -50,16 +50,40 @@ export function verifyChain(
   const [own, ...others] = parsed;
   if (own === undefined || parsed.length < shown.length) return fail("is malformed; issue it again");
   if (own.version !== 3) return fail(`has version ${own.version}; issue it again with a subjectAltName`);
-  const anchors = [...trust.authorities.filter(isRoot), ...trust.pinned];
-  const results = pathsOf(own, anchors, [...trust.authorities, ...others], nowMs).map((path) => {
-    const name = path.at(-1)!.name.startsWith(AUTHORITY_NAME) ? REPLICA_NAME : trust.host;
+  const paths = pathsOf(
+    own,
+    [...trust.authorities, ...trust.pinned],
+    others,
+    nowMs,
+  );
+  const rooted = paths.filter((path) => isRoot(path.at(-1)!));
+  const results = (rooted.length > 0 ? rooted : paths).map((path) => {
+    const anchor = path.at(-1)!;
+    const name = anchor.name === authorityName(anchor.fingerprint) ? REPLICA_NAME : trust.host;
     const problem = path.map((_, depth) => problemAt(path, depth, name, nowMs)).find(Boolean);
     return problem === undefined ? ok({ path, name }) : fail(problem);
   });
   return results.find((result) => result.ok) ?? results[0] ??
     fail(
-      "is not signed by its authority; check that the root and all intermediate certificates are there, and that none uses SHA-1 or RSA below 2048 bits",
+      "is not signed by its authority; check that all intermediate certificates are there, and that none uses SHA-1, or RSA with less than 2048 or more than 4096 bits",
     );
+}
+
+/**
+ * The trusted certificates that the platform gets. It follows the names of their issuers without end, so they must
+ * form no circle.
+ */
+export function forPlatform({ authorities, pinned }: Trust): string[] {
+  const [roots, others] = [[], []] as [Certificate[], Certificate[]];
+  for (const certificate of [...authorities, ...pinned]) {
+    const above = new Set([certificate.issuer]);
+    for (const name of above) {
+      for (const { subject, issuer } of others) if (subject === name) above.add(issuer);
+    }
+    if (isRoot(certificate)) roots.push(certificate);
+    else if (!above.has(certificate.subject)) others.push(certificate);
+  }
+  return [...roots, ...others].map(({ pem }) => pem);
 }
 
 /** The shortest paths of signatures to anchors. Each has at least one signature, even that of a lone certificate. */
@@ -70,15 +94,19 @@ function pathsOf(
   nowMs: number,
 ): Certificate[][] {
   const isCurrent = ({ fromMs, untilMs }: Certificate): number => Number(fromMs <= nowMs && nowMs <= untilMs);
-  const unused = new Set([...intermediates].sort((a, b) => isCurrent(b) - isCurrent(a)));
+  const [shown, used] = [
+    [...intermediates].sort((a, b) => isCurrent(b) - isCurrent(a)),
+    new Set<Certificate>(),
+  ];
   const [open, complete] = [[[own]], [] as Certificate[][]];
   for (const path of open) {
     const last = path.at(-1)!;
-    for (const anchor of anchors.filter((each) => isIssuedBy(last, each))) {
-      complete.push(anchor.pem === last.pem ? path : [...path, anchor]);
-    }
-    for (const next of unused) {
-      if (isIssuedBy(last, next) && unused.delete(next)) open.push([...path, next]);
+    const trusted = anchors.filter((each) => isIssuedBy(last, each));
+    complete.push(...trusted.map((anchor) => anchor.pem === last.pem ? path : [...path, anchor]));
+    // As in openssl, a trusted issuer hides those that the server shows.
+    for (const next of trusted.length > 0 ? trusted : shown.filter((each) => isIssuedBy(last, each))) {
+      if (!used.has(next) && !isRoot(next)) open.push([...path, next]);
+      used.add(next);
     }
   }
   return complete;

@@ -1,6 +1,6 @@
 /** Issues the certificates of authorities that follow from secrets, as PEM. @module */
 import { Buffer } from "node:buffer";
-import { AUTHORITY_NAME, authorityKey, fingerprintOfSecret, REPLICA_NAME } from "./authority.ts";
+import { authorityKey, authorityName, fingerprintOfSecret, REPLICA_NAME } from "./authority.ts";
 
 const KEY = { name: "ECDSA", namedCurve: "P-256" };
 const DAY_MS = 86_400_000;
@@ -62,7 +62,7 @@ async function authorityOf(secret: string): Promise<Party> {
   const { d: _private, ...open } = whole;
   const isExtractable = true;
   return {
-    name: `CN=${AUTHORITY_NAME} ${fingerprintOfSecret(secret).slice(0, 16)}`,
+    name: `CN=${authorityName(fingerprintOfSecret(secret))}`,
     publicKey: await crypto.subtle.importKey("jwk", open, KEY, isExtractable, ["verify"]),
     privateKey: await crypto.subtle.importKey("jwk", whole, KEY, !isExtractable, ["sign"]),
   };

@@ -8,7 +8,7 @@
 import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
 import { checkServerIdentity, connect, type SecureContext, TLSSocket } from "node:tls";
-import { type Trust, type Verified, verifyChain } from "./chain.ts";
+import { forPlatform, type Trust, type Verified, verifyChain } from "./chain.ts";
 
 export type { SecureContext };
 
@@ -96,7 +96,8 @@ export class TlsStream {
     let verified: Verified | undefined;
     const tls = connect({
       socket,
-      ca: [...trust.authorities, ...trust.pinned].map(({ pem }) => pem),
+      ca: forPlatform(trust),
+      ...{ allowPartialTrustChain: true },
       // Otherwise NODE_TLS_REJECT_UNAUTHORIZED decides.
       rejectUnauthorized: true,
       checkServerIdentity: (_host, certificate) =>
