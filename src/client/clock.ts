@@ -8,3 +8,7 @@ export interface Clock {
   /** A name that no other client will get. */
   uniqueName(): string;
 }
+
+export function pause(clock: Pick<Clock, "after">, ms: number): Promise<void> {
+  return new Promise((resolve) => clock.after(ms, resolve));
+}

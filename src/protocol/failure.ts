@@ -1,5 +1,6 @@
 /** Failures of requests, as clients see them. @module */
 import { type ErrorCode, ERRORS } from "./error_codes.ts";
+import type { Remedy } from "./remedy.ts";
 import type { TraceStep } from "./trace.ts";
 import type { VersionName } from "./version_name.ts";
 
@@ -8,6 +9,8 @@ export interface Failure {
   readonly code: ErrorCode;
   /** A human-readable description of the problem and, usually, the remedy. */
   readonly message: string;
+  /** The way out, where it takes an operator. */
+  readonly remedy?: Remedy | undefined;
   /**
    * The number of replicas that the consistency level requires, and the number of live replicas that count.
    */

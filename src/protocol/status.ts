@@ -7,6 +7,7 @@
  * @module
  */
 import type { ActiveFault } from "./fault.ts";
+import { REMEDY } from "./remedy.ts";
 import { count, flag, list, number, oneOf, record, scalar, table, text, type TypeOf, word } from "./shape.ts";
 
 const PEER = record({
@@ -177,6 +178,7 @@ export const STATUS = record({
     "quartet_recovering",
   ),
   "reason?": text("why the replica does not count or vote, and what to do"),
+  "remedies?": list(REMEDY, "what this replica advises, if a problem of its own needs an operator"),
   disk_full: flag("whether writes are refused because the disk is full", "quartet_disk_full"),
   uptime_ms: number("time since the start of the replica", "quartet_uptime_seconds"),
   "wall_ms?": number("the clock of the replica"),

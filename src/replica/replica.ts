@@ -19,6 +19,7 @@ import { CEILING_KEY, DATA_RANGE, decodeStamp, KEYS_KEY } from "../placement/sto
 import { entriesOf } from "../placement/store_pages.ts";
 import type { Now, StoreWrite } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
+import { rebuild } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { originOf } from "../versions/version.ts";
 import { Configuration } from "./configuration/configuration.ts";
@@ -640,6 +641,11 @@ export class Replica {
     const { peers } = this.#core;
     const identity = this.#core.config.agreement?.identity;
     const warnings = this.#core.warnings.list();
+    const remedies = [
+      ...this.#configuration?.remedies ?? [],
+      ...this.#collecting.isLeftOut ? [rebuild(id)] : [],
+      ...this.#groups.remedies,
+    ];
     const status = {
       id,
       cluster: config.cluster,
@@ -649,6 +655,7 @@ export class Replica {
       ready: this.#requests.refusal === undefined,
       recovering: this.#filling.isRecovering || this.#collecting.isLeftOut,
       ...this.#reason(),
+      ...(remedies.length > 0 && { remedies }),
       disk_full: this.#queue.lacksSpace,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,

@@ -3,7 +3,7 @@
  * the reason why the group has no leader.
  * @module
  */
-import type { GroupStatus } from "../protocol/status.ts";
+import type { GroupStatus, Status } from "../protocol/status.ts";
 import { printable } from "../base/printable.ts";
 import { statusesIn, type StatusView } from "./statuses.ts";
 import { shortDuration } from "./pairs.ts";
@@ -33,7 +33,11 @@ export function voteless(views: readonly StatusView[]): { readonly id: string; r
 
 /** The Raft status that each replica reports, grouped by keyspace. */
 export function groupsIn(views: readonly StatusView[]): Map<string, MemberView[]> {
-  const members = statusesIn(views).flatMap(({ id, groups = [] }) =>
+  return groupsOf(statusesIn(views));
+}
+
+export function groupsOf(statuses: readonly Status[]): Map<string, MemberView[]> {
+  const members = statuses.flatMap(({ id, groups = [] }) =>
     groups.map((group): MemberView => ({ id: printable(id), group }))
   );
   return Map.groupBy(members, ({ group }) => group.keyspace);
@@ -103,7 +107,7 @@ function whyLeaderless(members: readonly MemberView[]): string {
 }
 
 /** Whether so many replicas have lost their directories that a leader can never be elected. */
-function isMajorityLost(members: readonly MemberView[]): boolean {
+export function isMajorityLost(members: readonly MemberView[]): boolean {
   // Before the first election, new members have no list of voters, but have not lost any data.
   if (members.every(({ group }) => group.last <= 1)) return false;
   const voters = members.map(({ group }) => group.members.filter(({ learner }) => !learner))

@@ -1,9 +1,11 @@
 /** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
 import { counted } from "../base/counted.ts";
 import { buildText } from "../base/quartet_version.ts";
+import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { disagreements } from "./disagreement.ts";
 import { bytesText } from "./machines.ts";
+import { remediesOf } from "./remedies.ts";
 import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
 
 /** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
@@ -16,6 +18,8 @@ export interface Health {
   readonly summary: string;
   /** What is wrong, why, and what to do. The texts come from other processes, and may contain anything. */
   readonly problems: readonly string[];
+  /** What to do, the least harmful first. Absent if nothing is wrong, or if waiting is all that helps. */
+  readonly remedies?: readonly Remedy[];
 }
 
 export function healthIn(views: readonly StatusView[]): Health {
@@ -59,11 +63,13 @@ export function healthOf(
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
+  const remedies = remediesOf(statuses.length === 0 ? asked : silent, statuses);
   const more = problems.length === 0 ? "" : `; ${counted(problems.length, "problem")}`;
   return {
     state,
     summary: `${state}: ${ready.length} of ${asked.length} replicas are ready${more}`,
     problems,
+    ...(remedies.length > 0 && { remedies }),
   };
 }
 

@@ -5,6 +5,7 @@ import { lastCopyProblem } from "../../src/cli/replica/last_copy.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { CONFIGURATION_FILE, encodeStored } from "../../src/replica/configuration/stored.ts";
 import { MANIFEST } from "../../src/storage/manifest.ts";
+import { siteAt } from "../../src/cli/replica/site.ts";
 
 function contentOf(id: string): Record<string, unknown> {
   return {
@@ -24,7 +25,8 @@ Deno.test("--rebuild protects the only copy of a member, but not that of a repli
       join(dataDirectory, CONFIGURATION_FILE),
       encodeStored({ vote, file: contentOf("r1") }),
     );
-    return await lastCopyProblem({ config: config.value, id: "r1", dataDirectory }, []);
+    return (await lastCopyProblem({ config: config.value, id: "r1", site: siteAt(dataDirectory) }, []))
+      ?.message;
   };
   try {
     await Deno.writeTextFile(join(dataDirectory, MANIFEST), "damaged");

@@ -15,6 +15,7 @@ import { findStart } from "../../src/cli/replica/find_cluster.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";
 import { runningConfig } from "../../src/replica/configuration/stored.ts";
+import { siteAt } from "../../src/cli/replica/site.ts";
 
 /** The operations of a test cluster on a replica, in the process of the test or in its own. */
 export type TestReplica = Pick<
@@ -70,7 +71,7 @@ export class HostedReplica implements TestReplica {
       const found = await findStart({
         id,
         file: config.value,
-        directory: dataDirectory,
+        site: siteAt(dataDirectory),
         isRebuilt: false,
         onWait: () => {},
       });

@@ -4,6 +4,7 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { pause } from "../../client/clock.ts";
 import {
   type Agreed,
   type ClusterTable,
@@ -111,7 +112,7 @@ export async function changeConfiguration(
       return ERRORS.malformed_request.exit;
     }
   }
-  const beganMs = performance.now();
+  const beganMs = call.caller.clock.nowMs();
   const changed = await carryOut(
     call,
     current,
@@ -120,7 +121,7 @@ export async function changeConfiguration(
   );
   if (!changed.ok) return reportFailure(changed.failure, output);
   const { number, down } = changed.value;
-  const tookMs = Math.round(performance.now() - beganMs);
+  const tookMs = Math.round(call.caller.clock.nowMs() - beganMs);
   const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
   if (output.isJson) output.json({ ok: true, number, ...plan, replicas, took_ms: tookMs });
   else {output.note(
@@ -276,13 +277,13 @@ async function carryOut(
   wereDown: readonly string[],
 ): Promise<Result<ConfigStatus & { readonly down: readonly string[] }, Failure>> {
   const { timeoutMs = TIMEOUT_DEFAULT_MS, output } = call;
-  const beganMs = performance.now();
+  const beganMs = call.caller.clock.nowMs();
   const proposed = await propose(call, base, request, beganMs + timeoutMs);
   if (!proposed.ok) return proposed;
   const edits = editsBetween(base.content, request.content);
   const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
   let shown = "";
-  let progressMs = performance.now() + PROGRESS_INTERVAL_MS;
+  let progressMs = call.caller.clock.nowMs() + PROGRESS_INTERVAL_MS;
   for (;;) {
     const known = answered(await askConfigurations(call));
     const newest = newestOf(known.filter(({ number }) => number >= proposed.value));
@@ -292,24 +293,24 @@ async function carryOut(
         `the change was cancelled or overtaken: configuration ${newest.number} lacks it (${undone})`;
       return fail({ code: "conflict", message });
     }
-    for (const { replica } of known) heardMs.set(replica, performance.now());
+    for (const { replica } of known) heardMs.set(replica, call.caller.clock.nowMs());
     const down = (newest ? membersOf(newest) : []).filter((id) =>
-      (heardMs.get(id) ?? beganMs) < performance.now() - DOWN_MS
+      (heardMs.get(id) ?? beganMs) < call.caller.clock.nowMs() - DOWN_MS
     );
     const waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
     if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
-    if (performance.now() > beganMs + timeoutMs) {
+    if (call.caller.clock.nowMs() > beganMs + timeoutMs) {
       const message = `the change goes on, but is not in effect after ${timeoutMs} ms (${
         waiting ?? "no answer"
       })`;
       return fail({ code: "timeout", message });
     }
     if (waiting !== undefined && waiting !== shown && !output.isJson) output.note(shown = waiting);
-    if (newest?.step === "copy" && !output.isJson && performance.now() > progressMs) {
-      progressMs = performance.now() + PROGRESS_INTERVAL_MS;
+    if (newest?.step === "copy" && !output.isJson && call.caller.clock.nowMs() > progressMs) {
+      progressMs = call.caller.clock.nowMs() + PROGRESS_INTERVAL_MS;
       for (const line of copyLines((await findMove(call))?.copies ?? [])) output.note(line);
     }
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    await pause(call.caller.clock, POLL_INTERVAL_MS);
   }
 }
 
@@ -351,9 +352,9 @@ export async function propose(
       // A move goes back and forth within its step, which changes nothing that the person has agreed to.
       if (!isSameContent(newest.content, base.content) || newest.step !== base.step) return result;
       request = { ...request, number: newest.number };
-    } else if (isConflict) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    } else if (isConflict) await pause(call.caller.clock, POLL_INTERVAL_MS);
     else if (isDefinite(result.failure)) return result;
-    if (performance.now() > endMs) return result;
+    if (call.caller.clock.nowMs() > endMs) return result;
   }
 }
 

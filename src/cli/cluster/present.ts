@@ -26,23 +26,23 @@ const OTHERS_MS = 100;
  * after the first answer. Undefined if no replica reports a configuration change, or if no replica answers.
  */
 export function changedConfig(
-  caller: Pick<Caller, "ask">,
+  caller: Pick<Caller, "ask" | "clock">,
   replicas: readonly string[],
 ): Promise<ConfigStatus | undefined> {
   return new Promise((resolve) => {
     let newest: ConfigStatus | undefined;
     let answered = 0;
     let failed = 0;
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let cancel: (() => void) | undefined;
     const end = (): void => {
-      clearTimeout(timer);
+      cancel?.();
       resolve(newest);
     };
     for (const id of replicas) {
       caller.ask(id, { op: "config" }, ANSWER_MS).then(({ result }) => {
         if (result.ok && result.value.kind === "config") {
           answered++;
-          timer ??= setTimeout(end, OTHERS_MS);
+          cancel ??= caller.clock.after(OTHERS_MS, end);
           if (result.value.config.number > (newest?.number ?? 0)) newest = result.value.config;
         } else failed++;
         if (answered > replicas.length / 2 || answered + failed === replicas.length) end();

@@ -29,7 +29,7 @@ export async function strongVolumes(
 async function measure({ caller }: Call, keyspace: string): Promise<Volume> {
   const volume = { keys: 0, bytes: 0 };
   let after: WireKey | undefined;
-  for (const endMs = performance.now() + READ_MS; performance.now() < endMs;) {
+  for (const endMs = caller.clock.nowMs() + READ_MS; caller.clock.nowMs() < endMs;) {
     const { result } = await caller.request({
       op: "scan",
       keyspace,

@@ -18,6 +18,7 @@ import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
 import { type ClusterSetup, createDirectory, findCluster, isInUse } from "./data_directory.ts";
 import { runningProgram, typedPath, typedProgram } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
+import { siteAt } from "../replica/site.ts";
 
 /** The flags that may be used with `--local`. */
 const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow", "from"];
@@ -158,7 +159,7 @@ async function movePorts({ config: { members }, configFile, dataDirectory }: Clu
 
 /** Whether the agreed configuration differs from the cluster file that was applied last. */
 async function isChangedByClients(directory: string): Promise<boolean> {
-  const stored = await readStored(directory);
+  const stored = await readStored(siteAt(directory));
   return stored !== undefined &&
     JSON.stringify(stored.vote.chosen.value.content) !== JSON.stringify(stored.file);
 }

@@ -22,6 +22,7 @@ import { findStart } from "./find_cluster.ts";
 import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 import { checkListen } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
+import { siteAt } from "./site.ts";
 
 /** The startup options to check. */
 export interface StartOptions {
@@ -48,7 +49,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const unknown = failing("id", ...splitWayOut(idProblem(id, file, path), ""), FAIL_EXIT.change);
   if (id === undefined) return [...findings, unknown];
   const dataDirectory = options.dataDirectory(id);
-  const start = await findStart({ id, file, directory: dataDirectory, isRebuilt: false, onWait: () => {} })
+  const start = await findStart({ id, file, site: siteAt(dataDirectory), isRebuilt: false, onWait: () => {} })
     .catch((cause) => {
       if (cause instanceof UsageError) return fail({ message: cause.message });
       throw cause;

@@ -33,6 +33,7 @@ import { listenFailure, tryListen } from "./listen_check.ts";
 import { findStart, readStored } from "./find_cluster.ts";
 import { lastCopyProblem } from "./last_copy.ts";
 import { finishEmptying, setAside } from "./set_aside.ts";
+import { siteAt } from "./site.ts";
 import { openView } from "./view.ts";
 import { hasView, type ViewStart } from "./view_start.ts";
 
@@ -162,7 +163,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   const start = await findStart({
     id,
     file,
-    directory: dataDirectory,
+    site: siteAt(dataDirectory),
     isRebuilt: flags.has("rebuild"),
     onWait,
   });
@@ -255,7 +256,7 @@ async function runReplica(
     return await runProcess({
       ...{ ...process, log, acceptLoss, isRestored: flags.has("restore"), print, printError: writeNote },
       reread: async () => {
-        const stored = await readStored(dataDirectory);
+        const stored = await readStored(siteAt(dataDirectory));
         const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });
         if (again.ok) return again.value;
         writeNote(`error: ${again.failure}`);
@@ -324,8 +325,8 @@ async function rebuild(start: ViewStart, acceptLoss: readonly string[], log: Hos
   try {
     // If the port is in use, the start fails, and the data must stay in place.
     tryAddresses(config, id);
-    const problem = await lastCopyProblem(start, acceptLoss);
-    if (problem !== undefined) throw new UsageError(problem);
+    const problem = await lastCopyProblem({ config, id, site: siteAt(directory) }, acceptLoss);
+    if (problem !== undefined) throw new UsageError(problem.message);
     const aside = await setAside(directory);
     log.write("warn", "data directory set aside", { from: directory, to: aside });
     writeNote(`rebuild: the old data is in ${aside}; remove it when the replica is refilled`);

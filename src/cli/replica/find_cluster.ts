@@ -1,20 +1,24 @@
 /** Finds out what a replica with a cluster file starts with. @module */
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { pause } from "../../client/clock.ts";
 import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { configIn, knownIn, MemberClient } from "../../host/member_client.ts";
+import { configIn, knownIn } from "../../host/member_client.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import { rebuild, type Remedy, useAgreedFile } from "../../protocol/remedy.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
-  decodeStored,
   startOf,
   type StoredConfiguration,
 } from "../../replica/configuration/stored.ts";
 import type { Known } from "../../replica/messages/configuration.ts";
+import { readConfiguration } from "../../replica/configuration_file.ts";
+import { CorruptionError } from "../../storage/corruption.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
 import { UsageError } from "../text/arguments.ts";
+import type { Site } from "./site.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
 const ASK_INTERVAL_MS = 500;
@@ -29,23 +33,27 @@ const ADDED_WITHIN_MS = 10_000;
 export interface StartProblem {
   readonly message: string;
   readonly mayPass?: true;
+  readonly remedy?: Remedy | undefined;
 }
 
 /** The stored configuration; undefined if the file is missing or unreadable. Throws `UsageError`. */
-export async function readStored(directory: string): Promise<StoredConfiguration | undefined> {
-  const path = join(directory, CONFIGURATION_FILE);
-  // An unreadable directory is reported later during startup.
-  const bytes = await Deno.readFile(path).catch(() => undefined);
-  const stored = bytes && decodeStored(bytes);
-  if (bytes === undefined || stored !== undefined) return stored;
-  throw new UsageError(
-    `${path} is damaged; remove it to start with the cluster file, and to learn later changes from the other replicas`,
-  );
+export async function readStored({ directory, disk }: Site): Promise<StoredConfiguration | undefined> {
+  try {
+    return (await disk.list()).includes(CONFIGURATION_FILE) ? await readConfiguration(disk) : undefined;
+  } catch (cause) {
+    // An unreadable directory is reported later during startup.
+    if (!(cause instanceof CorruptionError)) return undefined;
+    throw new UsageError(
+      `${
+        join(directory, CONFIGURATION_FILE)
+      } is damaged; remove it to start with the cluster file, and to learn later changes from the other replicas`,
+    );
+  }
 }
 
 /** Whether a directory has a store. What else lies in it means nothing. */
-export function hasStore(directory: string): Promise<boolean> {
-  return Deno.stat(join(directory, MANIFEST)).then(() => true, () => false);
+export function hasStore({ disk }: Site): Promise<boolean> {
+  return disk.list().then((names) => names.includes(MANIFEST), () => false);
 }
 
 /**
@@ -53,24 +61,25 @@ export function hasStore(directory: string): Promise<boolean> {
  * changed since the file was written. `isRebuilt` means that the directory will be new.
  */
 export async function findStart(
-  { id, file, directory, isRebuilt, onWait }: {
+  { id, file, site, isRebuilt, onWait }: {
     readonly id: ReplicaId;
     readonly file: ClusterConfig;
-    readonly directory: string;
+    readonly site: Site;
     readonly isRebuilt: boolean;
     /** Called when the replica begins to wait for `member add`. */
     readonly onWait: (forMs: number) => void;
   },
 ): Promise<Result<ConfigurationStart, StartProblem>> {
-  const stored = isRebuilt ? undefined : await readStored(directory);
-  const isNew = isRebuilt || !await hasStore(directory);
+  const stored = isRebuilt ? undefined : await readStored(site);
+  const isNew = isRebuilt || !await hasStore(site);
   const isListed = file.members.some((member) => member.id === id);
   const joined = stored === undefined && (isNew || !isListed)
-    ? await findCluster(id, file, onWait)
+    ? await findCluster(id, file, site, onWait)
     : ok(undefined);
   if (!joined.ok) return joined;
   const start = startOf({ id, file, stored, isNew, joined: joined.value });
-  return start.ok ? start : fail({ message: start.failure });
+  const isRemoved = stored !== undefined && isWithout(stored.vote.chosen.value, id);
+  return start.ok ? start : fail({ message: start.failure, remedy: isRemoved ? rebuild(id) : undefined });
 }
 
 /**
@@ -80,18 +89,19 @@ export async function findStart(
 async function findCluster(
   id: ReplicaId,
   file: ClusterConfig,
+  site: Site,
   onWait: (forMs: number) => void,
 ): Promise<Result<Known | undefined, StartProblem>> {
-  const members = new MemberClient(file);
+  const members = site.callerOf(file);
   const others = file.members.map((member) => member.id).filter((other) => other !== id);
   const isListed = others.length < file.members.length;
-  const endMs = performance.now() + ADDED_WITHIN_MS;
+  const endMs = members.clock.nowMs() + ADDED_WITHIN_MS;
   try {
     for (let isFirst = true;; isFirst = false) {
       const replies = await Promise.all(
         others.map((other) => members.ask(other, { op: "config", whole: true }, JOIN_MS)),
       );
-      const known = replies.flatMap((reply) => configIn(reply) ?? []).map(knownIn).sort((a, b) =>
+      const known = replies.flatMap(({ result }) => configIn(result) ?? []).map(knownIn).sort((a, b) =>
         b.number - a.number
       );
       const [newest] = known;
@@ -102,15 +112,15 @@ async function findCluster(
         const message =
           `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers; ` +
           `if ${id} is being added, start it again when the cluster runs`;
-        return fail({ message, mayPass: true });
+        return fail({ message, mayPass: true, remedy: useAgreedFile([id]) });
       }
-      if (performance.now() > endMs) {
+      if (members.clock.nowMs() > endMs) {
         const message =
           `the cluster has no replica ${id}; add it with quartet client member add ${id}, and start it again`;
         return fail({ message, mayPass: true });
       }
       if (isFirst) onWait(ADDED_WITHIN_MS);
-      await new Promise((resolve) => setTimeout(resolve, ASK_INTERVAL_MS));
+      await pause(members.clock, ASK_INTERVAL_MS);
     }
   } finally {
     members.close();

@@ -3,42 +3,47 @@ import { isWithout } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupRange } from "../../placement/store_keys.ts";
+import { startWith } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
-import { readStored } from "./find_cluster.ts";
-import { ReadOnlyDisk } from "./inspect/read_only_disk.ts";
-import { checkPeer } from "./peer_check.ts";
+import { statusesIn } from "../../view/statuses.ts";
+import { askStatuses } from "../view/cluster.ts";
+import { readStored, type StartProblem } from "./find_cluster.ts";
+import type { Site } from "./site.ts";
+
+const ANSWER_MS = 2000;
 
 /**
  * The refusal if a keyspace has data in the directory, and some of its keys are on no other replica that is up and
  * complete. The keyspaces in `acceptLoss` are not checked.
  */
 export async function lastCopyProblem(
-  { config, id, dataDirectory }: {
-    readonly config: ClusterConfig;
-    readonly id: string;
-    readonly dataDirectory: string;
-  },
+  { config, id, site }: { readonly config: ClusterConfig; readonly id: string; readonly site: Site },
   acceptLoss: readonly string[],
-): Promise<string | undefined> {
+): Promise<StartProblem | undefined> {
   // The cluster does without the copies of a replica that it has removed.
-  const stored = await readStored(dataDirectory).catch(() => undefined);
+  const stored = await readStored(site).catch(() => undefined);
   if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
   const peers = config.members.filter((member) => member.id !== id);
-  const checks = await Promise.all(peers.map((member) => checkPeer(member, config)));
-  const statuses = checks.flatMap(({ answer }) => answer?.status ?? []);
+  const caller = site.callerOf(config);
+  const statuses = statusesIn(await askStatuses(caller, peers, ANSWER_MS).finally(() => caller.close()));
   const bare = [...keyspacesOf(config).values()]
     .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
-  const names = bare.length === 0 ? [] : await withData(dataDirectory, bare.map(({ name }) => name));
+  const names = bare.length === 0 ? [] : await withData(site, bare.map(({ name }) => name));
   if (names.length === 0) return undefined;
   const needed = peers.map((peer) => peer.id).filter((peer) =>
     bare.some((keyspace) =>
       keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
     )
   );
-  return refusal(names, needed);
+  const accepted = `--rebuild --accept-loss ${[...acceptLoss, ...names]}`;
+  const remedy = {
+    ...startWith([id], accepted, `${id} begins empty`),
+    loses: `the keys of ${names.join(", ")} on ${id}`,
+  };
+  return { message: refusal(names, needed), remedy };
 }
 
 /** `needed` are the peers that share these keyspaces, and have shown no copy. */
@@ -69,9 +74,8 @@ function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolea
 }
 
 /** The keyspaces that have values or a Raft log in the directory; all of them if it cannot be read. */
-async function withData(directory: string, keyspaces: readonly string[]): Promise<readonly string[]> {
+async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
   try {
-    const disk = new ReadOnlyDisk(directory);
     if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
     const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));
     try {

@@ -4,13 +4,14 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { type Clock, pause } from "../../client/clock.ts";
 import { type ClusterTable, isWithout, memberTables } from "../../config/agreed.ts";
 import { withEdits } from "../../config/edits.ts";
 import { configIn, knownIn } from "../../host/member_client.ts";
 import type { Backend, ChangedView, LiveView } from "../../http/routes/route.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
-import { NO_ADDRESS, type SeenServer, ViewRequests } from "./view_requests.ts";
+import { NO_ADDRESS, type SeenServer, type ViewRequests } from "./view_requests.ts";
 import { isAnyAddress, isLinkLocal } from "./view_start.ts";
 
 /** Time limit for a change, which may copy a lot of data. */
@@ -24,6 +25,7 @@ const JOIN_MS = 10_000;
 const RETRY_MS = 200;
 const POLL_MS = 20;
 
+type Served = Pick<Backend, "config" | "selfId" | "ask" | "status">;
 type Changed = Result<ChangedView, Failure>;
 
 /** What the environment says about this server. */
@@ -32,20 +34,23 @@ export interface ViewOptions {
   readonly self: string;
   /** The value of `K`. */
   readonly copies: number | undefined;
-  readonly secret: string | undefined;
+  readonly clock: Clock;
+  readonly requests: ViewRequests;
 }
 
 export class LiveMembers implements LiveView {
   readonly #options: ViewOptions;
   readonly #requests: ViewRequests;
-  #backend!: Backend;
+  readonly #clock: Clock;
+  #backend!: Served;
 
   constructor(options: ViewOptions) {
     this.#options = options;
-    this.#requests = new ViewRequests(options.secret);
+    this.#requests = options.requests;
+    this.#clock = options.clock;
   }
 
-  serve(backend: Backend): void {
+  serve(backend: Served): void {
     this.#backend = backend;
   }
 
@@ -67,7 +72,7 @@ export class LiveMembers implements LiveView {
     const address = reachable(given, self);
     if (isAnyAddress(self.replace(/:[0-9]+$/, ""))) return unavailable(`this server ${NO_ADDRESS}`);
     if (isLinkLocal(address)) return unavailable(`${address} is a link-local address`);
-    const endMs = performance.now() + JOIN_MS;
+    const endMs = this.#clock.nowMs() + JOIN_MS;
     for (;;) {
       const seen = await this.#requests.look(address);
       if (!seen.ok) return unavailable(`${address} ${seen.failure}`);
@@ -82,9 +87,9 @@ export class LiveMembers implements LiveView {
         ? await this.#requests.change(server.address, "add", self)
         : await this.#admit(server);
       const isFinal = result.ok || !joins && !isFree && result.failure.code === "conflict";
-      if (isFinal || performance.now() > endMs) return result;
+      if (isFinal || this.#clock.nowMs() > endMs) return result;
       // The other server may be about to join a third server.
-      await pause(RETRY_MS);
+      await pause(this.#clock, RETRY_MS);
     }
   }
 
@@ -104,7 +109,7 @@ export class LiveMembers implements LiveView {
       await this.#settled(id);
     if (!result.ok || !wasAlive || result.value.warning !== undefined) return result;
     // The removed server starts again alone, and the next request may be for it.
-    await holdsWithin(MEET_MS, async () => {
+    await holdsWithin(this.#clock, MEET_MS, async () => {
       const seen = await this.#requests.look(address);
       return seen.ok && seen.value.number === 0;
     });
@@ -129,7 +134,7 @@ export class LiveMembers implements LiveView {
       ? undefined
       : await this.#change((members) => [...others(members), member], { force });
     if (failure !== undefined) return failure;
-    if (await holdsWithin(MEET_MS, () => this.#alive.includes(member.id))) {
+    if (await holdsWithin(this.#clock, MEET_MS, () => this.#alive.includes(member.id))) {
       return await this.#settled(member.id);
     }
     if (!isMember) await this.#change(others);
@@ -143,7 +148,7 @@ export class LiveMembers implements LiveView {
     edit: (members: readonly ClusterTable[]) => readonly ClusterTable[],
     { force = false } = {},
   ): Promise<Changed | undefined> {
-    const endMs = performance.now() + CHANGE_MS;
+    const endMs = this.#clock.nowMs() + CHANGE_MS;
     for (;;) {
       const current = await this.#configuration();
       if (current === undefined) return unavailable("this server is restarting; try again");
@@ -159,15 +164,15 @@ export class LiveMembers implements LiveView {
       });
       if (result.ok) return undefined;
       const mayPass = current.step !== undefined || ["conflict", "timeout"].includes(result.failure.code);
-      if (!mayPass || performance.now() > endMs) return result;
-      await pause(RETRY_MS);
+      if (!mayPass || this.#clock.nowMs() > endMs) return result;
+      await pause(this.#clock, RETRY_MS);
     }
   }
 
   /** Waits until the move that adds or removes `id` has ended on this replica. */
   async #settled(id: string): Promise<Changed> {
     let last: ConfigStatus | undefined;
-    const isOver = await holdsWithin(CHANGE_MS, async () => {
+    const isOver = await holdsWithin(this.#clock, CHANGE_MS, async () => {
       const current = await this.#configuration();
       // This server may be the removed one, which starts again alone.
       if (current === undefined || current.number < (last?.number ?? 0)) return true;
@@ -208,15 +213,15 @@ function unavailable(message: string): Changed {
   return fail({ code: "unavailable", message });
 }
 
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-async function holdsWithin(ms: number, holds: () => boolean | Promise<boolean>): Promise<boolean> {
-  const endMs = performance.now() + ms;
+async function holdsWithin(
+  clock: Clock,
+  ms: number,
+  holds: () => boolean | Promise<boolean>,
+): Promise<boolean> {
+  const endMs = clock.nowMs() + ms;
   while (!await holds()) {
-    if (performance.now() > endMs) return false;
-    await pause(POLL_MS);
+    if (clock.nowMs() > endMs) return false;
+    await pause(clock, POLL_MS);
   }
   return true;
 }

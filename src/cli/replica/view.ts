@@ -1,14 +1,17 @@
 /** What a replica starts with when the environment takes the place of the cluster file. @module */
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ProcessOptions } from "../../host/process.ts";
 import { type ConfigurationStart, startOf } from "../../replica/configuration/stored.ts";
 import { hasStore, readStored } from "./find_cluster.ts";
 import { LiveMembers } from "./live_members.ts";
 import { emptyOut, finishEmptying } from "./set_aside.ts";
+import { siteAt } from "./site.ts";
 import { findView } from "./view_directory.ts";
 import { parseView, SPELLINGS } from "./view_start.ts";
+import { overHttp, ViewRequests } from "./view_requests.ts";
 
 /** The file in which version 0.1.0 kept the members. It counts until the directory has a configuration. */
 export const VIEW_FILE = "view.json";
@@ -69,13 +72,13 @@ export async function openView(
     return alone.value;
   };
   await finishEmptying(dataDirectory);
-  const stored = isRebuilt ? undefined : await readStored(dataDirectory);
+  const stored = isRebuilt ? undefined : await readStored(siteAt(dataDirectory));
   const earlier = await readView(dataDirectory);
   if (!earlier.ok) return earlier;
   const view = earlier.value?.configured === JSON.stringify({ at_ms: 0, members: addresses, copies })
     ? earlier.value.view
     : undefined;
-  const isNew = isRebuilt || !await hasStore(dataDirectory);
+  const isNew = isRebuilt || !await hasStore(siteAt(dataDirectory));
   // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
   const isViewNewer = view !== undefined && (stored?.vote.chosen.number ?? 0) === 0;
   const start = isViewNewer ? startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
@@ -83,7 +86,7 @@ export async function openView(
   return ok({
     ...{ id, dataDirectory, afterLeaving },
     start: start.value,
-    view: new LiveMembers({ self, copies, secret }),
+    view: new LiveMembers({ self, copies, clock: REAL_CLOCK, requests: new ViewRequests(overHttp(secret)) }),
   });
 }
 

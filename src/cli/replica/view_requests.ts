@@ -34,19 +34,23 @@ interface Answer {
   readonly json: Record<string, unknown>;
 }
 
-/** Sends requests with the secret of the cluster, if a secret is set. */
-export class ViewRequests {
-  readonly #headers: Readonly<Record<string, string>>;
+/** Sends a request. Resolves to undefined if no valid response arrives. */
+export type Send = (
+  address: string,
+  request: { readonly method: string; readonly path: string; readonly body?: unknown },
+  timeoutMs: number,
+) => Promise<Answer | undefined>;
 
-  constructor(secret: string | undefined) {
-    // The secret is sent as UTF-8 bytes. Why: `fetch` rejects characters above U+00FF in a header.
-    const proof = secret && { Authorization: `Bearer ${utf8ByteString(secret)}` };
-    this.#headers = { "Content-Type": "application/json", ...proof };
+export class ViewRequests {
+  readonly #send: Send;
+
+  constructor(send: Send) {
+    this.#send = send;
   }
 
   /** Requests the state of a server. A failure is a phrase that callers append to the server's address. */
   async look(address: string): Promise<Result<SeenServer, string>> {
-    const answer = await this.#ask(address, "GET", VIEW_PATH, LOOK_MS);
+    const answer = await this.#send(address, { method: "GET", path: VIEW_PATH }, LOOK_MS);
     if (answer?.status === 401) return fail("has a different secret");
     const { address: own, empty, view, member, configuration } = answer?.json ?? {};
     if (typeof own !== "string" || !isFields(view) || !Array.isArray(view.members)) {
@@ -75,7 +79,7 @@ export class ViewRequests {
     address: string,
   ): Promise<Result<ChangedView, Failure>> {
     const path = `${UPDATE_PATH}?type=${type}`;
-    const answer = await this.#ask(through, "PUT", path, CHANGE_MS, { ip_port: address });
+    const answer = await this.#send(through, { method: "PUT", path, body: { ip_port: address } }, CHANGE_MS);
     const { node_id, number_of_nodes, msg } = answer?.json ?? {};
     if (answer?.status === 200) {
       return { ok: true, value: { changed: String(node_id), aliveCount: Number(number_of_nodes) } };
@@ -83,19 +87,17 @@ export class ViewRequests {
     const message = answer === undefined ? `${through} does not answer` : String(msg);
     return fail({ code: answer?.status === 409 ? "conflict" : "unavailable", message });
   }
+}
 
-  /** Sends a request. Returns the status and JSON body, or undefined if no valid response arrives. */
-  async #ask(
-    address: string,
-    method: string,
-    path: string,
-    timeoutMs: number,
-    body?: unknown,
-  ): Promise<Answer | undefined> {
+/** Sends requests with the secret of the cluster, if a secret is set. */
+export function overHttp(secret: string | undefined): Send {
+  // The secret is sent as UTF-8 bytes, because `fetch` rejects characters above U+00FF in a header.
+  const proof = secret && { Authorization: `Bearer ${utf8ByteString(secret)}` };
+  return async (address, { method, path, body }, timeoutMs) => {
     try {
       const response = await fetch(`http://${address}${path}`, {
         method,
-        headers: this.#headers,
+        headers: { "Content-Type": "application/json", ...proof },
         body: body === undefined ? null : JSON.stringify(body),
         redirect: "error",
         signal: AbortSignal.timeout(timeoutMs),
@@ -105,5 +107,5 @@ export class ViewRequests {
       // No server answered, or its answer is not JSON.
       return undefined;
     }
-  }
+  };
 }

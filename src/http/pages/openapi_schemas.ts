@@ -21,6 +21,7 @@ import {
   TTL_MS,
 } from "./openapi_fields.ts";
 import { schemaOf } from "./openapi_responses.ts";
+import { REMEDY } from "../../protocol/remedy.ts";
 
 const text = { type: "string" };
 const count = { type: "integer", minimum: 0 };
@@ -167,6 +168,7 @@ const FAILURE: SchemasOf<Omit<Failure, "definite"> & { readonly definite: boolea
   code: { type: "string", enum: Object.keys(ERRORS) },
   message: text,
   definite: { ...boolean, description: "`true`: the request had no effect, and will have none" },
+  "remedy?": REMEDY.schema,
   "required?": { ...count, description: "the number of copies that the level requires" },
   "live?": { ...count, description: "the number of live replicas that count towards the level" },
   "acked?": { ...replicaIds, description: "replicas that had answered" },

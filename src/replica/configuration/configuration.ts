@@ -46,6 +46,7 @@ import { keysProblem, keysWrite } from "../../placement/key_kinds.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { rebuild, type Remedy, useAgreedFile } from "../../protocol/remedy.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
@@ -142,6 +143,12 @@ export class Configuration {
     if (this.#refusal !== undefined || !isUninformed) return this.#refusal;
     const message = `${selfId} has not got the agreed configuration yet; try again in a moment`;
     return { code: "unavailable", message, elsewhere: true };
+  }
+
+  get remedies(): Remedy[] {
+    const { selfId } = this.#core;
+    if (this.#refusal !== undefined) return [rebuild(selfId)];
+    return this.#wish?.placing === undefined ? [] : [useAgreedFile([selfId])];
   }
 
   /** Whether a newer configuration is known, here or at a peer. It may have further keyspaces. */

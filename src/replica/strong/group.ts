@@ -17,6 +17,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
 import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
+import { acceptLoss, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Doubt } from "../repair/lineage.ts";
@@ -230,32 +231,44 @@ export class Group {
   }
 
   /** Why this replica has no vote, and what to do; undefined if it has one, or needs no help to get one. */
-  get reason(): string | undefined {
+  get problem(): { readonly reason: string; readonly remedy: Remedy | undefined } | undefined {
     const { name } = this.keyspace;
     const { selfId } = this.#core;
     if (this.#raft === undefined) {
       const losers = this.#founding.losers(this.#replicas);
       if (losers.length === 0 || this.#founding.missing(this.#others).length > 0) return undefined;
-      return `no replica has a copy of ${name}, and ${
-        losers.join(" ")
-      } lost the directories that may have had one: put ` +
+      const reason =
+        `no replica has a copy of ${name}, and ${
+          losers.join(" ")
+        } lost the directories that may have had one: put ` +
         `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
+      return { reason, remedy: acceptLoss(selfId, name) };
     }
     if (!this.#identity.isDamaged) return undefined;
     const missing = this.#restoring?.missing;
+    const restore = (ids: readonly ReplicaId[]): Remedy | undefined =>
+      this.leaderId === undefined
+        ? startWith(ids, "--restore", `${name} goes on from its most recent copy`)
+        : undefined;
     if (missing === undefined) {
-      return `${selfId} has no vote in ${name}, because its copy is older or wrong; a majority of the others replaces it. ` +
+      const reason =
+        `${selfId} has no vote in ${name}, because its copy is older or wrong; a majority of the others replaces it. ` +
         "If there is none, start all replicas once with --restore";
+      return { reason, remedy: restore([selfId, ...this.#others].sort()) };
     }
     if (missing.length > 0) {
-      return `${name} goes on when ${missing.join(" ")} too has been started with --restore`;
+      return {
+        reason: `${name} goes on when ${missing.join(" ")} too has been started with --restore`,
+        remedy: restore(missing),
+      };
     }
     const objection = this.#restoring!.best === selfId
       ? this.#restoring!.objection(this.#raft.log)
       : undefined;
-    return objection &&
+    const reason =
       `the restored copies of ${name} contradict each other: that of ${selfId} is the most recent, but ${objection}. ` +
-        `Start the replica whose copy you want to keep once with --accept-loss ${name}`;
+      `Start the replica whose copy you want to keep once with --accept-loss ${name}`;
+    return objection === undefined ? undefined : { reason, remedy: acceptLoss(selfId, name) };
   }
 
   tick(): void {

@@ -5,6 +5,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { groupKey } from "../../placement/store_keys.ts";
 import type { Entropy, Log, StoreWrite } from "../../ports.ts";
+import type { Remedy } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
@@ -121,8 +122,12 @@ export class Groups {
 
   /** Why this replica has no vote in some group, and what to do; `status` lists the other such groups. */
   get reason(): string | undefined {
-    for (const { reason } of this.#groups.values()) if (reason !== undefined) return reason;
+    for (const { problem } of this.#groups.values()) if (problem !== undefined) return problem.reason;
     return undefined;
+  }
+
+  get remedies(): Remedy[] {
+    return [...this.#groups.values()].flatMap(({ problem }) => problem?.remedy ?? []);
   }
 
   tick(): void {

@@ -1,7 +1,7 @@
 /** The simulated network. Connections may be cut, and messages may be delayed, lost or duplicated. @module */
 import type { Random } from "../../base/random.ts";
 import { isSameContent } from "../../config/agreed.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../replica/core/envelope.ts";
 import { carryLine } from "../../transport/codec/message.ts";
@@ -78,6 +78,10 @@ export class SimNetwork {
   unblock(from: ReplicaId, to: ReplicaId): void {
     const link = this.#link(from, to);
     link.cutCount = Math.max(0, link.cutCount - 1);
+  }
+
+  isBlocked(from: ReplicaId, to: ReplicaId): boolean {
+    return from !== to && this.#isCut(this.#link(from, to));
   }
 
   /** Changes the additional delay of one direction. */
@@ -281,6 +285,7 @@ export class SimNetwork {
 /** Whether a process dials another one, and the handshake succeeds. */
 function mayLink({ config: own }: SimEndpoint, { config: other }: SimEndpoint, to: ReplicaId): boolean {
   if (own === undefined || other === undefined) return true;
-  return own.members.some(({ id }) => id === to) &&
+  const [dialled, listening] = [own, other].map(({ members }) => members.find(({ id }) => id === to));
+  return dialled !== undefined && placeText(dialled) === placeText(listening ?? dialled) &&
     (isReconcilable(standingOf(own), standingOf(other)) || isSameContent(digestOf(own), digestOf(other)));
 }

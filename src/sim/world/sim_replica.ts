@@ -5,6 +5,7 @@ import type { FinalState } from "../../checker/history/history.ts";
 import type { Agreed } from "../../config/agreed.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { digestOf } from "../../config/digest.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
@@ -18,6 +19,7 @@ import {
   type KeyRange,
   type Log,
   type Now,
+  type StoreChange,
   type StoreReader,
   type StoreWrite,
 } from "../../ports.ts";
@@ -44,7 +46,7 @@ import { Replica } from "../../replica/replica.ts";
 import { Ticker } from "../../replica/ticker.ts";
 import { Runner } from "../../replica/runner.ts";
 import { Engine } from "../../storage/engine.ts";
-import { openIdentity } from "../../storage/identity.ts";
+import { DirectoryError, openIdentity } from "../../storage/identity.ts";
 import type { DiskProfile } from "../scenario/scenario.ts";
 import { checkedMachine, haltingMachine } from "./halting_machine.ts";
 import { heldIn } from "./held_copies.ts";
@@ -94,6 +96,18 @@ export interface SimReplicaOptions {
   readonly onLeftOut: (replica: SimReplica) => void;
   /** Called when the process has lost part of its data, but keeps running. */
   readonly onLost: (replica: SimReplica) => void;
+  /** Without it, the process reads `file`, and starts again by itself. */
+  readonly supervisor?: Supervisor;
+}
+
+/** Decides what a process starts with, and watches its store. */
+export interface Supervisor {
+  /** What the checks before the start have found. */
+  launch(): { readonly start: ConfigurationStart; readonly flags: StartFlags };
+  onOpened(store: StoreReader): void;
+  onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void;
+  /** The process has ended by itself. A restart takes `flags` over. */
+  onExit(cause: "failure" | "restart" | "leave", flags?: StartFlags): void;
 }
 
 /**
@@ -103,7 +117,7 @@ export interface SimReplicaOptions {
 export type Death = "kill" | "power" | "wipe";
 
 /** The flags that an operator gives to one start. */
-type StartFlags = Pick<ReplicaOptions, "isRestored" | "acceptLoss">;
+export type StartFlags = Pick<ReplicaOptions, "isRestored" | "acceptLoss">;
 
 /** The sender of a request. */
 export interface Asker {
@@ -256,6 +270,15 @@ export class SimReplica implements SimEndpoint {
     this.#end(death);
   }
 
+  /** Kills the process, and gives the machine another disk, by default an empty one. Returns the disk that it had. */
+  exchange(disk: SimDisk = this.#newDisk()): SimDisk {
+    const before = this.#disk;
+    this.crash("kill");
+    this.#disk = disk;
+    this.#shown = new Map();
+    return before;
+  }
+
   /** Kills the process, and starts it with flags. */
   restart(flags: StartFlags): void {
     this.crash("kill");
@@ -313,6 +336,7 @@ export class SimReplica implements SimEndpoint {
   /** An old copy must be noticed, and nothing else may be taken for one. */
   #onLogged(text: string): void {
     this.#world.trace(`${this.id} logs: ${text}`);
+    if (this.#options.supervisor !== undefined) return;
     if (text.includes("is an older copy;") && !this.#isOldCopy) {
       this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
     }
@@ -367,15 +391,19 @@ export class SimReplica implements SimEndpoint {
       return this.#options.onCorrupt(this);
     }
     // If the disk has failed or is full, a supervisor would restart the process.
-    if (!(error instanceof SimDiskError) && !(error instanceof DiskFullError)) {
+    const isRefused = error instanceof DirectoryError && this.#options.supervisor !== undefined;
+    if (!(error instanceof SimDiskError) && !(error instanceof DiskFullError) && !isRefused) {
       return this.#world.violate("start", `${this.id} failed to start: ${error}`);
     }
     this.#world.trace(`${this.id} failed to start: ${error}`);
     this.#end("kill");
+    this.#startLater();
+  }
+
+  #startLater(): void {
     const { life } = this;
-    this.#world.queue.after(RESTART_MS, () => {
-      if (this.#life === life) this.start();
-    });
+    if (this.#options.supervisor !== undefined) return this.#options.supervisor.onExit("failure");
+    this.#world.queue.after(RESTART_MS, () => life === this.#life && this.start());
   }
 
   #end(death: Death): void {
@@ -481,7 +509,9 @@ export class SimReplica implements SimEndpoint {
     if (this.#restoring !== undefined) await this.#restoring.writeTo(disk);
     if (isAlive()) this.#restoring = undefined;
     this.#isUnaware = this.#isOldCopy;
-    const start = await this.#readConfiguration(disk);
+    const { supervisor } = this.#options;
+    const { start, flags } = supervisor?.launch() ??
+      { start: await this.#readConfiguration(disk), flags: this.#flags };
     if (!isAlive()) return;
     // The replica was removed, and has been added again.
     if (start === undefined) return this.#rebuild();
@@ -498,10 +528,7 @@ export class SimReplica implements SimEndpoint {
         this.#world.trace(`${this.id} halts: ${cause}`);
       } else this.#world.violate("halt", `${this.id} halts: ${cause}`);
       this.crash("kill");
-      const ended = this.#life;
-      queue.after(RESTART_MS, () => {
-        if (this.#life === ended) this.start();
-      });
+      this.#startLater();
     };
     const engine = await Engine.open({
       disk,
@@ -521,7 +548,9 @@ export class SimReplica implements SimEndpoint {
     if (!isAlive()) return;
     this.config = config;
     this.#usedNumber = undefined;
+    supervisor?.onOpened(engine.reader);
     const store = new SimStore({
+      onStored: (writes, changes) => supervisor?.onStored(writes, changes),
       store: engine,
       queue,
       isAlive,
@@ -540,7 +569,8 @@ export class SimReplica implements SimEndpoint {
       store: store.reader,
       space: engine.space,
       version: "sim",
-      ...this.#flags,
+      hostStatus: supervisor && (() => ({ digest: digestOf(config) })),
+      ...flags,
       witness: (keyspace) => this.#witnessOf(keyspace),
     });
     const runner = new Runner(haltingMachine(checkedMachine(machine), halt), store, {
@@ -604,8 +634,10 @@ export class SimReplica implements SimEndpoint {
   #onNews(news: HostNews): void {
     if (news === "configured") return this.#options.network.onConfigured(this.id);
     this.#world.trace(`${this.id} ${news === "leave" ? "leaves" : "restarts for a new configuration"}`);
+    const { isRestoring } = this.#machine!;
     this.#end("kill");
-    this.start();
+    if (this.#options.supervisor === undefined) this.start();
+    else this.#options.supervisor.onExit(news, { isRestored: isRestoring });
   }
 
   #feed(event: Event): void {

@@ -1,6 +1,14 @@
 /** Wraps the store in simulations, and reports any key that reverts to an older version. @module */
 import type { ByteString } from "../../base/bytes.ts";
-import type { CompactResult, EntryRange, Store, StoreResult, StoreView, StoreWrite } from "../../ports.ts";
+import type {
+  CompactResult,
+  EntryRange,
+  Store,
+  StoreChange,
+  StoreResult,
+  StoreView,
+  StoreWrite,
+} from "../../ports.ts";
 import { isDrop } from "../../replica/repair/surplus.ts";
 import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import { firstDot } from "../../versions/record.ts";
@@ -20,6 +28,8 @@ interface ShownVersion {
   readonly mayBeCollected?: true;
 }
 
+type OnStored = (writes: readonly StoreWrite[], changes: readonly StoreChange[]) => void;
+
 /** A store whose synced entries can be read. */
 type StoredStore = Store & { readonly reader: StoreView };
 
@@ -31,6 +41,7 @@ export class SimStore implements Store {
   readonly #onRegression: (sentence: string) => void;
   readonly #shown: Shown;
   readonly #isLogged: (key: ByteString) => boolean;
+  readonly #onStored: OnStored | undefined;
   #hasApplies = false;
   /** Keys that are being removed. */
   readonly #collecting = new Set<ByteString>();
@@ -49,7 +60,9 @@ export class SimStore implements Store {
     readonly onRegression: (sentence: string) => void;
     /** Whether a key belongs to a strong keyspace. */
     readonly isLogged: (key: ByteString) => boolean;
+    readonly onStored?: OnStored;
   }) {
+    this.#onStored = options.onStored;
     this.#store = options.store;
     this.#queue = options.queue;
     this.#isAlive = options.isAlive;
@@ -81,6 +94,7 @@ export class SimStore implements Store {
       if (!this.#isAlive()) return;
       for (const { key } of writes) this.#collecting.delete(key);
       if (result.kind === "applied") {
+        this.#onStored?.(writes, result.changes);
         writes.forEach(({ key }, index) => this.#judge(key, result.changes[index]!.new));
       }
       this.#isReporting = true;

@@ -33,6 +33,7 @@ import { isWireId, type WireId } from "./request.ts";
 import { isConfigStatus, isRepairedList, isStatus } from "./status.ts";
 import { decodeTrace } from "./trace.ts";
 import { areResults } from "./transaction.ts";
+import { REMEDY } from "../../protocol/remedy.ts";
 
 /** One reply as a client reads it. `id` is null if the reply names no request. */
 export interface ParsedReply {
@@ -217,6 +218,7 @@ function failureFields(id: WireId | null | undefined, failure: Failure): Fields 
     context: failure.context,
     session: failure.session,
     maybe_stale: failure.maybe_stale,
+    remedy: failure.remedy,
     next: failure.next,
   };
 }
@@ -272,6 +274,7 @@ function decodeFailure(input: Fields): Result<Reply, Failure> | undefined {
     trace,
     ...causal,
     next: input.next,
+    remedy: REMEDY.is(input.remedy) ? input.remedy : undefined,
   }));
 }
 

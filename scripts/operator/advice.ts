@@ -1,0 +1,117 @@
+/**
+ * The operator after the faults, who reads `status`, runs the first remedy, and repeats. All that it knows beyond that
+ * is where the cluster is, and which machines are lost.
+ * @module
+ */
+import { configOf } from "../../src/config/agreed.ts";
+import type { Remedy } from "../../src/protocol/remedy.ts";
+import type { Health } from "../../src/view/health.ts";
+import { addressOf, fileOf, type Lab } from "./lab.ts";
+import type { Machine } from "./machine.ts";
+import { startWith } from "./steps.ts";
+import { runClient } from "./terminal.ts";
+
+const POLL_MS = 1000;
+
+/** A remedy that loses data must have stood for this many polls, because many problems pass. */
+const POLLS_BEFORE_LOSS = 5;
+const POLLS_BEFORE_OTHERS = 2;
+
+/** The operator gives up after this many polls without a remedy, or this many remedies. */
+const IDLE_POLLS_MAX = 30;
+const REMEDIES_MAX = 16;
+
+/** Whether the cluster has become healthy. If not, that is a violation. */
+export async function followAdvice(lab: Lab): Promise<boolean> {
+  const random = lab.world.draw("new machines");
+  const hasNewAddress = new Set(lab.machines.filter(() => lab.copies === undefined && random.chance(500)));
+  const isPossible = ({ on = [], if_lost }: Remedy): boolean =>
+    if_lost === undefined
+      ? on.every((id) => !lab.machine(id)!.isLost || !hasNewAddress.has(lab.machine(id)!))
+      : lab.machine(if_lost)!.isLost;
+  let [last, stood, idle, followed] = ["", 0, 0, 0];
+  for (;;) {
+    freeDisks(lab);
+    await lab.pause(POLL_MS);
+    const { health, move } = await statusOf(lab);
+    const remedy = health.remedies?.find(isPossible);
+    const text = JSON.stringify(remedy ?? health.state === "healthy");
+    stood = text === last ? stood + 1 : 1;
+    last = text;
+    if (health.state === "healthy" && move === undefined && stood >= POLLS_BEFORE_OTHERS) return true;
+    if (++idle > IDLE_POLLS_MAX || followed > REMEDIES_MAX) {
+      const kind = followed > REMEDIES_MAX ? "advice_fails" : "no_advice";
+      lab.world.violate(kind, JSON.stringify([remedy?.command, ...health.problems, move?.waits_for]));
+      return false;
+    }
+    if (remedy === undefined || stood < (remedy.loses ? POLLS_BEFORE_LOSS : POLLS_BEFORE_OTHERS)) continue;
+    [stood, idle] = [0, 0];
+    followed++;
+    await follow(lab, remedy);
+  }
+}
+
+async function statusOf(
+  lab: Lab,
+): Promise<{ readonly health: Health; readonly move?: { readonly waits_for?: string } }> {
+  const config = configOf(lab.newest.value);
+  if (config.ok) lab.file = config.value;
+  return await runClient(lab, "status") as { readonly health: Health };
+}
+
+/** Space is found for every disk except those that are being replaced. */
+function freeDisks({ machines, newest: { value: { content } } }: Lab): void {
+  for (const { id, replica } of machines) {
+    if (fileOf(content)!.members.some((member) => member.id === id)) replica.mend();
+  }
+}
+
+/** Runs a remedy, and if that fails, the remedy of the failure. */
+async function follow(lab: Lab, { command, on = [], if_lost }: Remedy): Promise<void> {
+  const machines = on.map((id) => lab.machine(id)!);
+  let next: Remedy | undefined;
+  if (command.startsWith("quartet replica")) next = await start(lab, machines, command);
+  else if (command === "quartet client config > cluster.toml") next = await replaceFiles(lab, machines);
+  else {
+    const lost = lab.machine(if_lost ?? "");
+    const line = command.replace("quartet client ", "").replace(
+      "HOST:PORT",
+      () => addressOf({ host: newHostOf(lost!) }),
+    );
+    const { ok, error, remedy } = await runClient(lab, line);
+    if (lost !== undefined && (ok || error === "timeout")) {
+      Object.assign(lost, { host: newHostOf(lost), isLost: false });
+    }
+    next = remedy as Remedy | undefined;
+    if (next !== undefined) next = { if_lost, ...next };
+  }
+  if (next !== undefined && next.command !== command) await follow(lab, next);
+}
+
+function newHostOf({ host }: Machine): string {
+  return host.replace(/^10\.0\./, "10.1.");
+}
+
+async function start(lab: Lab, machines: readonly Machine[], command: string): Promise<Remedy | undefined> {
+  const acceptLoss = /--accept-loss (\S+)/.exec(command)?.[1]?.split(",");
+  for (const machine of machines) {
+    machine.isLost = false;
+    startWith(lab, machine, {
+      ...(command.includes("--rebuild") && { isRebuilt: true }),
+      ...(command.includes("--restore") && { isRestored: true }),
+      ...(acceptLoss !== undefined && { acceptLoss }),
+    });
+  }
+  await lab.pause(POLL_MS);
+  return machines.map(({ refusal }) => refusal?.remedy).find(Boolean);
+}
+
+async function replaceFiles(lab: Lab, machines: readonly Machine[]): Promise<Remedy | undefined> {
+  const { content } = await runClient(lab, "config");
+  const file = fileOf((content ?? lab.file.content) as Lab["file"]["content"])!;
+  lab.world.trace(`$ the files of ${machines.map(({ id }) => id).join(" ")} are replaced`);
+  for (const machine of machines) {
+    machine.file = { ...file, isFromEnvironment: machine.file.isFromEnvironment };
+  }
+  return await start(lab, machines, "");
+}

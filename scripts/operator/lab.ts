@@ -1,0 +1,269 @@
+/** The machines of one run, what they have agreed on, and the ways to reach them. @module */
+import type { Random } from "../../src/base/random.ts";
+import type { Send } from "../../src/cli/replica/view_requests.ts";
+import { idOf, parseView } from "../../src/cli/replica/view_start.ts";
+import { Caller } from "../../src/client/caller.ts";
+import type { Attempt, AttemptEnd } from "../../src/client/client.ts";
+import { pause } from "../../src/client/clock.ts";
+import type { ReplicaAddress } from "../../src/client/tcp_link.ts";
+import { type Agreed, type ClusterTable, configOf, membersOf } from "../../src/config/agreed.ts";
+import { type ClusterConfig, parseClusterConfig } from "../../src/config/cluster.ts";
+import { type Keyspace, keyspacesOf } from "../../src/placement/keyspace.ts";
+import type { Known } from "../../src/replica/messages/configuration.ts";
+import { Application } from "../../src/sim/clients/application.ts";
+import { RequestNumbers, SimLink } from "../../src/sim/world/sim_link.ts";
+import { SimNetwork } from "../../src/sim/world/sim_network.ts";
+import type { SimWorld } from "../../src/sim/world/sim_world.ts";
+import type { Directory } from "./directory.ts";
+import { LossJudge, type Scene } from "./loss_judge.ts";
+import { Machine } from "./machine.ts";
+
+/** The name of a keyspace says its kind. */
+export const KINDS: Readonly<Record<string, ClusterTable>> = {
+  items: { keys: "text" },
+  carts: { keys: "text", siblings: true },
+  ledger: { keys: "text", mode: "strong" },
+  locks: { keys: "text", mode: "strong" },
+  shelf: { keys: "text", partitioner: "all" },
+};
+
+const SETTINGS = { segment_bytes: 65_536, store_memory_bytes: 65_536, value_bytes_max: 1024 };
+const NETWORK = {
+  sites: [],
+  nearMs: 2,
+  farMs: 2,
+  lossPerMille: 0,
+  duplicatePerMille: 0,
+  stragglerPerMille: 0,
+};
+const SPARE_COUNT = 2;
+
+/** A replica that has stopped less than this time ago may just have answered. */
+const LATELY_MS = 2500;
+
+export class Lab implements Scene {
+  readonly world: SimWorld;
+  readonly network: SimNetwork;
+  readonly judge: LossJudge;
+  /** The founders first. */
+  readonly machines: readonly Machine[];
+  readonly founderCount: number;
+  /** `K` of a cluster without a file; undefined for a cluster with one. */
+  readonly copies: number | undefined;
+  /** The operator's own cluster file. */
+  file: ClusterConfig;
+  /** The newest configuration in any directory that is in place. */
+  newest: Known;
+  #placements: ReadonlyMap<string, Keyspace>;
+  readonly #first: Known;
+  readonly #numbers = new RequestNumbers();
+  readonly #upMs = new Map<string, number>();
+  #callerCount = 0;
+
+  constructor(world: SimWorld) {
+    const random = world.draw("lab");
+    this.world = world;
+    this.judge = new LossJudge(world, this);
+    const count = this.founderCount = random.pick([1, 1, 2, 2, 3, 3, 3, 3, 4, 5]);
+    this.copies = random.chance(200) ? random.between(1, 3) : undefined;
+    const places = random.shuffle(Array.from({ length: count + SPARE_COUNT }, (_, index) => index + 1)).map(
+      (n) => {
+        const host = `10.0.0.${n}`;
+        return { host, id: this.copies === undefined ? `r${n}` : idOf({ host, port: 8080 }) };
+      },
+    );
+    const founders = places.slice(0, count);
+    this.file = this.copies === undefined ? drawFile(random, founders) : this.viewOf(founders[0]!, founders);
+    this.newest = this.#first = { number: 0, value: { content: this.file.content } };
+    this.#placements = keyspacesOf(this.file);
+    this.network = new SimNetwork(world, NETWORK, this.file.settings);
+    this.machines = places.map((place) => new Machine(this, { ...place, file: this.file }));
+  }
+
+  machine(id: string): Machine | undefined {
+    return this.machines.find((machine) => machine.id === id);
+  }
+
+  /** The machines that the newest configuration lists, also lost ones. */
+  get members(): Machine[] {
+    return membersOf(this.newest.value).map((id) => this.machine(id)!);
+  }
+
+  directories(): Map<string, Directory> {
+    return new Map(this.members.filter(({ isLost }) => !isLost).map(({ id, directory }) => [id, directory]));
+  }
+
+  placementOf(keyspace: string): Keyspace | undefined {
+    return this.#placements.get(keyspace);
+  }
+
+  get keyspaces(): string[] {
+    return [...this.#placements.keys()];
+  }
+
+  wasUpLately(id: string): boolean {
+    return this.machine(id)!.replica.isUp ||
+      this.world.queue.nowMs - (this.#upMs.get(id) ?? -Infinity) < LATELY_MS;
+  }
+
+  /** Called now and then. */
+  look(): void {
+    for (const machine of this.machines) {
+      if (machine.replica.isUp) this.#upMs.set(machine.id, this.world.queue.nowMs);
+      machine.look();
+    }
+  }
+
+  /** Called when a directory has stored a configuration, or was exchanged. */
+  onChosen(): void {
+    const before = this.newest;
+    const all = this.machines.flatMap(({ isLost, directory: { chosen } }) => isLost ? [] : chosen ?? []);
+    const newest = all.reduce((one, other) => other.number > one.number ? other : one, this.#first);
+    if (newest.number === before.number) return;
+    const [placements, directories] = [this.#placements, this.directories()];
+    this.newest = newest;
+    const config = configOf(newest.value);
+    if (config.ok) this.#placements = keyspacesOf(config.value);
+    this.world.trace(`configuration ${newest.number}: `, JSON.stringify(summaryOf(newest.value)));
+    if (newest.number < before.number) return;
+    for (const [keyspace, { purge }] of Object.entries(newest.value.dropped ?? {})) {
+      if (purge) this.judge.purges.push({ keyspace, number: newest.number });
+    }
+    const staying = this.directories();
+    for (const [id, { values }] of directories) {
+      if (!staying.has(id)) this.#onLeft(id, values, placements);
+    }
+  }
+
+  /** A person may give up what only one member has, but not keys that then have no replica. */
+  #onLeft(id: string, values: readonly string[], placements: ReadonlyMap<string, Keyspace>): void {
+    const { gone = [], absent = {} } = this.newest.value;
+    if (!gone.includes(id) && !Object.hasOwn(absent, id)) {
+      const kept = this.judge.owed(values).filter(({ keyspace }) => placements.has(keyspace));
+      this.judge.onRemoved(kept.map(({ value }) => value), `${id} was removed before it had handed it over`);
+    }
+    const bare = this.judge.owed(values).filter((write) =>
+      this.judge.holdersOf(write)?.every((each) => gone.includes(each))
+    );
+    this.judge.onRemoved(
+      bare.map(({ value }) => value),
+      `all its replicas were declared gone: ${gone.join(" ")}`,
+    );
+    this.judge.onTaken(values, `${id} was given up`);
+  }
+
+  /** What a server without a file starts with, if its `VIEW` has these servers. */
+  viewOf(self: { readonly host: string }, servers: readonly { readonly host: string }[]): ClusterConfig {
+    const [IPPORT, VIEW] = [`${self.host}:8080`, servers.map(({ host }) => `${host}:8080`).join()];
+    const view = parseView(new Map(Object.entries({ IPPORT, VIEW, K: `${this.copies}` })));
+    if (!view.ok) throw new TypeError(view.failure);
+    return { ...fileOf({ ...view.value.config.content, settings: SETTINGS })!, isFromEnvironment: true };
+  }
+
+  /** A client. One that runs on a machine is cut off with it. */
+  callerOf({ members }: Pick<ClusterConfig, "members">, on?: string): Caller {
+    const name = `caller ${++this.#callerCount}`;
+    const replicas = this.machines.map(({ replica }) => replica);
+    const link = new SimLink({
+      world: this.world,
+      random: this.world.draw(name),
+      replicas,
+      numbers: this.#numbers,
+    });
+    const process = new Process(this, { name, link, on });
+    return new Caller({
+      link: process,
+      clock: process,
+      replicas: members,
+      areAllMembers: true,
+      timeoutMs: 3000,
+    });
+  }
+
+  /** The requests that servers without a file send each other. */
+  async sendHttp(address: string, { body }: Parameters<Send>[1], from: string): ReturnType<Send> {
+    await this.pause(2);
+    const { id, replica, members } = this.machines.find(({ host }) => address === `${host}:8080`)!;
+    if (!replica.isReady || this.network.isBlocked(from, id)) return undefined;
+    if (body === undefined) {
+      return { status: 200, json: await members!.describe() as Record<string, unknown> };
+    }
+    const added = await members!.add((body as { readonly ip_port: string }).ip_port);
+    return added.ok
+      ? { status: 200, json: { node_id: added.value.changed, number_of_nodes: added.value.aliveCount } }
+      : { status: added.failure.code === "conflict" ? 409 : 503, json: { msg: added.failure.message } };
+  }
+
+  pause(ms: number): Promise<void> {
+    const { queue } = this.world;
+    return pause({
+      after: (ms, run) => (queue.after(ms, () => (queue.needsSettling = true, run())), () => {}),
+    }, ms);
+  }
+
+  /** Lets work go on beside the caller. An exception is a violation. */
+  spawn(work: Promise<unknown>): void {
+    this.world.queue.needsSettling = true;
+    work.catch((error) => this.world.violate("throw", `uncaught error: ${error?.stack ?? error}`));
+  }
+}
+
+/** A client that reaches a replica only at its true address. */
+class Process extends Application {
+  readonly #lab: Lab;
+  readonly #on: string | undefined;
+  readonly #hosts = new Map<string, string>();
+
+  constructor(
+    lab: Lab,
+    { on, ...options }: { readonly name: string; readonly link: SimLink; readonly on?: string | undefined },
+  ) {
+    super(lab.world, { ...options, onBusy(): void {} });
+    this.#lab = lab;
+    this.#on = on;
+  }
+
+  override learn(replicas: readonly ReplicaAddress[] = []): void {
+    for (const { id, host } of replicas) this.#hosts.set(id, host);
+  }
+
+  override attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
+    const { replica } = attempt;
+    const isCut = this.#on !== undefined && this.#lab.network.isBlocked(this.#on, replica);
+    if (!isCut && this.#lab.machine(replica)?.host === this.#hosts.get(replica)) {
+      return super.attempt(attempt, done);
+    }
+    this.after(1, () => done(this.nowMs(), { kind: "unreachable", reason: "no route to the host" }));
+  }
+}
+
+/** Undefined if the content is invalid. */
+export function fileOf(content: ClusterTable): ClusterConfig | undefined {
+  const parsed = parseClusterConfig(content);
+  return parsed.ok ? parsed.value : undefined;
+}
+
+export function addressOf({ host }: { readonly host: string }): string {
+  return `${host}:7411`;
+}
+
+function drawFile(
+  random: Random,
+  founders: readonly { readonly id: string; readonly host: string }[],
+): ClusterConfig {
+  const names = random.shuffle(Object.keys(KINDS)).slice(0, random.between(1, 3));
+  const tables = names.map((
+    name,
+  ) => [name, { ...KINDS[name], replication: Math.min(founders.length, random.pick([1, 2, 3, 3])) }]);
+  return fileOf({
+    cluster: "lab",
+    ...(names.length > 1 && { default_keyspace: names[0] }),
+    replica: founders.map((each) => ({ id: each.id, address: addressOf(each) })),
+    keyspace: Object.fromEntries(tables),
+    settings: SETTINGS,
+  })!;
+}
+
+function summaryOf({ content, former: _former, ...rest }: Agreed): object {
+  return { members: membersOf({ content }), keyspace: content.keyspace, ...rest };
+}

@@ -1,0 +1,286 @@
+/** One machine: its disk, its cluster file and its command line, and a supervisor that starts it as `quartet replica` does. @module */
+import { fail } from "../../src/base/failure.ts";
+import { findStart, hasStore, readStored, type StartProblem } from "../../src/cli/replica/find_cluster.ts";
+import { lastCopyProblem } from "../../src/cli/replica/last_copy.ts";
+import { LiveMembers } from "../../src/cli/replica/live_members.ts";
+import type { Site } from "../../src/cli/replica/site.ts";
+import { ViewRequests } from "../../src/cli/replica/view_requests.ts";
+import type { ClusterConfig } from "../../src/config/cluster.ts";
+import { type ConfigurationStart, runningConfig, startOf } from "../../src/replica/configuration/stored.ts";
+import { SimClock } from "../../src/sim/world/sim_clock.ts";
+import type { SimDisk } from "../../src/sim/world/sim_disk.ts";
+import { SimReplica, type StartFlags, type Supervisor } from "../../src/sim/world/sim_replica.ts";
+import { writeAll } from "../../src/storage/transfer.ts";
+import { Directory } from "./directory.ts";
+import type { Lab } from "./lab.ts";
+import type { Consent } from "./loss_judge.ts";
+
+/** The flags of `quartet replica` that an operator gives in trouble. */
+export interface CommandLine extends StartFlags {
+  readonly isRebuilt?: boolean;
+}
+
+/** A directory that is not in place: a disk, or the files of a copy. */
+export interface Stowed {
+  readonly directory: Directory;
+  readonly disk?: SimDisk;
+  readonly files?: ReadonlyMap<string, Uint8Array>;
+}
+
+const RESTART_MS = 2000;
+const IGNORE = (): void => {};
+
+export class Machine implements Supervisor {
+  readonly id: string;
+  readonly replica: SimReplica;
+  /** A machine that replaces a lost one may have another address. */
+  host: string;
+  file: ClusterConfig;
+  line: CommandLine = {};
+  directory = new Directory();
+  copy: Stowed | undefined;
+  isLost = false;
+  /** Why the last start has failed, as it is printed. */
+  refusal: StartProblem | undefined;
+  /** Serves `/peers` in a cluster without a file. */
+  members: LiveMembers | undefined;
+  readonly #lab: Lab;
+  #launch: ReturnType<Supervisor["launch"]> | undefined;
+  /** The files of a copy that has been put back, until they are written. */
+  #files: Stowed["files"];
+  /** The command line of the last start with this directory. A flag that was on it is no new consent. */
+  #lastLine: CommandLine = {};
+  #consents: { readonly consent: Consent; readonly before: number }[] = [];
+  /** Counts the starts and stops, so that an earlier start gives up. */
+  #turn = 0;
+
+  constructor(lab: Lab, { id, host, file }: Pick<Machine, "id" | "host" | "file">) {
+    this.#lab = lab;
+    this.id = id;
+    this.host = host;
+    this.file = file;
+    this.replica = new SimReplica({
+      ...{ id, file, world: lab.world, network: lab.network, supervisor: this },
+      isMember: () => true,
+      isAbsent: () => false,
+      onVote: ({ chosen }) => {
+        this.directory.chosen = chosen;
+        lab.onChosen();
+      },
+      disk: { syncFirstMs: 1, syncLastMs: 4, shortWritesPerMille: 0 },
+      clock: new SimClock({ skewMs: 0, driftPpm: 0 }),
+      witness: () => ({ onLeader: IGNORE, onCommit: IGNORE, onContradiction: IGNORE }),
+      ...{ onUsed: IGNORE, onSent: IGNORE, onAcknowledged: IGNORE, onSync: IGNORE },
+      ...{ onCorrupt: IGNORE, onLeftOut: IGNORE, onLost: IGNORE },
+    });
+  }
+
+  stop(death: "kill" | "power" = "kill"): void {
+    this.#turn++;
+    this.replica.crash(death);
+  }
+
+  /** Starts the replica again, by default with the same command line. */
+  start(line: CommandLine = this.line): void {
+    this.stop();
+    this.line = line;
+    this.refusal = undefined;
+    if (!this.isLost) this.#lab.spawn(this.#start(this.#turn));
+  }
+
+  /** Stops the replica, and gives it another directory, by default an empty one. Returns the one that it had. */
+  exchange(next: Stowed = { directory: new Directory() }): Stowed {
+    this.#turn++;
+    const before = { directory: this.directory, disk: this.replica.exchange(next.disk), files: this.#files };
+    this.directory = next.files === undefined ? next.directory : next.directory.copy();
+    this.#files = next.files;
+    this.#lastLine = {};
+    this.#closeConsents(() => true);
+    this.#lab.onChosen();
+    return before;
+  }
+
+  /** A snapshot of the file system. */
+  snapshot(): Stowed {
+    const { disk } = this.replica;
+    const files = this.#files ?? new Map(disk.names().map((name) => [name, disk.peek(name).slice()]));
+    return { directory: this.directory.copy(), files };
+  }
+
+  launch(): ReturnType<Supervisor["launch"]> {
+    return this.#launch!;
+  }
+
+  onOpened(...[store]: Parameters<Supervisor["onOpened"]>): void {
+    this.#lab.judge.onRemoved(this.directory.onOpened(store), `${this.id} has removed it before it stopped`);
+  }
+
+  onStored(...[writes, changes]: Parameters<Supervisor["onStored"]>): void {
+    this.#lab.judge.onRemoved(this.directory.onStored(writes, changes), `${this.id} has removed it`);
+    this.#closeConsents((keyspace, before) => this.#generationOf(keyspace) > before);
+  }
+
+  onExit(cause: "failure" | "restart" | "leave", flags: StartFlags = {}): void {
+    if (cause === "restart") return this.#lab.spawn(this.#restart(this.#turn, flags));
+    if (cause === "failure") return this.#fail({ message: "the store cannot be opened", mayPass: true });
+    if (!this.file.isFromEnvironment) return;
+    this.#setAside("has left the cluster");
+    const joined = { number: 0, value: { content: this.#lab.viewOf(this, [this]).content } };
+    this.#run(startOf({ id: this.id, file: this.file, stored: undefined, isNew: true, joined }), {});
+  }
+
+  /** Called now and then. A consent has ended without effect if the keyspace works. */
+  look(): void {
+    if (this.#consents.length === 0) return;
+    const { groups } = this.replica;
+    this.#closeConsents((name) =>
+      groups.some(({ keyspace, leader }) => keyspace === name && leader !== undefined)
+    );
+  }
+
+  async #start(turn: number): Promise<void> {
+    const { id, file, line, line: { isRebuilt = false, acceptLoss = [] } } = this;
+    await this.#writeFiles();
+    const site = this.#site;
+    const start = file.isFromEnvironment
+      ? startOf({
+        id,
+        file,
+        stored: isRebuilt ? undefined : await readStored(site),
+        isNew: isRebuilt || !await hasStore(site),
+      })
+      : await findStart({ id, file, site, isRebuilt, onWait: IGNORE });
+    if (turn !== this.#turn) return;
+    if (!start.ok) return this.#fail(start.failure);
+    const config = runningConfig(start.value);
+    const wrong = acceptLoss.find((name) =>
+      !config.keyspaces.has(name) || !isRebuilt && config.keyspaces.get(name)!.mode !== "strong"
+    );
+    if (wrong !== undefined) return this.#fail(`--accept-loss ${wrong}: not a keyspace`);
+    if (isRebuilt && this.#listens(start.value)) {
+      const problem = await lastCopyProblem({ config, id, site }, acceptLoss);
+      if (turn !== this.#turn) return;
+      if (problem !== undefined) return this.#fail(problem);
+      this.#onRebuilt();
+    }
+    this.#noteConsents();
+    this.#run(start, line);
+  }
+
+  async #restart(turn: number, flags: StartFlags): Promise<void> {
+    const stored = await readStored(this.#site);
+    if (turn === this.#turn) {
+      this.#run(startOf({ id: this.id, file: this.file, stored, isNew: false }), flags);
+    }
+  }
+
+  #run(start: ReturnType<typeof startOf>, { isRestored, acceptLoss }: StartFlags): void {
+    if (!start.ok) return this.#fail(start.failure);
+    if (!this.#listens(start.value)) return this.#fail(`${this.id} cannot listen on its address`);
+    this.#launch = { start: start.value, flags: { isRestored, acceptLoss } };
+    if (this.file.isFromEnvironment) this.#serveMembers();
+    this.replica.start();
+  }
+
+  #listens(start: ConfigurationStart): boolean {
+    return runningConfig(start).members.some(({ id, host }) => id === this.id && host === this.host);
+  }
+
+  /** The supervisor starts the replica again only if a restart may help. */
+  #fail(problem: StartProblem | string): void {
+    const [turn, refusal] = [this.#turn, typeof problem === "string" ? { message: problem } : problem];
+    this.#lab.world.trace(`${this.id} exits: ${refusal.message}`);
+    this.refusal = refusal;
+    if (refusal.mayPass) this.#lab.world.queue.after(RESTART_MS, () => turn === this.#turn && this.start());
+  }
+
+  /** `--rebuild` is a person's order, but only once, and the product promises that other replicas have the keys. */
+  #onRebuilt(): void {
+    const { judge } = this.#lab;
+    const { acceptLoss = [] } = this.line;
+    if (this.#lastLine.isRebuilt) return this.#setAside("was started with --rebuild again");
+    const isUp = (id: string): boolean => id !== this.id && this.#lab.wasUpLately(id);
+    const isMember = this.#lab.directories().has(this.id);
+    const { values } = this.exchange().directory;
+    const unguarded = judge.owed(values).filter((write) =>
+      isMember && !acceptLoss.includes(write.keyspace) && judge.holdersOf(write)?.some(isUp) !== true
+    );
+    judge.onRemoved(unguarded.map(({ value }) => value), `--rebuild on ${this.id} did not ask`);
+    judge.onTaken(values, `${this.id} was rebuilt`);
+  }
+
+  #setAside(why: string): void {
+    const lastLine = this.#lastLine;
+    this.#lab.judge.onRemoved(this.exchange().directory.values, `${this.id} ${why}`);
+    this.#lastLine = lastLine;
+  }
+
+  #noteConsents(): void {
+    const { acceptLoss = [] } = this.line;
+    this.#closeConsents((keyspace) => !acceptLoss.includes(keyspace));
+    for (const keyspace of acceptLoss.filter((name) => !this.#lastLine.acceptLoss?.includes(name))) {
+      if (this.directory.groupOf(keyspace) === undefined) continue;
+      const consent = { keyspace, generation: Infinity };
+      this.#lab.judge.consents.push(consent);
+      this.#lab.judge.disturbedMs = this.#lab.world.queue.nowMs;
+      this.#consents.push({ consent, before: this.#generationOf(keyspace) });
+    }
+    this.#lastLine = this.line;
+  }
+
+  #closeConsents(isOver: (keyspace: string, before: number) => boolean): void {
+    this.#consents = this.#consents.filter(({ consent, before }) => {
+      if (!isOver(consent.keyspace, before)) return true;
+      const generation = this.#generationOf(consent.keyspace);
+      consent.generation = generation > before ? generation : 0;
+    });
+  }
+
+  #generationOf(keyspace: string): number {
+    return this.directory.groupOf(keyspace)?.generation ?? 0;
+  }
+
+  get #site(): Site {
+    return {
+      directory: this.id,
+      disk: this.replica.disk.mount(),
+      callerOf: (config) => this.#lab.callerOf(config, this.id),
+    };
+  }
+
+  async #writeFiles(): Promise<void> {
+    const disk = this.replica.disk.mount();
+    for (const [name, bytes] of this.#files ?? []) {
+      const file = await disk.open(name);
+      writeAll(file, bytes, 0);
+      await file.sync();
+      file.close();
+    }
+    await disk.syncDirectory();
+    this.#files = undefined;
+  }
+
+  #serveMembers(): void {
+    const { replica, id: selfId } = this;
+    const caller = this.#lab.callerOf(this.file, selfId);
+    const requests = new ViewRequests((address, request) => this.#lab.sendHttp(address, request, selfId));
+    const members = this.members = new LiveMembers({
+      self: `${this.host}:8080`,
+      copies: this.#lab.copies,
+      clock: caller.clock,
+      requests,
+    });
+    const turn = this.#turn;
+    members.serve({
+      selfId,
+      get config(): ClusterConfig {
+        return replica.config;
+      },
+      status: () => replica.status ?? { peers: [] } as never,
+      ask: async (request) =>
+        turn === this.#turn
+          ? (await caller.ask(selfId, request)).result
+          : fail({ code: "unavailable", message: "it has stopped" }),
+    });
+  }
+}

@@ -1,0 +1,81 @@
+/** One run: an operator who does anything, and then only what the product advises. @module */
+import { contentHash } from "../../src/config/agreed.ts";
+import { type Complaint, SimWorld } from "../../src/sim/world/sim_world.ts";
+import { followAdvice } from "./advice.ts";
+import { Clients } from "./clients.ts";
+import { Lab } from "./lab.ts";
+import { drawKinds } from "./steps.ts";
+
+const LOOK_MS = 250;
+const START_MS = 3000;
+
+/** The steps that are under way have ended after this time. */
+const LAST_STEPS_MS = 22_000;
+
+export interface OperatorResult {
+  readonly seed: number;
+  /** The first violation. */
+  readonly violation: Complaint | undefined;
+  readonly acknowledged: number;
+  readonly trace: string;
+}
+
+export async function runOperator(
+  seed: number,
+  onTrace?: (atMs: number, line: string) => void,
+): Promise<OperatorResult> {
+  const world = new SimWorld({ seed, onTrace });
+  const lab = new Lab(world);
+  let isOver = false;
+  lab.spawn(operate(lab).finally(() => isOver = true));
+  while (!isOver && world.complaints.length === 0) {
+    await world.runUntil(world.queue.nowMs + LOOK_MS);
+    lab.look();
+  }
+  const acknowledged = [...lab.judge.writes.values()].filter((write) => write.acknowledged).length;
+  return { seed, violation: world.complaints[0], acknowledged, trace: world.traceHash };
+}
+
+async function operate(lab: Lab): Promise<void> {
+  const [random, clients] = [lab.world.draw("operator"), new Clients(lab)];
+  lab.world.trace("file: ", JSON.stringify(lab.file.content));
+  for (const machine of lab.machines.slice(0, lab.founderCount)) {
+    if (lab.copies !== undefined) machine.file = lab.viewOf(machine, lab.machines.slice(0, lab.founderCount));
+    machine.start();
+  }
+  lab.spawn(clients.run());
+  await lab.pause(START_MS);
+  const kinds = drawKinds(lab, random);
+  const steps: Promise<unknown>[] = [];
+  for (let count = random.between(3, 10); count > 0; count--) {
+    const [step, own] = [random.pick(kinds), random.fork()];
+    steps.push((async () => await step(lab, own))());
+    lab.spawn(steps.at(-1)!);
+    await lab.pause(random.pick([0, 200, 1500, 4000]) + random.below(200));
+  }
+  await Promise.race([Promise.allSettled(steps), lab.pause(LAST_STEPS_MS)]);
+  await lab.pause(1000);
+  clients.isOver = true;
+  lab.network.heal();
+  if (!await followAdvice(lab)) return;
+  expectOneOfEach(lab);
+  await clients.readAll();
+}
+
+/** A healthy cluster has one configuration, and one group for each strong keyspace. */
+function expectOneOfEach({ members, keyspaces, world }: Lab): void {
+  const agreed = members.map(({ directory: { chosen } }) => chosen).filter((chosen) => chosen?.number);
+  if (new Set(agreed.map((chosen) => contentHash({ ...chosen }))).size > 1) {
+    world.violate(
+      "two_configurations",
+      `healthy with the configurations ${agreed.map((each) => each!.number).join(" ")}`,
+    );
+  }
+  for (const name of keyspaces) {
+    const voters = members.filter(({ replica }) => replica.groups.some(({ keyspace }) => keyspace === name));
+    const groups = new Set(voters.map(({ directory }) => directory.groupOf(name)?.group));
+    if (groups.size > 1) {
+      world.violate("two_groups", `healthy with the groups ${[...groups].join(" ")} of ${name}`);
+    }
+  }
+}

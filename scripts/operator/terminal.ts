@@ -1,0 +1,54 @@
+/** Runs the verbs of `quartet client` against a simulated cluster. @module */
+import { ok } from "../../src/base/failure.ts";
+import { changeConfiguration, changeOptions } from "../../src/cli/cluster/change.ts";
+import { parseArguments, UsageError } from "../../src/cli/text/arguments.ts";
+import { Output } from "../../src/cli/text/output.ts";
+import type { Action } from "../../src/cli/text/verb.ts";
+import { APPLY } from "../../src/cli/verbs/apply.ts";
+import { CONFIG } from "../../src/cli/verbs/config.ts";
+import { KEYSPACE } from "../../src/cli/verbs/keyspace.ts";
+import { MEMBER } from "../../src/cli/verbs/member.ts";
+import { SETTING } from "../../src/cli/verbs/setting.ts";
+import { STATUS } from "../../src/cli/verbs/status.ts";
+import { UPGRADE } from "../../src/cli/verbs/upgrade.ts";
+import type { Lab } from "./lab.ts";
+
+const VERBS = [APPLY, CONFIG, KEYSPACE, MEMBER, SETTING, STATUS, UPGRADE];
+const TIMEOUT_MS = 8000;
+
+class Kept extends Output {
+  last: Readonly<Record<string, unknown>> = {};
+
+  override json(value: Readonly<Record<string, unknown>>): void {
+    this.last = value;
+  }
+}
+
+/** Runs a command with `--json` and the operator's file. Returns what it has printed. */
+export async function runClient(lab: Lab, line: string): Promise<Readonly<Record<string, unknown>>> {
+  const { file: config, world } = lab;
+  const [caller, output] = [lab.callerOf(config), new Kept({ isJson: true })];
+  if (line !== "status") world.trace(`$ quartet client ${line}`);
+  try {
+    await actionOf(line, lab)({ caller, output, config, isStdinTaken: true, timeoutMs: TIMEOUT_MS });
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    output.json({ ok: false, message: error.message });
+  } finally {
+    caller.close();
+  }
+  if (line !== "status") {
+    world.trace(`  ${line}: ${output.last.ok ? `ok ${output.last.changes}` : output.last.message}`);
+  }
+  return output.last;
+}
+
+function actionOf(line: string, { file: { content } }: Lab): Action {
+  const [name, ...words] = line.split(" ");
+  const verb = VERBS.find((each) => each.name === name)!;
+  const given = parseArguments(words, verb.flags);
+  if (verb !== APPLY || given.flags.has("cancel")) return verb.parse(given);
+  // `apply` itself would read the file from a real disk.
+  const options = { ...changeOptions(given.flags), isForced: given.flags.has("force") };
+  return (call) => changeConfiguration(call, () => ok(content), options);
+}

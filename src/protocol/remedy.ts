@@ -1,0 +1,45 @@
+/**
+ * The way out of a failure or a problem, as data. The simulated operator follows nothing else, and so tests it.
+ * @module
+ */
+import { list, record, text, type TypeOf, word } from "./shape.ts";
+
+export const REMEDY = record({
+  text: text("what the command does"),
+  command: text("the command; words in capitals are for you to fill in"),
+  "on?": list(
+    word(),
+    "the replicas on whose machines it runs, and which start again; absent if any machine will do",
+  ),
+  "if_lost?": word("the remedy is right only if the machine of this replica never returns"),
+  "loses?": text("the data that is given up"),
+});
+
+export type Remedy = TypeOf<typeof REMEDY>;
+
+/** Starts replicas once with these flags. */
+export function startWith(on: readonly string[], flags: string, text: string): Remedy {
+  return { text, command: `quartet replica --id ${on.length === 1 ? on[0] : "ID"} ${flags}`.trimEnd(), on };
+}
+
+export function rebuild(id: string): Remedy {
+  return {
+    ...startWith([id], "--rebuild", `${id} sets its directory aside, and copies its keys from the others`),
+    loses: `writes that only ${id} has`,
+  };
+}
+
+export function acceptLoss(id: string, keyspace: string): Remedy {
+  return {
+    ...startWith([id], `--accept-loss ${keyspace}`, `${keyspace} goes on from the copy of ${id}`),
+    loses: `the writes to ${keyspace} that ${id} lacks`,
+  };
+}
+
+export function useAgreedFile(on: readonly string[]): Remedy {
+  return {
+    text: "replaces the cluster file by the agreed one",
+    command: "quartet client config > cluster.toml",
+    on,
+  };
+}
