@@ -7,7 +7,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { Random } from "../../src/base/random.ts";
 import { ConnectError, Connection } from "../../src/client/connection.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
-import { PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
+import { PROTOCOL_VERSION, REPLICA_PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
 import { encodeToken, TOKEN_PREFIX } from "../../src/protocol/rights.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { fingerprintOfSecret } from "../../src/transport/tls/authority.ts";
@@ -39,7 +39,7 @@ async function answer({ config, seed, rate }: AnswererOrder): Promise<void> {
   const { id, host, port } = config.members.find(({ id }) => id === ABSENT_ID)!;
   const hello = {
     ...{ protocol: PROTOCOL_VERSION, cluster: config.cluster, id, epoch: "ab", nonce: "0".repeat(32) },
-    ...{ auth: config.secret !== undefined, line_bytes_max: 9999 },
+    ...{ auth: config.secret !== undefined, line_bytes_max: 9999, replicas: REPLICA_PROTOCOL_VERSION },
   };
   const answered: Answered = { connections: 0 };
   const onEnd = ({ line, isSecure }: { readonly line: string; readonly isSecure: boolean }): void => {

@@ -21,6 +21,7 @@ import { PATIENT } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
 import { derOf, Impostor } from "../harness/impostor.ts";
 import { LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
+import { REPLICA_PROTOCOL_VERSION } from "../../src/protocol/limits.ts";
 
 const NO_OPENSSL = await whyNoProgram("openssl");
 const SECRET = "sixteen characters or more";
@@ -68,6 +69,7 @@ async function serversOf(
       nonce: "0".repeat(32),
       auth: true,
       line_bytes_max: 9999,
+      replicas: REPLICA_PROTOCOL_VERSION,
       tls,
     });
     const { port } = stack.use(
@@ -111,16 +113,12 @@ Deno.test(
       t.step(who, async () => {
         for (const { accepted } of dialled) accepted.length = 0;
         await dial();
-        await eventually(
-          () =>
-            dialled.every(({ set, accepted }) =>
-              set.refusal === undefined ? accepted.some(Boolean) : accepted.length > 0
-            ),
-          {
-            withinMs: PATIENCE_MS,
-            what: "all are dialled, and the valid ones accepted",
-          },
-        );
+        const isWaiting = ({ set, accepted }: Server): boolean =>
+          set.refusal === undefined ? !accepted.some(Boolean) : accepted.length === 0;
+        await eventually(() => {
+          assertEquals(dialled.filter(isWaiting).map(({ set }) => set.name), []);
+          return true;
+        }, { withinMs: PATIENCE_MS, what: "all are dialled, and the valid ones accepted" });
         const wrong = dialled.filter(({ set, accepted }) => accepted.some(Boolean) && invalid.includes(set));
         assertEquals(wrong.map(({ set }) => set.name), []);
       });

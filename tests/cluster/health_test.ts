@@ -23,7 +23,10 @@ clusterTest(
     await until("healthy: 3 of 3", 0);
     const rules = await Deno.readTextFile(new URL("../../scripts/lab/alerts.yml", import.meta.url));
     const metrics = await metricsOf(0);
-    for (const [name] of rules.matchAll(/\bquartet_\w+/g)) assert(metrics.includes(`\n${name}`), name);
+    // This cluster has no certificates.
+    for (const [name] of rules.matchAll(/\bquartet_(?!certificate_)\w+/g)) {
+      assert(metrics.includes(`\n${name}`), name);
+    }
 
     await cluster.client("fault", "isolate", "r3");
     await until(
