@@ -35,7 +35,7 @@ await runTask("operator", async (args) => {
   };
   let [passed, failed] = [0, 0];
   for (let seed = Number(from); seed <= Number(to ?? from); seed++) {
-    const { violation } = await runOperator(seed, to === undefined ? show : undefined);
+    const { violation } = await runOperator(seed, { onTrace: to === undefined ? show : undefined });
     if (violation === undefined) passed++;
     else failed++, print(`FAILED seed ${seed}: ${violation.kind}: ${violation.sentence}`);
   }

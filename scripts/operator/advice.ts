@@ -1,9 +1,9 @@
 /**
  * The operator after the faults, who reads `status`, runs the first remedy, and repeats. All that it knows beyond that
- * is where the cluster is, and which machines are lost.
+ * is the cluster file of its cluster, and which machines are lost.
  * @module
  */
-import { configOf } from "../../src/config/agreed.ts";
+import { configOf, isWithout } from "../../src/config/agreed.ts";
 import type { Remedy } from "../../src/protocol/remedy.ts";
 import type { Health } from "../../src/view/health.ts";
 import { addressOf, fileOf, type Lab } from "./lab.ts";
@@ -25,16 +25,23 @@ const REMEDIES_MAX = 16;
 export async function followAdvice(lab: Lab): Promise<boolean> {
   const random = lab.world.draw("new machines");
   const hasNewAddress = new Set(lab.machines.filter(() => lab.copies === undefined && random.chance(500)));
-  const isPossible = ({ on = [], if_lost }: Remedy): boolean =>
-    if_lost === undefined
-      ? on.every((id) => !lab.machine(id)!.isLost || !hasNewAddress.has(lab.machine(id)!))
+  const isPossible = ({ on = [], if_lost }: Remedy, _: number, all: readonly Remedy[]): boolean => {
+    const isElsewhere = (id: string): boolean =>
+      hasNewAddress.has(lab.machine(id)!) && all.some((each) => each.if_lost === id);
+    return if_lost === undefined
+      ? !on.some((id) => lab.machine(id)!.isLost && isElsewhere(id))
       : lab.machine(if_lost)!.isLost;
+  };
+  const tried = new Set<string>();
   let [last, stood, idle, followed] = ["", 0, 0, 0];
   for (;;) {
-    freeDisks(lab);
     await lab.pause(POLL_MS);
     const { health, move } = await statusOf(lab);
-    const remedy = health.remedies?.find(isPossible);
+    freeDisks(lab, { isLastResort: idle > IDLE_POLLS_MAX / 2 && !move?.waits_for?.includes("not equal") });
+    const possible = health.remedies?.filter(isPossible) ?? [];
+    // One that has not helped gives way to the next.
+    const remedy = possible.find((each) => !tried.has(JSON.stringify(each))) ??
+      possible[followed % possible.length];
     const text = JSON.stringify(remedy ?? health.state === "healthy");
     stood = text === last ? stood + 1 : 1;
     last = text;
@@ -47,6 +54,7 @@ export async function followAdvice(lab: Lab): Promise<boolean> {
     if (remedy === undefined || stood < (remedy.loses ? POLLS_BEFORE_LOSS : POLLS_BEFORE_OTHERS)) continue;
     [stood, idle] = [0, 0];
     followed++;
+    tried.add(text);
     await follow(lab, remedy);
   }
 }
@@ -59,11 +67,12 @@ async function statusOf(
   return await runClient(lab, "status") as { readonly health: Health };
 }
 
-/** Space is found for every disk except those that are being replaced. */
-function freeDisks({ machines, newest: { value: { content } } }: Lab): void {
-  for (const { id, replica } of machines) {
-    if (fileOf(content)!.members.some((member) => member.id === id)) replica.mend();
-  }
+/** The disk of a replica that is being replaced must not keep the others from copying its keys. */
+function freeDisks(
+  { machines, newest: { value: { content } } }: Lab,
+  { isLastResort }: { readonly isLastResort: boolean },
+): void {
+  for (const { id, replica } of machines) if (isLastResort || !isWithout({ content }, id)) replica.mend();
 }
 
 /** Runs a remedy, and if that fails, the remedy of the failure. */
@@ -71,6 +80,7 @@ async function follow(lab: Lab, { command, on = [], if_lost }: Remedy): Promise<
   const machines = on.map((id) => lab.machine(id)!);
   let next: Remedy | undefined;
   if (command.startsWith("quartet replica")) next = await start(lab, machines, command);
+  else if (command === "kill PID") machines.forEach((machine) => machine.stop());
   else if (command === "quartet client config > cluster.toml") next = await replaceFiles(lab, machines);
   else {
     const lost = lab.machine(if_lost ?? "");
@@ -107,8 +117,7 @@ async function start(lab: Lab, machines: readonly Machine[], command: string): P
 }
 
 async function replaceFiles(lab: Lab, machines: readonly Machine[]): Promise<Remedy | undefined> {
-  const { content } = await runClient(lab, "config");
-  const file = fileOf((content ?? lab.file.content) as Lab["file"]["content"])!;
+  const file = fileOf(lab.newest.value.content)!;
   lab.world.trace(`$ the files of ${machines.map(({ id }) => id).join(" ")} are replaced`);
   for (const machine of machines) {
     machine.file = { ...file, isFromEnvironment: machine.file.isFromEnvironment };

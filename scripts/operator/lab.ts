@@ -17,6 +17,7 @@ import type { SimWorld } from "../../src/sim/world/sim_world.ts";
 import type { Directory } from "./directory.ts";
 import { LossJudge, type Scene } from "./loss_judge.ts";
 import { Machine } from "./machine.ts";
+import type { Step } from "./steps.ts";
 
 /** The name of a keyspace says its kind. */
 export const KINDS: Readonly<Record<string, ClusterTable>> = {
@@ -41,6 +42,17 @@ const SPARE_COUNT = 2;
 /** A replica that has stopped less than this time ago may just have answered. */
 const LATELY_MS = 2500;
 
+/** The cluster with which a run begins. */
+export interface Plan {
+  /** The numbers in the ids and addresses of the machines, the founders first. */
+  readonly ids: readonly number[];
+  readonly founderCount: number;
+  /** `K` of a cluster without a file. */
+  readonly copies?: number | undefined;
+  /** The keyspaces of a file, each with its number of copies. */
+  readonly keyspaces: Readonly<Record<string, number>>;
+}
+
 export class Lab implements Scene {
   readonly world: SimWorld;
   readonly network: SimNetwork;
@@ -50,31 +62,29 @@ export class Lab implements Scene {
   readonly founderCount: number;
   /** `K` of a cluster without a file; undefined for a cluster with one. */
   readonly copies: number | undefined;
+  /** The kinds of step with which the operator changes the cluster in this run. */
+  changes: readonly Step[] = [];
   /** The operator's own cluster file. */
   file: ClusterConfig;
   /** The newest configuration in any directory that is in place. */
   newest: Known;
   #placements: ReadonlyMap<string, Keyspace>;
-  readonly #first: Known;
   readonly #numbers = new RequestNumbers();
   readonly #upMs = new Map<string, number>();
   #callerCount = 0;
 
-  constructor(world: SimWorld) {
-    const random = world.draw("lab");
+  constructor(world: SimWorld, { ids, founderCount, copies, keyspaces }: Plan = drawPlan(world.draw("lab"))) {
     this.world = world;
     this.judge = new LossJudge(world, this);
-    const count = this.founderCount = random.pick([1, 1, 2, 2, 3, 3, 3, 3, 4, 5]);
-    this.copies = random.chance(200) ? random.between(1, 3) : undefined;
-    const places = random.shuffle(Array.from({ length: count + SPARE_COUNT }, (_, index) => index + 1)).map(
-      (n) => {
-        const host = `10.0.0.${n}`;
-        return { host, id: this.copies === undefined ? `r${n}` : idOf({ host, port: 8080 }) };
-      },
-    );
-    const founders = places.slice(0, count);
-    this.file = this.copies === undefined ? drawFile(random, founders) : this.viewOf(founders[0]!, founders);
-    this.newest = this.#first = { number: 0, value: { content: this.file.content } };
+    this.founderCount = founderCount;
+    this.copies = copies;
+    const places = ids.map((n) => ({
+      host: `10.0.0.${n}`,
+      id: copies === undefined ? `r${n}` : idOf({ host: `10.0.0.${n}`, port: 8080 }),
+    }));
+    const founders = places.slice(0, founderCount);
+    this.file = copies === undefined ? firstFile(founders, keyspaces) : this.viewOf(founders[0]!, founders);
+    this.newest = { number: 0, value: { content: this.file.content } };
     this.#placements = keyspacesOf(this.file);
     this.network = new SimNetwork(world, NETWORK, this.file.settings);
     this.machines = places.map((place) => new Machine(this, { ...place, file: this.file }));
@@ -90,7 +100,13 @@ export class Lab implements Scene {
   }
 
   directories(): Map<string, Directory> {
-    return new Map(this.members.filter(({ isLost }) => !isLost).map(({ id, directory }) => [id, directory]));
+    const isOwn = ({ directory: { chosen } }: Machine): boolean =>
+      chosen === undefined || originOf(chosen) === originOf(this.newest);
+    return new Map(
+      this.members.filter((machine) => !machine.isLost && isOwn(machine)).map((
+        { id, directory },
+      ) => [id, directory]),
+    );
   }
 
   placementOf(keyspace: string): Keyspace | undefined {
@@ -117,20 +133,35 @@ export class Lab implements Scene {
   /** Called when a directory has stored a configuration, or was exchanged. */
   onChosen(): void {
     const before = this.newest;
-    const all = this.machines.flatMap(({ isLost, directory: { chosen } }) => isLost ? [] : chosen ?? []);
-    const newest = all.reduce((one, other) => other.number > one.number ? other : one, this.#first);
-    if (newest.number === before.number) return;
-    const [placements, directories] = [this.#placements, this.directories()];
+    const directories = this.machines.filter(({ isLost }) => !isLost).map(({ directory }) => directory);
+    const all = directories.flatMap(({ chosen }) => chosen ?? []);
+    const isSame = (known: Known | undefined): boolean =>
+      known !== undefined && originOf(known) === originOf(before);
+    // Once nothing is left of a cluster, whichever the operator founds next takes its place.
+    const hasRemains = directories.some(({ chosen, values }) => isSame(chosen) && values.length > 0) ||
+      this.members.some(({ directory }) => isSame(directory.chosen));
+    const candidates = hasRemains ? all.filter(isSame) : all;
+    const newest = candidates.reduce(
+      (one, other) => other.number > one.number ? other : one,
+      candidates[0] ?? before,
+    );
+    if (newest.number === before.number && isSame(newest)) return;
+    const [placements, former] = [this.#placements, this.directories()];
     this.newest = newest;
     const config = configOf(newest.value);
     if (config.ok) this.#placements = keyspacesOf(config.value);
     this.world.trace(`configuration ${newest.number}: `, JSON.stringify(summaryOf(newest.value)));
-    if (newest.number < before.number) return;
+    if (!isSame(newest)) {
+      this.judge.onTaken(this.judge.writes.keys(), "the operator has founded another cluster");
+    }
+    if (newest.number < before.number || !isSame(newest)) {
+      return this.judge.onWentBack(isSame(newest) ? newest.number : 0);
+    }
     for (const [keyspace, { purge }] of Object.entries(newest.value.dropped ?? {})) {
       if (purge) this.judge.purges.push({ keyspace, number: newest.number });
     }
     const staying = this.directories();
-    for (const [id, { values }] of directories) {
+    for (const [id, { values }] of former) {
       if (!staying.has(id)) this.#onLeft(id, values, placements);
     }
   }
@@ -247,14 +278,25 @@ export function addressOf({ host }: { readonly host: string }): string {
   return `${host}:7411`;
 }
 
-function drawFile(
-  random: Random,
-  founders: readonly { readonly id: string; readonly host: string }[],
-): ClusterConfig {
+function drawPlan(random: Random): Plan {
+  const founderCount = random.pick([1, 1, 2, 2, 3, 3, 3, 3, 4, 5]);
   const names = random.shuffle(Object.keys(KINDS)).slice(0, random.between(1, 3));
-  const tables = names.map((
-    name,
-  ) => [name, { ...KINDS[name], replication: Math.min(founders.length, random.pick([1, 2, 3, 3])) }]);
+  return {
+    founderCount,
+    copies: random.chance(200) ? random.between(1, 3) : undefined,
+    ids: random.shuffle(Array.from({ length: founderCount + SPARE_COUNT }, (_, index) => index + 1)),
+    keyspaces: Object.fromEntries(
+      names.map((name) => [name, Math.min(founderCount, random.pick([1, 2, 3, 3]))]),
+    ),
+  };
+}
+
+function firstFile(
+  founders: readonly { readonly id: string; readonly host: string }[],
+  keyspaces: Plan["keyspaces"],
+): ClusterConfig {
+  const names = Object.keys(keyspaces);
+  const tables = names.map((name) => [name, { ...KINDS[name], replication: keyspaces[name] }]);
   return fileOf({
     cluster: "lab",
     ...(names.length > 1 && { default_keyspace: names[0] }),
@@ -262,6 +304,10 @@ function drawFile(
     keyspace: Object.fromEntries(tables),
     settings: SETTINGS,
   })!;
+}
+
+function originOf({ value }: Known): string {
+  return (value.founders ?? membersOf(value)).join();
 }
 
 function summaryOf({ content, former: _former, ...rest }: Agreed): object {

@@ -89,13 +89,24 @@ export class LossJudge {
   }
 
   /** All directories are restored: a write counts again if any of them has it. */
-  onRestored(number: number): void {
+  onRestored(): void {
     for (const write of this.writes.values()) {
-      if (this.#isPurged(write)) write.isReplaced = true;
-      write.fate = this.#copiesOf(write).length > 0 && !this.#isAccepted(write)
+      const directories = [...this.#scene.directories().values()];
+      const generationOf = (directory: Directory): number =>
+        directory.groupOf(write.keyspace)?.generation ?? 0;
+      // An earlier restore may have given the write up, and a copy from after it knows that.
+      const latest = Math.max(0, ...directories.map(generationOf));
+      write.fate = directories.some((each) =>
+          each.has(write.value) && generationOf(each) === latest
+        ) && !this.#isAccepted(write)
         ? undefined
         : { kind: "taken", how: "no restored copy has it" };
     }
+  }
+
+  /** No directory knows the configurations after this one any more, so their purges may be undone. */
+  onWentBack(number: number): void {
+    for (const write of this.writes.values()) write.isReplaced ||= this.#isPurged(write);
     this.purges = this.purges.filter((purge) => purge.number <= number);
   }
 

@@ -1,5 +1,6 @@
 /** One machine: its disk, its cluster file and its command line, and a supervisor that starts it as `quartet replica` does. @module */
 import { fail } from "../../src/base/failure.ts";
+import { siftConsents, withConsents } from "../../src/cli/replica/consent.ts";
 import { findStart, hasStore, readStored, type StartProblem } from "../../src/cli/replica/find_cluster.ts";
 import { lastCopyProblem } from "../../src/cli/replica/last_copy.ts";
 import { LiveMembers } from "../../src/cli/replica/live_members.ts";
@@ -139,10 +140,12 @@ export class Machine implements Supervisor {
   }
 
   async #start(turn: number): Promise<void> {
-    const { id, file, line, line: { isRebuilt = false, acceptLoss = [] } } = this;
+    const { id, file, line } = this;
     await this.#writeFiles();
     const site = this.#site;
-    const start = file.isFromEnvironment
+    const consents = await siftConsents({ isRebuilt: false, acceptLoss: [], ...line }, id, site);
+    const { isRebuilt, acceptLoss } = consents;
+    const found = file.isFromEnvironment
       ? startOf({
         id,
         file,
@@ -151,20 +154,17 @@ export class Machine implements Supervisor {
       })
       : await findStart({ id, file, site, isRebuilt, onWait: IGNORE });
     if (turn !== this.#turn) return;
+    const start = found.ok ? withConsents(found.value, consents) : found;
     if (!start.ok) return this.#fail(start.failure);
     const config = runningConfig(start.value);
-    const wrong = acceptLoss.find((name) =>
-      !config.keyspaces.has(name) || !isRebuilt && config.keyspaces.get(name)!.mode !== "strong"
-    );
-    if (wrong !== undefined) return this.#fail(`--accept-loss ${wrong}: not a keyspace`);
     if (isRebuilt && this.#listens(start.value)) {
       const problem = await lastCopyProblem({ config, id, site }, acceptLoss);
       if (turn !== this.#turn) return;
       if (problem !== undefined) return this.#fail(problem);
-      this.#onRebuilt();
+      this.#onRebuilt(line);
     }
-    this.#noteConsents();
-    this.#run(start, line);
+    this.#noteConsents(line);
+    this.#run(start, { isRestored: line.isRestored, acceptLoss });
   }
 
   async #restart(turn: number, flags: StartFlags): Promise<void> {
@@ -195,9 +195,8 @@ export class Machine implements Supervisor {
   }
 
   /** `--rebuild` is a person's order, but only once, and the product promises that other replicas have the keys. */
-  #onRebuilt(): void {
+  #onRebuilt({ acceptLoss = [] }: CommandLine): void {
     const { judge } = this.#lab;
-    const { acceptLoss = [] } = this.line;
     if (this.#lastLine.isRebuilt) return this.#setAside("was started with --rebuild again");
     const isUp = (id: string): boolean => id !== this.id && this.#lab.wasUpLately(id);
     const isMember = this.#lab.directories().has(this.id);
@@ -215,8 +214,8 @@ export class Machine implements Supervisor {
     this.#lastLine = lastLine;
   }
 
-  #noteConsents(): void {
-    const { acceptLoss = [] } = this.line;
+  #noteConsents(line: CommandLine): void {
+    const { acceptLoss = [] } = line;
     this.#closeConsents((keyspace) => !acceptLoss.includes(keyspace));
     for (const keyspace of acceptLoss.filter((name) => !this.#lastLine.acceptLoss?.includes(name))) {
       if (this.directory.groupOf(keyspace) === undefined) continue;
@@ -225,7 +224,7 @@ export class Machine implements Supervisor {
       this.#lab.judge.disturbedMs = this.#lab.world.queue.nowMs;
       this.#consents.push({ consent, before: this.#generationOf(keyspace) });
     }
-    this.#lastLine = this.line;
+    this.#lastLine = line;
   }
 
   #closeConsents(isOver: (keyspace: string, before: number) => boolean): void {
@@ -249,6 +248,7 @@ export class Machine implements Supervisor {
   }
 
   async #writeFiles(): Promise<void> {
+    if (this.#files !== undefined) this.replica.mend();
     const disk = this.replica.disk.mount();
     for (const [name, bytes] of this.#files ?? []) {
       const file = await disk.open(name);

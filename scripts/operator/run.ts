@@ -3,14 +3,11 @@ import { contentHash } from "../../src/config/agreed.ts";
 import { type Complaint, SimWorld } from "../../src/sim/world/sim_world.ts";
 import { followAdvice } from "./advice.ts";
 import { Clients } from "./clients.ts";
-import { Lab } from "./lab.ts";
+import { Lab, type Plan } from "./lab.ts";
 import { drawKinds } from "./steps.ts";
 
 const LOOK_MS = 250;
 const START_MS = 3000;
-
-/** The steps that are under way have ended after this time. */
-const LAST_STEPS_MS = 22_000;
 
 export interface OperatorResult {
   readonly seed: number;
@@ -20,14 +17,21 @@ export interface OperatorResult {
   readonly trace: string;
 }
 
+export interface RunOptions {
+  readonly onTrace?: ((atMs: number, line: string) => void) | undefined;
+  /** A test gives the cluster and the steps, which are otherwise drawn. */
+  readonly plan?: Plan;
+  readonly story?: (lab: Lab) => Promise<void>;
+}
+
 export async function runOperator(
   seed: number,
-  onTrace?: (atMs: number, line: string) => void,
+  { onTrace, plan, story = drawSteps }: RunOptions = {},
 ): Promise<OperatorResult> {
   const world = new SimWorld({ seed, onTrace });
-  const lab = new Lab(world);
+  const lab = new Lab(world, plan);
   let isOver = false;
-  lab.spawn(operate(lab).finally(() => isOver = true));
+  lab.spawn(operate(lab, story).finally(() => isOver = true));
   while (!isOver && world.complaints.length === 0) {
     await world.runUntil(world.queue.nowMs + LOOK_MS);
     lab.look();
@@ -36,8 +40,8 @@ export async function runOperator(
   return { seed, violation: world.complaints[0], acknowledged, trace: world.traceHash };
 }
 
-async function operate(lab: Lab): Promise<void> {
-  const [random, clients] = [lab.world.draw("operator"), new Clients(lab)];
+async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<void> {
+  const clients = new Clients(lab);
   lab.world.trace("file: ", JSON.stringify(lab.file.content));
   for (const machine of lab.machines.slice(0, lab.founderCount)) {
     if (lab.copies !== undefined) machine.file = lab.viewOf(machine, lab.machines.slice(0, lab.founderCount));
@@ -45,21 +49,26 @@ async function operate(lab: Lab): Promise<void> {
   }
   lab.spawn(clients.run());
   await lab.pause(START_MS);
-  const kinds = drawKinds(lab, random);
-  const steps: Promise<unknown>[] = [];
-  for (let count = random.between(3, 10); count > 0; count--) {
-    const [step, own] = [random.pick(kinds), random.fork()];
-    steps.push((async () => await step(lab, own))());
-    lab.spawn(steps.at(-1)!);
-    await lab.pause(random.pick([0, 200, 1500, 4000]) + random.below(200));
-  }
-  await Promise.race([Promise.allSettled(steps), lab.pause(LAST_STEPS_MS)]);
+  await story(lab);
   await lab.pause(1000);
   clients.isOver = true;
   lab.network.heal();
   if (!await followAdvice(lab)) return;
   expectOneOfEach(lab);
   await clients.readAll();
+}
+
+async function drawSteps(lab: Lab): Promise<void> {
+  const random = lab.world.draw("operator");
+  const kinds = drawKinds(lab, random);
+  const steps: Promise<unknown>[] = [];
+  for (let count = random.between(2, 8); count > 0; count--) {
+    const [step, own] = [random.pick(kinds), random.fork()];
+    steps.push((async () => await step(lab, own))());
+    lab.spawn(steps.at(-1)!);
+    await lab.pause(random.pick([0, 200, 1500, 4000]) + random.below(200));
+  }
+  await Promise.allSettled(steps);
 }
 
 /** A healthy cluster has one configuration, and one group for each strong keyspace. */

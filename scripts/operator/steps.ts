@@ -3,6 +3,7 @@
  * steps are mistakes.
  * @module
  */
+import { fail } from "../../src/base/failure.ts";
 import type { Random } from "../../src/base/random.ts";
 import { withMember, withoutMember } from "../../src/cli/cluster/edits.ts";
 import { type ClusterTable, membersOf } from "../../src/config/agreed.ts";
@@ -12,8 +13,10 @@ import { addressOf, fileOf, KINDS, type Lab } from "./lab.ts";
 import type { CommandLine, Machine, Stowed } from "./machine.ts";
 import { runClient } from "./terminal.ts";
 
+const PATIENCE_MS = 8000;
+
 /** A step may go on beside the next ones. */
-type Step = (lab: Lab, random: Random) => unknown;
+export type Step = (lab: Lab, random: Random) => unknown;
 
 /** Mostly a founder, because spare machines are seldom members. */
 function any({ machines, founderCount }: Lab, random: Random): Machine {
@@ -37,6 +40,12 @@ function aWhile(lab: Lab, random: Random): Promise<void> {
   return lab.pause(random.pick([0, 300, 2000, 5000, 10_000]) + random.below(300));
 }
 
+/** Waits, and half of the time first changes the cluster, so that changes often fall between the two halves of a step. */
+async function meanwhile(lab: Lab, random: Random): Promise<void> {
+  while (random.chance(500)) await random.pick(lab.changes)(lab, random.fork());
+  await aWhile(lab, random);
+}
+
 /** Stops the machines, and starts those that ran a while later. */
 async function whileDown(
   lab: Lab,
@@ -48,7 +57,7 @@ async function whileDown(
     const wasUp = !machine.replica.isDown;
     machine.stop(random.pick(["kill", "power"] as const));
     work(machine);
-    await aWhile(lab, random);
+    await (machine === machines[0] ? meanwhile : aWhile)(lab, random);
     if (wasUp && machine.replica.isDown) machine.start();
   }));
 }
@@ -56,7 +65,7 @@ async function whileDown(
 /** Gives a machine another directory, and tells the judge. */
 export function replaceDirectory(lab: Lab, machine: Machine, how: string, next?: Stowed): Stowed {
   lab.world.trace(`$ ${machine.id} ${how}`);
-  const before = machine.exchange(next);
+  const before = machine.exchange(machine.isLost ? undefined : next);
   lab.judge.onTaken(before.directory.values, `${machine.id} ${how}`, {
     isForgotten: next?.files !== undefined,
   });
@@ -68,6 +77,19 @@ export function startWith(lab: Lab, machine: Machine, line: CommandLine, { isLef
   lab.world.trace(`$ start ${machine.id} ${JSON.stringify(line)}${isLeft ? ", for good" : ""}`);
   machine.start(line);
   if (!isLeft) machine.line = {};
+}
+
+/** Restores all directories as the manual says. */
+export function restoreAll(
+  lab: Lab,
+  copies: ReadonlyMap<Machine, Stowed>,
+  flags: { readonly isLeft?: boolean } = {},
+): void {
+  const machines = lab.machines.filter(({ isLost }) => !isLost);
+  for (const machine of machines) machine.stop();
+  for (const machine of machines) replaceDirectory(lab, machine, "is restored", copies.get(machine));
+  lab.judge.onRestored();
+  for (const machine of lab.members) startWith(lab, machine, { isRestored: true }, flags);
 }
 
 function drawEdit(lab: Lab, random: Random): (content: ClusterTable) => ClusterTable {
@@ -129,7 +151,8 @@ export async function changePeers(
 ): Promise<void> {
   if (!through.replica.isReady) return;
   lab.world.trace(`$ ${type} ${id} through /peers of ${through.id}`);
-  const result = await through.members![type](`${host}:8080`);
+  const gaveUp = lab.pause(PATIENCE_MS).then(() => fail({ message: "no answer yet" }));
+  const result = await Promise.race([through.members![type](`${host}:8080`), gaveUp]);
   lab.world.trace(
     `  ${type} ${id}: ${result.ok ? `ok ${result.value.warning ?? ""}` : result.failure.message}`,
   );
@@ -167,20 +190,20 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
     const { id, replica: { disk } } = any(lab, random);
     lab.world.trace(`$ the disk of ${id} is full for good`);
     // Less than the reserve is left, so that the replica refuses values and can still store its own state.
-    disk.bytesMax = disk.usedBytes() + 32_768;
+    disk.bytesMax = disk.usedBytes() + 100_000;
   },
   async unmount(lab, random): Promise<void> {
     const machine = any(lab, random);
     const disk = replaceDirectory(lab, machine, "runs without its disk");
     machine.start();
-    await aWhile(lab, random);
+    await meanwhile(lab, random);
     replaceDirectory(lab, machine, "gets its disk back", disk);
     machine.start();
   },
   async "put back"(lab, random): Promise<void> {
     const machines = some(lab, random);
     const copies = new Map(machines.map((machine) => [machine, machine.snapshot()]));
-    await aWhile(lab, random);
+    await meanwhile(lab, random);
     await whileDown(
       lab,
       random,
@@ -192,14 +215,24 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
     const copies = new Map<Machine, Stowed>();
     for (const machine of random.shuffle(lab.machines)) {
       copies.set(machine, machine.snapshot());
-      await lab.pause(random.pick([0, 0, 0, 1500]));
+      if (random.chance(200)) await meanwhile(lab, random);
     }
     await aWhile(lab, random);
-    const [machines, isLeft] = [lab.machines.filter(({ isLost }) => !isLost), random.chance(300)];
-    for (const machine of machines) machine.stop();
-    for (const machine of machines) replaceDirectory(lab, machine, "is restored", copies.get(machine));
-    lab.judge.onRestored(lab.newest.number);
-    for (const machine of lab.members) startWith(lab, machine, { isRestored: true }, { isLeft });
+    restoreAll(lab, copies, { isLeft: random.chance(300) });
+  },
+  async swap(lab, random): Promise<void> {
+    const [one, other] = [any(lab, random), any(lab, random)];
+    for (let count = 0; count < 2 && one !== other; count++) {
+      const second = replaceDirectory(
+        lab,
+        other,
+        `gets the disk of ${one.id}`,
+        replaceDirectory(lab, one, "gives its disk away"),
+      );
+      replaceDirectory(lab, one, `gets the disk of ${other.id}`, second);
+      for (const machine of [one, other]) machine.start();
+      await lab.pause(random.below(200));
+    }
   },
   flag(lab, random): void {
     const acceptLoss = [keyspace(lab, random)];
@@ -270,7 +303,10 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
     const members = [before, lab.newest].map(({ value }) => membersOf({ content: value.content }).join());
     const isAlone = lab.newest.number === before.number && file.content === content &&
       lab.judge.disturbedMs < 0;
-    if (ok && isAlone && !members.includes(membersOf({ content }).join())) {
+    const isAsked = lab.members.some(({ id, replica }) =>
+      replica.isReady && membersOf({ content }).includes(id)
+    );
+    if (ok && isAlone && isAsked && !members.includes(membersOf({ content }).join())) {
       lab.world.violate("false_ok", `apply has said ok, and the members are still ${members[1]}`);
     }
   },
@@ -283,10 +319,13 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
 
 /** A few kinds of step for one run, so that each meets itself and the others often. */
 export function drawKinds(lab: Lab, random: Random): Step[] {
-  const changes = Object.values(lab.copies === undefined ? FILE_STEPS : VIEW_STEPS);
+  lab.changes = random.shuffle(Object.values(lab.copies === undefined ? FILE_STEPS : VIEW_STEPS)).slice(
+    0,
+    random.between(1, 2),
+  );
   return [
     ...random.chance(600) ? [MACHINE_STEPS.stop!] : [],
     ...random.shuffle(Object.values(MACHINE_STEPS)).slice(0, random.between(1, 2)),
-    ...random.shuffle(changes).slice(0, random.between(1, 2)),
+    ...lab.changes,
   ];
 }

@@ -5,7 +5,6 @@ import { parseArguments, UsageError } from "../../src/cli/text/arguments.ts";
 import { Output } from "../../src/cli/text/output.ts";
 import type { Action } from "../../src/cli/text/verb.ts";
 import { APPLY } from "../../src/cli/verbs/apply.ts";
-import { CONFIG } from "../../src/cli/verbs/config.ts";
 import { KEYSPACE } from "../../src/cli/verbs/keyspace.ts";
 import { MEMBER } from "../../src/cli/verbs/member.ts";
 import { SETTING } from "../../src/cli/verbs/setting.ts";
@@ -13,7 +12,7 @@ import { STATUS } from "../../src/cli/verbs/status.ts";
 import { UPGRADE } from "../../src/cli/verbs/upgrade.ts";
 import type { Lab } from "./lab.ts";
 
-const VERBS = [APPLY, CONFIG, KEYSPACE, MEMBER, SETTING, STATUS, UPGRADE];
+const VERBS = [APPLY, KEYSPACE, MEMBER, SETTING, STATUS, UPGRADE];
 const TIMEOUT_MS = 8000;
 
 class Kept extends Output {

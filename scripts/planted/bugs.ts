@@ -8,11 +8,19 @@ import type { Bug } from "./bug.ts";
 import { EVENTUAL_BUGS } from "./eventual_bugs.ts";
 import { FEED_BUGS } from "./feed_bugs.ts";
 import { MOVE_BUGS } from "./move_bugs.ts";
+import { OPERATOR_BUGS } from "./operator_bugs.ts";
 import { STORAGE_BUGS } from "./storage_bugs.ts";
 import { STRONG_BUGS } from "./strong_bugs.ts";
 
 /** The planted bugs, by name. */
-const BUGS = { ...STORAGE_BUGS, ...EVENTUAL_BUGS, ...FEED_BUGS, ...STRONG_BUGS, ...MOVE_BUGS };
+const BUGS = {
+  ...STORAGE_BUGS,
+  ...EVENTUAL_BUGS,
+  ...FEED_BUGS,
+  ...STRONG_BUGS,
+  ...MOVE_BUGS,
+  ...OPERATOR_BUGS,
+};
 
 /** The name of a planted bug. */
 export type BugName = keyof typeof BUGS;

@@ -50,6 +50,11 @@ export interface Agreed {
   readonly dropped?: Readonly<Record<string, Dropped>>;
   /** The keyspaces that got their old data back, so that a directory that does not know them lacks keys. */
   readonly revived?: readonly string[];
+  /**
+   * For each name that was purged: the configuration in which that happened, and which every member has run. What a
+   * directory from before has under that name belongs to a keyspace that no longer exists.
+   */
+  readonly purged?: Readonly<Record<string, number>>;
   /** The number of the last joint step that was completed. Lower numbers have an outdated placement. */
   readonly settled?: number;
   /** The last change that was made without a majority, and the number on which it was based. */
@@ -66,6 +71,8 @@ export interface Agreed {
   readonly format?: number;
   /** Random, and chosen together with `format`. */
   readonly identity?: string;
+  /** The members before the first change. Until then they are all that tells a cluster from another of its name. */
+  readonly founders?: readonly string[];
 }
 
 /** A placement with the ids of its replicas. */

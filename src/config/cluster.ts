@@ -143,6 +143,7 @@ export interface Agreement {
   readonly absentMs: number;
   readonly tokens?: Readonly<Record<string, Grant>>;
   readonly certificates?: readonly string[];
+  readonly purged?: Readonly<Record<string, number>>;
 }
 
 /** The configuration of a cluster, usually from `cluster.toml`. */

@@ -3,7 +3,6 @@
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
-import { KEYS_KEY } from "../placement/store_keys.ts";
 import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/stored.ts";
 import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
@@ -66,6 +65,6 @@ export function checkKeys(
   config: ClusterConfig,
   start: ConfigurationStart | undefined,
 ): void {
-  const problem = startKeysProblem(engine.reader.get(KEYS_KEY), config, start);
+  const problem = startKeysProblem(engine.reader, config, start);
   if (problem !== undefined) throw new DirectoryError(problem);
 }

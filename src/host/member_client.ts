@@ -85,6 +85,8 @@ export function knownIn(status: ConfigStatus): Known {
     waits_for: _waits,
     older: _older,
     file_differs: _file,
+    unjoined: _unjoined,
+    abstains: _abstains,
     ...value
   } = status;
   return { number, value };

@@ -38,7 +38,14 @@ export class OpenStore {
       const leaves = leavesOf(config, log);
       const { cluster, settings } = config;
       const entropy = new DenoEntropy();
-      const { epoch } = await openIdentity(disk, { cluster, id, entropy, derive: leaves, log });
+      const { epoch } = await openIdentity(disk, {
+        cluster,
+        id,
+        entropy,
+        derive: leaves,
+        log,
+        isRestored: options.isRestored,
+      });
       const engine = await Engine.open({
         disk,
         merge: mergeOf(config),

@@ -77,7 +77,14 @@ export interface ConfigurationReport {
   /** Hashes of the content that its edited file asks for: with all edits, and with those that place keys. */
   readonly edit?: string;
   readonly wish?: string;
+  /** The strong keyspaces that have moved away, and whose copies it keeps until their new replicas confirm that. */
+  readonly keeps?: readonly string[];
+  /** While others wait for it: the groups that work without their former replicas, by keyspace. */
+  readonly groups?: Readonly<Record<string, GroupName>>;
 }
+
+/** The id of a Raft group, and its last forced recovery. */
+export type GroupName = readonly [id: string, generation: number];
 
 /** A point in the life of a data directory; see `replica/repair/lineage.ts`. */
 export interface Start {

@@ -96,6 +96,9 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
   return ok({ content, former: withCreated(before, next, dropped), step: "copy", ...leaving, ...rest });
 }
 
+/** The configuration remembers this many purged names. */
+const PURGES_MAX = 256;
+
 /** The configuration after the current step of a move. The step did not wait for `silent`, as of `wallMs`. */
 export function afterStep(
   { number, value }: Numbered,
@@ -112,7 +115,18 @@ export function afterStep(
     const id = String(member.id);
     if (silent.includes(id) && isWithout({ content }, id)) absent[id] = { at_ms: Math.floor(wallMs), member };
   }
-  const lasting = lastingOf({ ...agreed, absent: Object.keys(absent).length > 0 ? absent : undefined });
+  const purges = Object.keys(dropped).filter((name) => !isKept(name)).map((name) => [name, number] as const);
+  const earlier = Object.entries(agreed.purged ?? {}).filter(([name]) => isKept(name)).sort(([, a], [, b]) =>
+    a - b
+  );
+  const purged = purges.length > 0
+    ? Object.fromEntries([...earlier, ...purges].slice(-PURGES_MAX))
+    : agreed.purged;
+  const lasting = lastingOf({
+    ...agreed,
+    purged,
+    absent: Object.keys(absent).length > 0 ? absent : undefined,
+  });
   return {
     content,
     moved: Object.keys(content.keyspace as ClusterTable),
@@ -157,8 +171,12 @@ export function afterForce(
   return { number, value: { ...value, forced: { number, after, by } } };
 }
 
-/** Why a request cannot make this change; only edited files can change where a replica listens. */
-export function addressProblem(before: Agreed, after: Agreed): string | undefined {
+/** Why a request cannot make this change. A replica that runs could not follow to an address of another machine. */
+export function addressProblem(
+  before: Agreed,
+  after: Agreed,
+  isRunning: (id: ReplicaId) => boolean,
+): string | undefined {
   const [old, next] = [configOf(before), configOf(after)];
   if (!old.ok || !next.ok) return "the configuration is invalid";
   if (old.value.cluster !== next.value.cluster) {
@@ -169,8 +187,8 @@ export function addressProblem(before: Agreed, after: Agreed): string | undefine
     const changed = placeText(was) !== placeText(member)
       ? "address"
       : was.http && (!member.http || placeText(was.http) !== placeText(member.http)) && "HTTP address";
-    if (changed) {
-      return `the ${changed} of ${member.id} cannot change while it runs; edit the files and restart all replicas`;
+    if (changed && isRunning(member.id)) {
+      return `the ${changed} of ${member.id} cannot change while it runs; stop it first, or edit the files and restart all replicas`;
     }
   }
   return undefined;
@@ -200,10 +218,14 @@ function withoutNull<T>(
 }
 
 /** The fields that outlast a move. */
+const LASTING = [
+  ...["revived", "purged", "settled", "forced", "absent", "restores"],
+  ...["tokens", "certificates", "format", "identity", "founders"],
+] as (keyof Agreed)[];
+
 function lastingOf(agreed: Agreed): Partial<Agreed> {
-  const { revived, settled, forced, absent, restores, tokens, certificates, format, identity } = agreed;
-  return JSON.parse(
-    JSON.stringify({ revived, settled, forced, absent, restores, tokens, certificates, format, identity }),
+  return Object.fromEntries(
+    LASTING.filter((name) => agreed[name] !== undefined).map((name) => [name, agreed[name]]),
   );
 }
 

@@ -8,8 +8,9 @@
 import { decodeText, encodeText } from "../base/bytes.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
-import type { StoreWrite } from "../ports.ts";
-import { KEYS_KEY } from "./store_keys.ts";
+import type { StoreReader, StoreWrite } from "../ports.ts";
+import { decodeLayout } from "./layout.ts";
+import { FILLED_KEY, KEYS_KEY } from "./store_keys.ts";
 
 /**
  * The kind of each keyspace, by name. A strong keyspace is `strong byte` or `strong text`. An eventual
@@ -60,6 +61,20 @@ export function keysWrite(stored: Uint8Array | undefined, config: ClusterConfig)
 export function kindRemoval(stored: Uint8Array | undefined, name: string): StoreWrite | undefined {
   const { [name]: kind, ...kinds } = decodeKinds(stored);
   return typeof kind === "string" ? { key: KEYS_KEY, value: encodeText(JSON.stringify(kinds)) } : undefined;
+}
+
+/**
+ * The keyspaces, with their kinds, that were purged after this directory had last run. Their data must be deleted
+ * before the directory serves, because the name may belong to a new keyspace.
+ */
+export function purgedIn(store: Pick<StoreReader, "get">, { agreement }: ClusterConfig): Kinds {
+  const purged = agreement?.purged ?? {};
+  const layout = Object.keys(purged).length === 0 ? undefined : store.get(FILLED_KEY);
+  // A directory that has never been complete has got its keys from the members.
+  if (layout === undefined) return {};
+  const { number = 0 } = decodeLayout(layout);
+  const kinds = Object.entries(decodeKinds(store.get(KEYS_KEY)));
+  return Object.fromEntries(kinds.filter(([name]) => Object.hasOwn(purged, name) && number < purged[name]!));
 }
 
 /** The properties of a keyspace that decide how its stored data is merged. */

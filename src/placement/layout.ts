@@ -87,7 +87,7 @@ export function leftOf(before: Layout, now: Layout): Layout {
 export function followed(
   before: Layout,
   now: Layout,
-  { agreement: { settled, forced, revived }, purging, isWhole }: {
+  { agreement: { settled, forced, revived, purged = {} }, purging, isWhole }: {
     readonly agreement: Agreement;
     readonly purging: readonly string[];
     readonly isWhole: boolean;
@@ -102,7 +102,8 @@ export function followed(
     const was = Object.hasOwn(before.keyspaces, name) ? before.keyspaces[name]! : undefined;
     const isComplete = was === undefined ? hasAll && !revived.includes(name) : was.replication !== 0 &&
       (number === settled && settled > 0 || isPlacedSo(placedIn(before, was), placedIn(now, placed)));
-    return [name, isComplete && !isMissed ? placed : { ...placed, replication: 0 }];
+    const isPurged = was !== undefined && Object.hasOwn(purged, name) && number < purged[name]!;
+    return [name, isComplete && !isMissed && !isPurged ? placed : { ...placed, replication: 0 }];
   });
   const dropped = Object.entries(leftOf(before, now).keyspaces).filter(([name]) => !purging.includes(name));
   const isFounding = before.founding && isLaidOutSo(before, now);

@@ -2,20 +2,27 @@
  * The way out of a failure or a problem, as data. The simulated operator follows nothing else, and so tests it.
  * @module
  */
-import { list, record, text, type TypeOf, word } from "./shape.ts";
+import { list, record, type Shape, text, word } from "./shape.ts";
 
-export const REMEDY = record({
+/** See `REMEDY` for the fields. The type is written out because the package's declarations are not inferred. */
+export interface Remedy {
+  readonly text: string;
+  readonly command: string;
+  readonly on?: readonly string[];
+  readonly if_lost?: string;
+  readonly loses?: string;
+}
+
+export const REMEDY: Shape<Remedy> = record({
   text: text("what the command does"),
   command: text("the command; words in capitals are for you to fill in"),
   "on?": list(
     word(),
-    "the replicas on whose machines it runs, and which start again; absent if any machine will do",
+    "the replicas on whose machines it runs; absent if any machine will do",
   ),
   "if_lost?": word("the remedy is right only if the machine of this replica never returns"),
   "loses?": text("the data that is given up"),
 });
-
-export type Remedy = TypeOf<typeof REMEDY>;
 
 /** Starts replicas once with these flags. */
 export function startWith(on: readonly string[], flags: string, text: string): Remedy {
@@ -38,8 +45,15 @@ export function acceptLoss(id: string, keyspace: string): Remedy {
 
 export function useAgreedFile(on: readonly string[]): Remedy {
   return {
-    text: "replaces the cluster file by the agreed one",
+    text: "replaces the cluster file by the agreed one; then start the replica again",
     command: "quartet client config > cluster.toml",
     on,
   };
 }
+
+/** For a change that finds no majority. */
+export const FORCE: Remedy = {
+  text: "makes the change without a majority, which is right only if the others are lost for good",
+  command: "quartet client apply --force",
+  loses: "changes and writes that only the other replicas know",
+};

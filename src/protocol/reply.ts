@@ -172,6 +172,10 @@ export interface ConfigStatus {
   readonly older?: readonly string[];
   /** What the cluster file of this replica had at its start that differs from `content`. */
   readonly file_differs?: string;
+  /** The replica has a new directory, and has not met enough members to know whether its file is right. */
+  readonly unjoined?: true;
+  /** The replica cannot vote on changes yet. */
+  readonly abstains?: true;
   /** Former replicas that are permanently lost. */
   readonly gone?: readonly string[];
   /** The keyspaces whose move has ended. */

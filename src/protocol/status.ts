@@ -121,6 +121,7 @@ export const ROLES = ["outside", "follower", "pre_candidate", "candidate", "lead
 
 const GROUP = record({
   keyspace: word(),
+  "group?": text("identifies the group; all replicas of a keyspace have the same"),
   role: oneOf(ROLES, "`outside`: no member of the group yet"),
   voter: flag("whether the replica has a vote with its present data directory"),
   "leader?": text(),
@@ -141,6 +142,7 @@ const GROUP = record({
     ms_ago: number("time since the last election that this replica saw", "quartet_group_elected_age_seconds"),
     "cause?": text("known only to the winner"),
   }, "the last election"),
+  "lost?": list(word(), "the voters whose replicas have another data directory now"),
   "waits_for?": list(word(), "with `outside`: the replicas that must be up before the group can start"),
 });
 

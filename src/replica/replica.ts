@@ -14,7 +14,7 @@ import { Warnings } from "../base/warnings.ts";
 import { type ClusterConfig, recordBytesMax } from "../config/cluster.ts";
 import { changeLive } from "../config/live.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import { keysWrite } from "../placement/key_kinds.ts";
+import { keysWrite, purgedIn } from "../placement/key_kinds.ts";
 import { CEILING_KEY, DATA_RANGE, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import { entriesOf } from "../placement/store_pages.ts";
 import type { Now, StoreWrite } from "../ports.ts";
@@ -22,7 +22,7 @@ import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import { rebuild } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { originOf } from "../versions/version.ts";
-import { Configuration } from "./configuration/configuration.ts";
+import { Configuration, type Taking } from "./configuration/configuration.ts";
 import type { ConfigurationStart } from "./configuration/stored.ts";
 import { Topology } from "./configuration/topology.ts";
 import { Clock } from "./core/clock.ts";
@@ -100,6 +100,10 @@ export class Replica {
   readonly #watches: Watches;
   readonly #configuration: Configuration | undefined;
   #surplus: Surplus;
+  /** Whether all surplus is confirmed, or will be when the present move has ended. */
+  #isConfirmed = false;
+  /** Deletes the keyspaces that were purged while this directory was away, before anything else is read. */
+  readonly #missedPurge: Surplus | undefined;
   #startedMs: number | undefined;
   #isReady = false;
   #probedMs = -Infinity;
@@ -254,8 +258,20 @@ export class Replica {
       isAwaited: (peer) => this.#catchUp.needsComparison(peer),
     });
     this.#copies = new Copies({ positions, coverage, core, clock, log, keyspaces, filling: this.#filling });
+    this.#surplus = new Surplus({ core, config, leaves: options.leaves, isConfirmed: false });
+    const dropped = purgedIn(store, config);
+    const purging = Object.keys(dropped);
+    this.#missedPurge = purging.length === 0 ? undefined : new Surplus({
+      core,
+      config: { ...config, moved: [], dropped, purging },
+      leaves: options.leaves,
+      isConfirmed: true,
+      isLate: true,
+    });
     this.#groups = new Groups({
       core,
+      isKept: (keyspace) => this.#surplus.kept.includes(keyspace),
+      isInformed: () => this.#filling.standing !== "undecided" && this.#configuration?.isBehind !== true,
       clock,
       keyspaces: topology.keyspaces,
       entropy: options.entropy,
@@ -271,7 +287,6 @@ export class Replica {
       coordinate: (id, request, from) => this.#requests.coordinate(id, request, from),
     });
     this.#watches = new Watches(core, this.#groups);
-    this.#surplus = new Surplus({ ...core, leaves: options.leaves });
     this.#configuration = options.start && this.#newConfiguration(options.start);
     this.#requests = new Requests({
       core,
@@ -302,7 +317,10 @@ export class Replica {
       life: () => this.#lineage.life,
       standing: () => this.#filling.standing,
       beginAgain: () => this.#beginAgain(),
-      take: (config) => this.#take(config),
+      take: (config, how) => this.#take(config, how),
+      keeps: () => this.#surplus.kept,
+      handedOver: () => this.#groups.handedOver,
+      isReleased: (keyspace) => this.#isReleased(keyspace),
       isComplete: () => this.#filling.isComplete,
       hasWritesBefore: (round) => this.#frames.hasFrameBefore(round),
       compareWith: (peers) => this.#repairs.compareWith(peers),
@@ -313,10 +331,12 @@ export class Replica {
   }
 
   /** Makes all parts use another configuration. Requests in flight go on. */
-  #take(next: ClusterConfig): void {
+  #take(next: ClusterConfig, { isWitnessed }: Taking): void {
     const { config, leaves } = this.#options;
     const topology = this.#topology;
     const { layout } = topology;
+    const isClear = this.#surplus.close();
+    this.#isConfirmed = isWitnessed && (config.formerMembers === undefined ? isClear : this.#isConfirmed);
     changeLive(config, next);
     leaves.configure(config);
     topology.update();
@@ -330,11 +350,25 @@ export class Replica {
     this.#filling.configure(topology.placing);
     this.#expired.configure(topology.eventual.values());
     this.#reads.configure();
+    this.#surplus = new Surplus({ core: this.#core, config, leaves, isConfirmed: this.#isConfirmed });
     this.#groups.configure();
-    this.#surplus = new Surplus({ ...this.#core, leaves });
     this.#repairs.configure();
     this.#watches.configure(topology.keyspaces);
     for (const id of left) this.#onDied(id);
+  }
+
+  /** Whether the group of a strong keyspace needs the copy of this replica no more. */
+  #isReleased(keyspace: string): boolean {
+    const name = this.#groups.get(keyspace)?.name;
+    return name === undefined || this.#configuration?.isHandedOver(keyspace, name) === true;
+  }
+
+  #deleteSurplus(): void {
+    for (const keyspace of this.#surplus.kept.filter((each) => this.#isReleased(each))) {
+      this.#surplus.release(keyspace);
+      this.#groups.configure();
+    }
+    this.#surplus.tick();
   }
 
   /** Makes a directory without data begin like a new one. False if it has data, or has founded a Raft group. */
@@ -455,6 +489,7 @@ export class Replica {
   #onTick(): void {
     const nowMs = this.#queue.now.monotonicMs;
     if (this.#startedMs === undefined) {
+      if (this.#missedPurge?.unpurged() !== undefined) return this.#missedPurge.tick();
       this.#startedMs = nowMs;
       this.#recover();
     }
@@ -480,7 +515,7 @@ export class Replica {
     if (this.#isReady) this.#catchUp.tick();
     if (this.#isReady) this.#repairs.tick();
     // The next configuration may need these keys again.
-    if (!this.#core.isRecovering() && !this.#configuration?.isBehind) this.#surplus.tick();
+    if (!this.#core.isRecovering() && !this.#configuration?.isBehind) this.#deleteSurplus();
     this.#configuration?.tick();
     if (this.#isReady) this.#expired.tick();
     if (this.#isReady) this.#collecting.tick();

@@ -36,6 +36,8 @@ export interface IdentityOptions {
   /** Recognises derived data, which even the checkpoint of an empty store may contain. */
   readonly derive?: Pick<Derivation, "isOwn">;
   readonly log?: Log;
+  /** Whether a directory with a store takes a new epoch, because it is a copy that has forgotten its later writes. */
+  readonly isRestored?: boolean | undefined;
 }
 
 /** The result of `openIdentity`. */
@@ -60,7 +62,7 @@ export interface Owner {
  */
 export async function openIdentity(
   disk: Disk,
-  { cluster, id, entropy, derive, log }: IdentityOptions,
+  { cluster, id, entropy, derive, log, isRestored }: IdentityOptions,
 ): Promise<Identity> {
   if (!await disk.lock(LOCK_FILE)) {
     throw new DirectoryError(
@@ -76,19 +78,17 @@ export async function openIdentity(
     }
   }
   const found = ownerOf(copies, names, { cluster, id });
-  if (found !== undefined && isNew) {
+  const isLost = found !== undefined && isNew;
+  if (isLost) {
     await refuseOrphanFrames(disk, names, derive);
-    // Removes one copy first. Why: after a power failure between the two writes below, the old and the new
-    // copy would contradict each other.
-    await removeIfThere(disk, IDENTITY_FILES[1]);
-    await disk.syncDirectory();
     mark("identity: new epoch for a lost store");
     log?.write(
       "warn",
       "the data directory has an identity but no store: the replica starts empty, with a new epoch",
     );
   }
-  if (found === undefined || isNew) {
+  if (found === undefined || isNew || isRestored) {
+    if (found !== undefined) await keepFirstCopy(disk, found, copies.get(IDENTITY_FILES[0])?.ok === true);
     const number = entropy.uint32();
     const owner = { cluster, id, epoch: number.toString(16).padStart(8, "0") };
     for (const file of IDENTITY_FILES) await writeSealed(disk, file, "identity", { ...owner });
@@ -101,6 +101,13 @@ export async function openIdentity(
     log?.write("warn", "repaired one of the two copies of the identity from the other", { file });
   }
   return { epoch: found.epoch, isNew };
+}
+
+/** After a power failure between the writes of a new identity, an old and a new copy would contradict each other. */
+async function keepFirstCopy(disk: Disk, owner: Owner, isIntact: boolean): Promise<void> {
+  if (!isIntact) await writeSealed(disk, IDENTITY_FILES[0], "identity", { ...owner });
+  await removeIfThere(disk, IDENTITY_FILES[1]);
+  await disk.syncDirectory();
 }
 
 /** Makes releases that know only data format 4 refuse the directory. Throws `DiskFullError`. */

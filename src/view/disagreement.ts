@@ -10,6 +10,8 @@ export function disagreements(statuses: readonly Status[]): string[] {
 }
 
 function differingFields(statuses: readonly Status[]): string[] {
+  // Once the cluster has an identity, a replica that differs only lags, and gets the configuration by itself.
+  if (statuses.some(({ identity }) => identity !== undefined)) return [];
   const known = statuses.filter(({ digest }) => digest !== undefined);
   const names = new Set(known.flatMap(({ digest }) => Object.keys(digest!)));
   return [...names].flatMap((name) => {

@@ -43,6 +43,19 @@ export function groupsOf(statuses: readonly Status[]): Map<string, MemberView[]>
   return Map.groupBy(members, ({ group }) => group.keyspace);
 }
 
+/** For each keyspace whose replicas belong to different groups: their ids by group, the longest log first. */
+export function splitGroups(statuses: readonly Status[]): Map<string, string[][]> {
+  return new Map([...groupsOf(statuses)].flatMap(([keyspace, members]) => {
+    const named = members.filter(({ group }) => group.group !== undefined).sort((a, b) =>
+      b.group.last - a.group.last
+    );
+    const sides = [...Map.groupBy(named, ({ group }) => group.group).values()].map((side) =>
+      side.map(({ id }) => id)
+    );
+    return sides.length > 1 ? [[keyspace, sides] as const] : [];
+  }));
+}
+
 /** Rows of the table, the header first; empty if no replica reports a group. */
 export function groupRows(views: readonly StatusView[]): string[][] {
   const byKeyspace = groupsIn(views);
@@ -107,11 +120,21 @@ function whyLeaderless(members: readonly MemberView[]): string {
 }
 
 /** Whether so many replicas have lost their directories that a leader can never be elected. */
-export function isMajorityLost(members: readonly MemberView[]): boolean {
+export function isMajorityLost(
+  members: readonly MemberView[],
+  isMember: (id: string) => boolean = () => true,
+): boolean {
+  const { group: { members: known, last, lost: replaced = [] } } = longestLog(members);
   // Before the first election, new members have no list of voters, but have not lost any data.
-  if (members.every(({ group }) => group.last <= 1)) return false;
-  const voters = members.map(({ group }) => group.members.filter(({ learner }) => !learner))
-    .find((each) => each.length > 0) ?? [];
-  const lost = members.filter(({ id, group }) => !group.voter && voters.some((voter) => voter.id === id));
-  return voters.length - lost.length < Math.floor(voters.length / 2) + 1;
+  if (last <= 1 || leaderOf(members) !== undefined) return false;
+  const voters = known.filter(({ learner }) => !learner).map(({ id }) => id);
+  const lost = voters.filter((voter) =>
+    !isMember(voter) || replaced.includes(voter) ||
+    members.some(({ id, group }) => id === voter && !group.voter)
+  );
+  return 2 * (voters.length - lost.length) <= voters.length;
+}
+
+export function longestLog(members: readonly MemberView[]): MemberView {
+  return members.reduce((one, other) => other.group.last > one.group.last ? other : one);
 }

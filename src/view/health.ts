@@ -4,8 +4,9 @@ import { buildText } from "../base/quartet_version.ts";
 import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { disagreements } from "./disagreement.ts";
+import { splitGroups } from "./groups.ts";
 import { bytesText } from "./machines.ts";
-import { remediesOf } from "./remedies.ts";
+import { remediesOf, straysAmong } from "./remedies.ts";
 import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
 
 /** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
@@ -44,7 +45,19 @@ export function healthOf(
   const silent = statuses.length === 0
     ? []
     : asked.filter((id) => !statuses.some((status) => status.id === id));
+  const splits = Array.from(
+    splitGroups(statuses),
+    ([keyspace, sides]) =>
+      `${keyspace} has separate groups on ${
+        sides.map((ids) => ids.join(" ")).join(" and on ")
+      }, which may contradict each other; ` +
+      "start the replicas of the wrong one with --rebuild",
+  );
   const problems = [
+    ...splits,
+    ...straysAmong(statuses.filter(({ identity }) => identity !== undefined)).map((id) =>
+      `${id} belongs to another cluster of the same name; start it with --rebuild`
+    ),
     ...unservedLevels(statuses),
     ...silent.map((id) =>
       `${id} does not answer: check that it runs and is not paused; if it is lost for good, see quartet client help member`
@@ -55,7 +68,7 @@ export function healthOf(
     ...mixedVersions(statuses),
   ];
   const ready = statuses.filter((status) => status.ready && !status.recovering);
-  const isFailing = !statuses.some((status) => status.ready) ||
+  const isFailing = splits.length > 0 || !statuses.some((status) => status.ready) ||
     statuses.some(({ unserved = [], symptoms = [], disk_full }) =>
       disk_full || unserved.some((each) => each.default_level) ||
       symptoms.some(({ name }) => name === "clock_ahead")
@@ -63,7 +76,7 @@ export function healthOf(
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
-  const remedies = remediesOf(statuses.length === 0 ? asked : silent, statuses);
+  const remedies = remediesOf(asked, statuses);
   const more = problems.length === 0 ? "" : `; ${counted(problems.length, "problem")}`;
   return {
     state,
@@ -93,10 +106,13 @@ function unservedLevels(statuses: readonly Status[]): string[] {
 
 /** Replicas that both answer, but do not reach each other, and for which `disagreements` has no better reason. */
 function cutLinks(statuses: readonly Status[]): string[] {
+  const isChanged = statuses.some(({ identity }) => identity !== undefined);
   const unreached = ({ peers, digest, warnings = [] }: Status): string =>
     peers.filter(({ id, alive, reached_by }) =>
       !alive && reached_by === undefined && !warnings.some(({ name }) => name === `unreachable:${id}`) &&
-      statuses.some((other) => other.id === id && JSON.stringify(other.digest) === JSON.stringify(digest))
+      statuses.some((other) =>
+        other.id === id && (isChanged || JSON.stringify(other.digest) === JSON.stringify(digest))
+      )
     ).map(({ id }) => id).join(" ");
   const advice = statuses.some(({ faults = [] }) => faults.length > 0)
     ? "a fault is active; quartet client fault heal ends it"

@@ -22,11 +22,14 @@ import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
+import { FORCE } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Call } from "../text/verb.ts";
+import { afterChange } from "../../placement/changes.ts";
+import { changeProblem } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
 import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
 import { presentCluster } from "./present.ts";
@@ -62,6 +65,8 @@ export interface ChangeOptions {
   readonly purge?: readonly string[];
   /** Whether the change is made without a majority. Removed replicas that are down then count as gone. */
   readonly isForced?: boolean;
+  /** The command, if it can be repeated with `--force`. */
+  readonly command?: string;
   /** Whether the change is made for the sake of the format alone. */
   readonly isUpgrade?: boolean;
 }
@@ -98,7 +103,7 @@ export async function changeConfiguration(
     for (const line of [...plan.changes, ...plannedCopyLines(plan.copies ?? [])]) output.line(line);
   }
   if (plan.notice !== undefined && !output.isJson) output.note(plan.notice);
-  if (refusal !== undefined) return refuse(refusal);
+  if (refusal !== undefined) return reportFailure({ code: "malformed_request", ...refusal }, output);
   if (options.isDryRun) {
     if (output.isJson) output.json({ ok: true, number: current.number, ...plan, replicas });
     return 0;
@@ -119,7 +124,7 @@ export async function changeConfiguration(
     request,
     views.filter(isDown).map(({ replica }) => replica.id),
   );
-  if (!changed.ok) return reportFailure(changed.failure, output);
+  if (!changed.ok) return reportFailure(withForce(changed.failure, options), output);
   const { number, down } = changed.value;
   const tookMs = Math.round(call.caller.clock.nowMs() - beganMs);
   const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
@@ -128,6 +133,17 @@ export async function changeConfiguration(
       `${output.paintErr.green("ok")}  configuration ${number} is in effect after ${tookMs} ms${later}`,
     );}
   return 0;
+}
+
+/** The replica does not know the words of the command that has found no majority. */
+function withForce(failure: Failure, { command }: ChangeOptions): Failure {
+  const { message, remedy } = failure;
+  if (command === undefined || remedy?.command !== FORCE.command) return failure;
+  return {
+    ...failure,
+    message: `${message}; start the others, or if they are lost for good, add --force`,
+    remedy: { ...remedy, command: `${command} --force` },
+  };
 }
 
 /** Makes a change for another verb, which has checked it, and waits until it is in effect. */
@@ -151,7 +167,7 @@ interface PlannedChange {
   readonly request: ConfigureRequest;
   /** The members afterwards. */
   readonly replicas: readonly string[];
-  readonly refusal: string | undefined;
+  readonly refusal: Pick<Failure, "message" | "remedy"> | undefined;
 }
 
 async function planChange(
@@ -173,10 +189,13 @@ async function planChange(
   }
   const [after, before, running] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
   const replicas = after.members.map(({ id }) => id);
-  const silent = isForced ? await silentMembers(call, current) : [];
+  const known = isForced ? answered(await askConfigurations(call)) : [];
+  const silent = membersOf(current).filter((id) => !known.some(({ replica }) => replica === id));
   const gone = isForced ? silent.filter((id) => !replicas.includes(id)) : named;
   const voters = votersOf(current);
-  if (isForced && 2 * voters.filter((id) => !silent.includes(id)).length > voters.length) {
+  if (
+    2 * known.filter(({ replica, abstains }) => voters.includes(replica) && !abstains).length > voters.length
+  ) {
     return fail(`nothing has changed: most of ${voters.join(" ")} answer, so leave out --force`);
   }
   const { changes, refusal } = planOf(before, after, {
@@ -200,6 +219,8 @@ async function planChange(
     : undefined;
   const problem = segmentProblem(before.settings, after.settings, statusesIn(views)) ??
     tlsProblem(before, after, statusesIn(views));
+  const message = refusal ?? (problem && `nothing has changed: ${problem}`);
+  const next = afterChange(current, { content, gone, purge });
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
     request: {
@@ -209,7 +230,8 @@ async function planChange(
       ...(isForced && { force: true }),
     },
     replicas,
-    refusal: refusal ?? (problem && `nothing has changed: ${problem}`),
+    refusal: (next.ok ? changeProblem(current, next.value) : undefined) ??
+      (message ? { message } : undefined),
   });
 }
 
@@ -225,12 +247,6 @@ function tlsProblem(
   if (TLS_MODES.indexOf(after.settings.tls) <= TLS_MODES.indexOf(before.settings.tls)) return undefined;
   const unable = statuses.find(({ security }) => security?.problem !== undefined);
   return unable && `${unable.id}: ${unable.security!.problem}`;
-}
-
-/** The members that do not answer, including those that the client's file does not list. */
-async function silentMembers(call: Call, current: Agreed): Promise<string[]> {
-  const known = answered(await askConfigurations(call));
-  return membersOf(current).filter((id) => !known.some(({ replica }) => replica === id));
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {
@@ -332,10 +348,13 @@ export async function propose(
 ): Promise<Result<number, Failure>> {
   let request = first;
   for (let mayHaveHappened = false;;) {
-    let { result } = await call.caller.request(request);
-    // The members in the client's file may all have left.
-    if (!result.ok && isDefinite(result.failure) && !call.caller.isGiven(base.replica)) {
-      ({ result } = await call.caller.ask(base.replica, request));
+    // Another replica may be a newcomer that knows only its own file.
+    let { result } = await call.caller.ask(base.replica, request);
+    if (
+      !result.ok && isDefinite(result.failure) &&
+      (result.failure.elsewhere || result.failure.code === "connection_lost")
+    ) {
+      ({ result } = await call.caller.request(request));
     }
     if (result.ok) {
       return result.value.kind === "config"

@@ -40,7 +40,10 @@ export function withKeyspace(
 ): Result<ClusterTable, string> {
   const keyspaces = tableIn(content, "keyspace");
   if (Object.hasOwn(keyspaces, name)) return fail(`keyspace "${name}" already exists`);
-  return ok({ ...content, keyspace: { ...keyspaces, [name]: options } });
+  // A file with one keyspace need not name the default.
+  const [only, ...more] = Object.keys(keyspaces);
+  const named = content.default_keyspace === undefined && more.length === 0 && { default_keyspace: only };
+  return ok({ ...content, ...named, keyspace: { ...keyspaces, [name]: options } });
 }
 
 /** Removes a keyspace. */

@@ -21,12 +21,16 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
   return ok(newestOf(known)!);
 }
 
-/** The configuration with the highest number. */
+/** The configuration with the highest number. A replica that has not joined yet reports only its own file. */
 export function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
   return known.reduce<ConfigStatus | undefined>(
-    (newest, each) => newest === undefined || each.number > newest.number ? each : newest,
+    (newest, each) => newest === undefined || rankOf(each) > rankOf(newest) ? each : newest,
     undefined,
   );
+}
+
+function rankOf({ number, unjoined }: ConfigStatus): number {
+  return unjoined ? number - 0.5 : number;
 }
 
 /** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */

@@ -26,6 +26,7 @@ import { Output, OutputLostError, writeAll, writeNote } from "../text/output.ts"
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
+import { type Consents, siftConsents, type Sifted, withConsents } from "./consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
@@ -159,15 +160,16 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   await finishEmptying(dataDirectory);
   const onWait = (forMs: number): void =>
     writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
-  const file = config.value;
+  const [file, site] = [config.value, siteAt(dataDirectory)];
+  const consents = await siftConsents(consentsIn(flags), id, site);
   const start = await findStart({
     id,
     file,
-    site: siteAt(dataDirectory),
-    isRebuilt: flags.has("rebuild"),
+    site,
+    isRebuilt: consents.isRebuilt,
     onWait,
   });
-  if (start.ok) return await runReplica({ id, dataDirectory, start: start.value }, { flags, path });
+  if (start.ok) return await runReplica({ id, dataDirectory, start: start.value }, { flags, consents, path });
   // Another replica's directory may hold a configuration that does not list this replica.
   const foreign = await foreignProblem(dataDirectory, { cluster: file.cluster, id });
   if (foreign !== undefined || !start.failure.mayPass) throw new UsageError(foreign ?? start.failure.message);
@@ -218,29 +220,38 @@ async function runView(flags: Arguments["flags"]): Promise<number> {
     data: flags.get("data"),
     secret: secret.value?.value,
     oldSecret: secret.value && old.value?.value,
-    isRebuilt: flags.has("rebuild"),
+    consents: consentsIn(flags),
     onLeft: (aside) =>
       log?.write("warn", "this replica goes on alone and empty; its data is set aside", { to: aside }),
   });
   if (!opened.ok) throw new UsageError(opened.failure);
   const warning = openAddressProblem(opened.value.start.file);
   const source = ["VIEW", "IPPORT", "PORT"].find((name) => environment().has(name))!;
-  return await runReplica(opened.value, { flags, path: source, warning, onLog: (each) => log = each });
+  return await runReplica(opened.value, {
+    flags,
+    consents: opened.value.consents,
+    path: source,
+    warning,
+    onLog: (each) => log = each,
+  });
 }
 
 async function runReplica(
   process: Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view" | "afterLeaving">,
-  { flags, path, warning, onLog }: {
+  { flags, consents, path, warning, onLog }: {
     readonly flags: Arguments["flags"];
+    readonly consents: Sifted;
     /** Source of the addresses, for messages: the cluster file, or an environment variable. */
     readonly path: string;
     readonly warning?: string | undefined;
     readonly onLog?: (log: HostLog) => void;
   },
 ): Promise<number> {
-  const { id, dataDirectory, start } = process;
+  const [{ id, dataDirectory }, { isRebuilt, acceptLoss }] = [process, consents];
+  const consented = withConsents(process.start, consents);
+  if (!consented.ok) throw new UsageError(consented.failure.message);
+  const start = consented.value;
   const config = runningConfig(start);
-  const acceptLoss = acceptedLoss(flags, config);
   const { problem } = config.settings.tls === "off"
     ? { problem: undefined }
     : await Certificates.open(config, id);
@@ -252,9 +263,17 @@ async function runReplica(
     if (warning !== undefined) {
       log.write("warn", `${warning}: anyone who can connect can read and write; set QUARTET_SECRET`);
     }
-    if (flags.has("rebuild")) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
+    if (isRebuilt) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
     return await runProcess({
-      ...{ ...process, log, acceptLoss, isRestored: flags.has("restore"), print, printError: writeNote },
+      ...{
+        ...process,
+        start,
+        log,
+        acceptLoss,
+        isRestored: flags.has("restore"),
+        print,
+        printError: writeNote,
+      },
       reread: async () => {
         const stored = await readStored(siteAt(dataDirectory));
         const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });
@@ -280,17 +299,9 @@ async function runReplica(
   }
 }
 
-/** The keyspaces of `--accept-loss`. They must be strong, except with `--rebuild`. */
-function acceptedLoss(flags: Arguments["flags"], { keyspaces }: ClusterConfig): string[] {
-  const names = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
-  const isRebuilt = flags.has("rebuild");
-  const allowed = [...keyspaces.values()].filter(({ mode }) => isRebuilt || mode === "strong").map((
-    { name },
-  ) => name);
-  const wrong = names.find((name) => !allowed.includes(name));
-  if (wrong === undefined) return names;
-  const known = allowed.length === 0 ? "the cluster has none" : `known: ${allowed.join(" ")}`;
-  throw new UsageError(`--accept-loss ${wrong}: not a ${isRebuilt ? "" : "strong "}keyspace; ${known}`);
+function consentsIn(flags: Arguments["flags"]): Consents {
+  const acceptLoss = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
+  return { isRebuilt: flags.has("rebuild"), acceptLoss };
 }
 
 function openLog(flags: Arguments["flags"]): HostLog {

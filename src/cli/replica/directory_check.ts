@@ -8,7 +8,6 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import { DenoDisk } from "../../host/deno_disk.ts";
 import { codeOf, isDiskFull, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { diskRoom } from "../../host/machine_gauge.ts";
-import { KEYS_KEY } from "../../placement/store_keys.ts";
 import { type ConfigurationStart, startKeysProblem } from "../../replica/configuration/stored.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { checkpointName, checkpointNumbers } from "../../storage/recovery/checkpoint.ts";
@@ -175,7 +174,7 @@ async function contentFindings(
   try {
     const disk = await DenoDisk.open(directory);
     const entries = await readStore(disk, mergeOf(config));
-    const problem = startKeysProblem(entries.get(KEYS_KEY), config, start);
+    const problem = startKeysProblem(entries, config, start);
     for (const table of entries.levels.all) table.close();
     if (problem === undefined) return [];
     const [text, mend] = splitWayOut(problem, OTHER_DIRECTORY);

@@ -1,8 +1,9 @@
 /** Finds out what a replica with a cluster file starts with. @module */
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
+import type { Caller } from "../../client/caller.ts";
 import { pause } from "../../client/clock.ts";
-import { isWithout } from "../../config/agreed.ts";
+import { isWithout, memberTables } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { configIn, knownIn } from "../../host/member_client.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -10,6 +11,7 @@ import { rebuild, type Remedy, useAgreedFile } from "../../protocol/remedy.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
+  isUnjoined,
   startOf,
   type StoredConfiguration,
 } from "../../replica/configuration/stored.ts";
@@ -17,7 +19,9 @@ import type { Known } from "../../replica/messages/configuration.ts";
 import { readConfiguration } from "../../replica/configuration_file.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
+import { statusesIn } from "../../view/statuses.ts";
 import { UsageError } from "../text/arguments.ts";
+import { askStatuses } from "../view/cluster.ts";
 import type { Site } from "./site.ts";
 
 /** Delay between requests to a cluster that does not know the replica yet. */
@@ -73,11 +77,11 @@ export async function findStart(
   const stored = isRebuilt ? undefined : await readStored(site);
   const isNew = isRebuilt || !await hasStore(site);
   const isListed = file.members.some((member) => member.id === id);
-  const joined = stored === undefined && (isNew || !isListed)
+  const joined = isUnjoined(stored) && (isNew || stored !== undefined || !isListed)
     ? await findCluster(id, file, site, onWait)
     : ok(undefined);
   if (!joined.ok) return joined;
-  const start = startOf({ id, file, stored, isNew, joined: joined.value });
+  const start = startOf({ id, file, stored, isNew, ...joined.value });
   const isRemoved = stored !== undefined && isWithout(stored.vote.chosen.value, id);
   return start.ok ? start : fail({ message: start.failure, remedy: isRemoved ? rebuild(id) : undefined });
 }
@@ -91,7 +95,7 @@ async function findCluster(
   file: ClusterConfig,
   site: Site,
   onWait: (forMs: number) => void,
-): Promise<Result<Known | undefined, StartProblem>> {
+): Promise<Result<{ readonly joined: Known; readonly isReaddressed: boolean } | undefined, StartProblem>> {
   const members = site.callerOf(file);
   const others = file.members.map((member) => member.id).filter((other) => other !== id);
   const isListed = others.length < file.members.length;
@@ -105,7 +109,9 @@ async function findCluster(
         b.number - a.number
       );
       const [newest] = known;
-      if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) return ok(newest);
+      if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) {
+        return ok({ joined: newest, isReaddressed: await isReaddressed(id, file, newest, members) });
+      }
       // The files of the others may be edited next; the replica is then told when that is agreed.
       if (isListed) return ok(undefined);
       if (newest === undefined) {
@@ -125,4 +131,21 @@ async function findCluster(
   } finally {
     members.close();
   }
+}
+
+/** Whether the file has another address for this replica than the configuration, and the files of members have it too. */
+async function isReaddressed(
+  id: ReplicaId,
+  file: ClusterConfig,
+  { value }: Known,
+  members: Caller,
+): Promise<boolean> {
+  const [own, agreed] = [file.content, value.content].map((content) =>
+    memberTables(content).find((each) => each.id === id)?.address
+  );
+  if (own === undefined || own === agreed) return false;
+  const statuses = statusesIn(
+    await askStatuses(members, file.members.filter((each) => each.id !== id), JOIN_MS),
+  );
+  return statuses.some(({ peers }) => peers.some((peer) => peer.id === id && peer.address === own));
 }

@@ -85,13 +85,15 @@ differ too much.
 A strong keyspace (mode = "strong") needs a majority of its replicas, with their data. If a majority is
 lost permanently, no leader can be elected. Then start one replica with --accept-loss KEYSPACE, preferably
 the one with the longest log: the greatest "last" of the keyspace in quartet client status --json. That replica keeps its data, and the other replicas copy the data.
-Writes that only the lost replicas had are lost. Use the flag for one start only; separate several keyspaces with commas.
+Writes that only the lost replicas had are lost. Separate several keyspaces with commas. The flag acts once, and not at all
+if the replica finds a leader.
 
 A replica whose directory was put back from an older copy notices this when it meets a peer, and counts and votes again
 when it has caught up. To restore all directories, stop all replicas, put the copies back, and start each replica once
 with --restore. The cluster then has every key of the copies; keys that were deleted between two copies may return.
 
---rebuild refuses to set data aside unless another replica is up that has the same keys, or --accept-loss names the keyspace.
+--rebuild acts once. It refuses to set data aside unless another replica is up that has the same keys, or --accept-loss names
+the keyspace.
 
 --local N starts N replicas on this machine and shows their logs. Ctrl-C stops them. If there is no cluster.toml in the
 current directory, their cluster file and data are in quartet-local, and the next start uses them again. "quartet client"

@@ -5,6 +5,7 @@ import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupRange } from "../../placement/store_keys.ts";
 import { startWith } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
+import { runningConfig } from "../../replica/configuration/stored.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
@@ -20,15 +21,21 @@ const ANSWER_MS = 2000;
  * complete. The keyspaces in `acceptLoss` are not checked.
  */
 export async function lastCopyProblem(
-  { config, id, site }: { readonly config: ClusterConfig; readonly id: string; readonly site: Site },
+  { config: found, id, site }: { readonly config: ClusterConfig; readonly id: string; readonly site: Site },
   acceptLoss: readonly string[],
 ): Promise<StartProblem | undefined> {
   // The cluster does without the copies of a replica that it has removed.
   const stored = await readStored(site).catch(() => undefined);
   if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
+  // The file may lack keyspaces and members that commands have added.
+  const isKnown = stored !== undefined && stored.vote.chosen.number >= (found.agreement?.number ?? 0);
+  const config = isKnown ? runningConfig({ stored, file: found }) : found;
   const peers = config.members.filter((member) => member.id !== id);
   const caller = site.callerOf(config);
-  const statuses = statusesIn(await askStatuses(caller, peers, ANSWER_MS).finally(() => caller.close()));
+  const statuses = statusesIn(await askStatuses(caller, peers, ANSWER_MS).finally(() => caller.close()))
+    .filter(({ identity = config.agreement?.identity }) =>
+      identity === (config.agreement?.identity ?? identity)
+    );
   const bare = [...keyspacesOf(config).values()]
     .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
   const names = bare.length === 0 ? [] : await withData(site, bare.map(({ name }) => name));
@@ -69,7 +76,9 @@ function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]):
 
 function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolean {
   if (status === undefined || !status.ready) return false;
-  if (config.mode === "eventual") return !status.recovering;
+  if (config.mode === "eventual") {
+    return !status.recovering && status.digest?.[`keyspace.${name}`] !== undefined;
+  }
   return status.groups?.some(({ keyspace, voter }) => keyspace === name && voter) ?? false;
 }
 
@@ -91,5 +100,16 @@ async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<r
   } catch {
     // Damaged files may still be the best copy that there is.
     return keyspaces;
+  }
+}
+
+/** Whether the store can be read. */
+export async function isIntact({ disk }: Site): Promise<boolean> {
+  try {
+    for (const table of (await readStore(disk, mergeOf({ keyspaces: new Map() }))).levels.all) table.close();
+    return true;
+  } catch {
+    // Whatever the cause, the replica would not start.
+    return false;
   }
 }

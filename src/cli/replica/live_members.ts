@@ -63,7 +63,11 @@ export class LiveMembers implements LiveView {
       empty: await this.#isEmpty(),
       view: { at_ms: 0, members: tables.map(({ http }) => http), copies },
       member: tables.find(({ id }) => id === selfId),
-      configuration: { number: agreement!.number, identity: agreement!.identity },
+      configuration: {
+        number: agreement!.number,
+        identity: agreement!.identity,
+        unjoined: tables.length > 1 ? (await this.#configuration())?.unjoined : undefined,
+      },
     };
   }
 
@@ -78,11 +82,11 @@ export class LiveMembers implements LiveView {
       if (!seen.ok) return unavailable(`${address} ${seen.failure}`);
       const server = seen.value;
       if (server.address === self) return ok(this.#report(server.member.id));
-      const isFree = server.memberCount === 1 && server.isEmpty;
+      const isFree = server.isEmpty && (server.memberCount === 1 || server.isUnjoined);
       // An empty server without other members joins the other server, whichever received the request. If both
       // are like that, the one with the higher id joins.
       const joins = this.#backend.config.members.length === 1 && await this.#isEmpty() &&
-        (!isFree || server.member.id < this.#backend.selfId);
+        !server.isUnjoined && (!isFree || server.member.id < this.#backend.selfId);
       const result = joins
         ? await this.#requests.change(server.address, "add", self)
         : await this.#admit(server);
@@ -116,12 +120,14 @@ export class LiveMembers implements LiveView {
     return result;
   }
 
-  async #admit({ address, member, memberCount, isEmpty, identity, number }: SeenServer): Promise<Changed> {
+  async #admit(
+    { address, member, memberCount, isEmpty, isUnjoined, identity, number }: SeenServer,
+  ): Promise<Changed> {
     const { content, agreement } = this.#backend.config;
     const isMember = !isWithout({ content }, member.id);
     // A former member that has gone on without this one brings its writes along.
     const isOtherHalf = identity !== undefined && identity === agreement!.identity;
-    if (!isMember && !isOtherHalf && (memberCount > 1 || !isEmpty)) {
+    if (!isMember && !isOtherHalf && (memberCount > 1 && !isUnjoined || !isEmpty)) {
       return fail({
         code: "conflict",
         message: `${address} holds data or has other members; start it with an empty directory`,

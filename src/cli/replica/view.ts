@@ -5,6 +5,7 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ProcessOptions } from "../../host/process.ts";
 import { type ConfigurationStart, startOf } from "../../replica/configuration/stored.ts";
+import { type Consents, siftConsents, type Sifted } from "./consent.ts";
 import { hasStore, readStored } from "./find_cluster.ts";
 import { LiveMembers } from "./live_members.ts";
 import { emptyOut, finishEmptying } from "./set_aside.ts";
@@ -28,15 +29,15 @@ type ViewProcess = Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view
 /** Reads the environment and the directory. `data` is the value of `--data`. Throws `UsageError`. */
 export async function openView(
   env: ReadonlyMap<string, string>,
-  { data, secret, oldSecret, isRebuilt, onLeft }: {
+  { data, secret, oldSecret, consents: given = { isRebuilt: false, acceptLoss: [] }, onLeft }: {
     readonly data: string | undefined;
     readonly secret: string | undefined;
     readonly oldSecret?: string | undefined;
-    readonly isRebuilt: boolean;
+    readonly consents?: Consents;
     /** Called with the directory that has the data of a removed member. */
     readonly onLeft: (aside: string) => void;
   },
-): Promise<Result<ViewProcess, string>> {
+): Promise<Result<ViewProcess & { readonly consents: Sifted }, string>> {
   const found = await findView(env, data);
   if (!found.ok) return found;
   const { id, dataDirectory, config } = found.value;
@@ -72,6 +73,8 @@ export async function openView(
     return alone.value;
   };
   await finishEmptying(dataDirectory);
+  const consents = await siftConsents(given, id, siteAt(dataDirectory));
+  const { isRebuilt } = consents;
   const stored = isRebuilt ? undefined : await readStored(siteAt(dataDirectory));
   const earlier = await readView(dataDirectory);
   if (!earlier.ok) return earlier;
@@ -84,7 +87,7 @@ export async function openView(
   const start = isViewNewer ? startWith(view.members, { isNew }) : startOf({ id, file, stored, isNew });
   if (!start.ok) return start;
   return ok({
-    ...{ id, dataDirectory, afterLeaving },
+    ...{ id, dataDirectory, afterLeaving, consents },
     start: start.value,
     view: new LiveMembers({ self, copies, clock: REAL_CLOCK, requests: new ViewRequests(overHttp(secret)) }),
   });

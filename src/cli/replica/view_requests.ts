@@ -22,6 +22,8 @@ export interface SeenServer {
   /** Whether the server is known to hold no keys. */
   readonly isEmpty: boolean;
   readonly memberCount: number;
+  /** Whether its `VIEW` names other servers, which have not taken it for a member. */
+  readonly isUnjoined: boolean;
   /** Its table for the configuration. */
   readonly member: ClusterTable & { readonly id: string };
   /** The number of its configuration, and the identity of its cluster. */
@@ -66,6 +68,7 @@ export class ViewRequests {
       address: own,
       isEmpty: empty === true,
       memberCount,
+      isUnjoined: configuration.unjoined === true,
       member: { ...member, id: member.id },
       number,
       identity,

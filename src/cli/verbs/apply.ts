@@ -18,7 +18,8 @@ Most settings take effect at once. If keys move to other replicas, these copy th
 towards levels. A new replica can be started before or after apply. A removed replica stops by itself when the others have
 all of its writes. apply shows what the change waits for; if you interrupt apply, the change continues.
 
-To change an address, the name of the cluster or the secret, edit the files of all replicas and restart them.
+The address of a replica can change while that replica is stopped. To change the secret, edit the files of all replicas and
+restart them.
 
 If most replicas are lost for good, take them out of the file and add --force. Writes that only they have are lost. Never start
 them again with their old directories.
@@ -37,7 +38,11 @@ EXAMPLES
   },
   parse({ words, flags }): Action {
     if (words.length > 0) throw wordCountError(this, words);
-    const options = { ...changeOptions(flags), isForced: flags.has("force") };
+    const options = {
+      ...changeOptions(flags),
+      isForced: flags.has("force"),
+      command: `quartet client apply${flags.has("cancel") ? " --cancel" : ""}`,
+    };
     if (!flags.has("cancel")) return (call) => applyFile(call, options);
     return (call) =>
       changeConfiguration(

@@ -30,7 +30,8 @@ async function showConfig(call: Call): Promise<number> {
   const { output } = call;
   const newest = await newestConfiguration(call);
   if (!newest.ok) return reportFailure(newest.failure, output);
-  const { replica: _replica, file_differs: _file, ...config } = newest.value;
+  const { replica: _replica, file_differs: _file, unjoined: _unjoined, abstains: _abstains, ...config } =
+    newest.value;
   const move = newest.value.step === undefined ? undefined : await findMove(call);
   const running = (await askConfigurations(call)).flatMap((answer) =>
     answer.ok ? [{ replica: answer.value.replica, number: answer.value.running }] : []

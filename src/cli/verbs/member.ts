@@ -17,7 +17,7 @@ export const MEMBER: Verb = {
   details:
     `  member add ID HOST:PORT             add a replica; it copies its keys before it counts towards any level
   member remove ID                    remove a replica; it stops after the others have copied its keys
-  member replace OLD ID HOST:PORT     add ID and remove OLD in one change
+  member replace OLD ID HOST:PORT     add ID and remove OLD in one change; with the same id, give a stopped replica another address
   member forget ID                    stop waiting for a removed replica that never returns
 
 Start a new replica before or after the command, with a file that has the addresses of the cluster:
@@ -32,6 +32,7 @@ EXAMPLES
     ...CHANGE_FLAGS,
     http: { value: "HOST:PORT", help: "the HTTP address of the new replica" },
     gone: { help: "the removed replica is permanently lost" },
+    force: { help: "change without a majority, because the other replicas are lost too" },
   },
   parse({ words, flags }): Action {
     const [word, ...ids] = words;
@@ -58,7 +59,15 @@ EXAMPLES
       return joining === undefined || !rest.ok ? rest : withMember(rest.value, joining);
     };
     const isGone = command === "forget" || flags.has("gone");
-    const options = { ...changeOptions(flags), ...(isGone && leaving !== undefined && { gone: [leaving] }) };
+    const given = [...flags].filter(([name]) => name in this.flags).map(([name, value]) =>
+      name === "http" ? `--http ${value}` : `--${name}`
+    );
+    const options = {
+      ...changeOptions(flags),
+      isForced: flags.has("force"),
+      command: `quartet client member ${[...words, ...given].join(" ")}`,
+      ...(isGone && leaving !== undefined && { gone: [leaving] }),
+    };
     return (call) => changeConfiguration(call, edit, options);
   },
 };

@@ -1,5 +1,5 @@
 /** Describes a change of the agreed configuration, before the change is made and while keys move. @module */
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { copiedShare, type CopyProgress, type PlannedCopy } from "../../placement/copies.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
@@ -53,6 +53,10 @@ export function planOf(
     ...joining.map((id) => `${id} joins`),
     ...leaving.map((id) => gone.includes(id) ? `${id} is gone` : `${id} leaves`),
     ...gone.filter((id) => !leaving.includes(id)).map((id) => `${id} is forgotten`),
+    ...after.members.flatMap((member) => {
+      const was = placeText(before.members.find(({ id }) => id === member.id) ?? member);
+      return was === placeText(member) ? [] : [`${member.id}: address ${was} → ${placeText(member)}`];
+    }),
     ...keyspaceChanges(before, after, purge),
     ...Object.keys(dropped).filter((name) => after.keyspaces.has(name) && !before.keyspaces.has(name)).map((
       name,
@@ -71,15 +75,7 @@ export function planOf(
   }
   // A replica that is still joining does not count towards any consistency level, so losing it loses no data.
   const lost = gone.filter((id) => counting.members.some((member) => member.id === id));
-  const isTooMany = joining.length > olds.length + 1;
-  return {
-    changes,
-    refusal: isTooMany
-      ? `${joining.length} new replicas are too many for a cluster of ${olds.length}; add at most ${
-        olds.length + 1
-      }`
-      : lossProblem(counting, lost, led),
-  };
+  return { changes, refusal: majorityProblem(counting, lost, led) };
 }
 
 function keyspaceChanges(before: ClusterConfig, after: ClusterConfig, purge: readonly string[]): string[] {
@@ -153,28 +149,20 @@ export function copyLines(copies: readonly CopyProgress[]): string[] {
   });
 }
 
-/** Returns an error message if losing the `gone` replicas would cost a keyspace keys or its majority. */
-function lossProblem(
+/** Without a majority a strong keyspace cannot move, and the change would never end. */
+function majorityProblem(
   before: ClusterConfig,
   gone: readonly string[],
   led: readonly string[],
 ): string | undefined {
-  if (gone.length === 0) return undefined;
-  for (const keyspace of keyspacesOf(before).values()) {
-    const { name, mode } = keyspace.config;
-    for (let cell = 0; cell < keyspace.cellCount; cell++) {
-      const replicas = keyspace.replicasOfCell(cell);
-      const staying = replicas.filter((id) => !gone.includes(id));
-      if (staying.length === 0) {
-        const ids = replicas.join(", ");
-        return `keyspace ${name} has keys with copies only on ${ids}; first start a replica that has them`;
-      }
-      if (mode === "strong" && !led.includes(name) && 2 * staying.length <= replicas.length) {
-        return `keyspace ${name} has lost its majority; start one of its replicas with --accept-loss ${name} first`;
-      }
-    }
-  }
-  return undefined;
+  const stuck = [...keyspacesOf(before).values()].find((keyspace) => {
+    const replicas = keyspace.replicasOfCell(0);
+    const staying = replicas.filter((id) => !gone.includes(id));
+    return keyspace.config.mode === "strong" && !led.includes(keyspace.name) &&
+      2 * staying.length <= replicas.length;
+  });
+  return stuck &&
+    `keyspace ${stuck.name} has lost its majority; start one of its replicas with --accept-loss ${stuck.name} first`;
 }
 
 function snakeCase(name: string): string {

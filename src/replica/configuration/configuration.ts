@@ -33,7 +33,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import { editsBetween, editsText, placingEdits, withEdits } from "../../config/edits.ts";
 import { needsRestart } from "../../config/live.ts";
 import { problemsText } from "../../config/table.ts";
-import type { ConfigurationReport, Heartbeat } from "../../membership/messages.ts";
+import type { ConfigurationReport, GroupName, Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import {
   addressProblem,
@@ -42,11 +42,12 @@ import {
   afterReturn,
   type Change,
 } from "../../placement/changes.ts";
-import { keysProblem, keysWrite } from "../../placement/key_kinds.ts";
+import { changeProblem } from "../../placement/guards.ts";
+import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { rebuild, type Remedy, useAgreedFile } from "../../protocol/remedy.ts";
+import { rebuild, type Remedy, startWith, useAgreedFile } from "../../protocol/remedy.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
@@ -63,7 +64,15 @@ const REPORT_MS = 250;
 /** The longest wait for the members with lower ids, if a change needs a restart. */
 const TURN_MS = 15_000;
 
+/** Another cluster is forgotten when it has been silent for this long. */
+const RIVAL_MS = 5000;
+
 const PROPOSALS_MAX = 16;
+
+export interface Taking {
+  /** Whether this process has missed no step since the last configuration, and has done its part of a move that ends. */
+  readonly isWitnessed: boolean;
+}
 
 /** The parts of the replica that the configuration uses. */
 export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "reportOf"> {
@@ -78,7 +87,10 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
   /** Makes a directory without any data begin like a new one. False if it has data. */
   readonly beginAgain: () => boolean;
   /** Makes all parts of the replica use another configuration. */
-  readonly take: (config: ClusterConfig) => void;
+  readonly take: (config: ClusterConfig, how: Taking) => void;
+  /** See `ConfigurationReport`. */
+  readonly keeps: () => readonly string[];
+  readonly handedOver: () => NonNullable<ConfigurationReport["groups"]>;
 }
 
 /** The last heartbeat of a member, or of a replica that this one does not know. */
@@ -111,6 +123,8 @@ export class Configuration {
   /** A former member that has just called. */
   #returned: ReplicaId | undefined;
   #refusal: Failure | undefined;
+  /** The last replica of another cluster that has claimed this one as a member. */
+  #rival: { readonly id: ReplicaId; readonly heardMs: number } | undefined;
   /** The configuration for which the store is being prepared, and the last one for which it is. */
   #preparing: Known | undefined;
   #prepared: Known | undefined;
@@ -129,6 +143,13 @@ export class Configuration {
   /** Stores what the start has changed. Requires: the other parts have recovered. */
   recover(): void {
     this.#voter.change({ older: [], voter: this.#voter.latest.voter ?? this.#options.life() });
+    const { spent = [] } = this.#options.start;
+    if (spent.length > 0) {
+      const text = `${
+        spent.join(" ")
+      } is ignored, because the last start had it too; start ${this.#core.selfId} without it`;
+      this.#core.warnings.set("consent", text);
+    }
     this.#begin();
   }
 
@@ -147,7 +168,13 @@ export class Configuration {
 
   get remedies(): Remedy[] {
     const { selfId } = this.#core;
+    if (this.#options.start.spent?.length) {
+      return [startWith([selfId], "", "removes a flag that has had its effect")];
+    }
     if (this.#refusal !== undefined) return [rebuild(selfId)];
+    if (this.#rival !== undefined) {
+      return [{ text: "stops a replica of the other cluster", command: "kill PID", on: [this.#rival.id] }];
+    }
     return this.#wish?.placing === undefined ? [] : [useAgreedFile([selfId])];
   }
 
@@ -171,23 +198,40 @@ export class Configuration {
   /** The field of a heartbeat. */
   get report(): ConfigurationReport {
     const { number, value: { identity, settled } } = this.#voter.durable.stored.vote.chosen;
+    const keeps = this.#options.keeps();
+    const isAsked = this.#running.value.step === "hand over" ||
+      [...this.#heard.values()].some(({ report }) => report.keeps);
     return {
       number,
       running: this.#running.number,
       identity,
       settled,
+      ...(keeps.length > 0 && { keeps }),
+      ...(isAsked && { groups: this.#options.handedOver() }),
       ...this.#mover?.report,
       ...this.#wish?.report,
     };
   }
 
-  /** Whether messages about data may be exchanged with a member: neither has missed a move that the other knows. */
+  /** Whether messages about data may be exchanged with a member: neither has missed a move or a purge that the other knows. */
   accepts(from: ReplicaId): boolean {
-    const { number, value: { settled = 0 } } = this.#running;
+    const { number, value: { settled = 0, purged = {} } } = this.#running;
     const heard = this.#heard.get(from);
     if (heard === undefined) return true;
-    return !this.#isForeign(heard.report) && heard.report.running >= settled &&
+    return !this.#isForeign(heard.report) &&
+      heard.report.running >= Math.max(settled, ...Object.values(purged)) &&
       number >= (heard.report.settled ?? 0);
+  }
+
+  /** Whether a replica of a keyspace has reported that this group goes on there, without its former replicas. */
+  isHandedOver(keyspace: string, [id, generation]: GroupName): boolean {
+    return this.#core.peers.ids().some((peer) => {
+      const { running, groups = {} } = this.#reportOf(peer) ?? {};
+      const [other, later] = running === this.#running.number && Object.hasOwn(groups, keyspace)
+        ? groups[keyspace]!
+        : [];
+      return later !== undefined && (later > generation || later === generation && other === id);
+    });
   }
 
   /** Handles the heartbeat of any replica. Returns whether it belongs to this cluster. */
@@ -275,6 +319,13 @@ export class Configuration {
 
   tick(): void {
     if (this.#isOver) return;
+    if (
+      this.#refusal === undefined &&
+      this.#core.queue.now.monotonicMs - (this.#rival?.heardMs ?? Infinity) > RIVAL_MS
+    ) {
+      this.#rival = undefined;
+      this.#core.warnings.clear("second_cluster");
+    }
     this.#checkVote();
     this.#voter.tick();
     this.#proposals.tick();
@@ -307,6 +358,11 @@ export class Configuration {
     return report && !this.#isForeign(report) ? report : undefined;
   }
 
+  #isUp(id: ReplicaId): boolean {
+    const { selfId, peers } = this.#core;
+    return id === selfId || peers.has(id) && peers.isAlive(id);
+  }
+
   #isForeign({ identity }: { readonly identity?: string | undefined }): boolean {
     const own = this.#voter.chosen.value.identity;
     return identity !== undefined && own !== undefined && identity !== own;
@@ -323,9 +379,12 @@ export class Configuration {
     const isNamed = !isWithout(chosen.value, selfId);
     const isUnjoined = own.number === 0 && standing() === "undecided";
     const firstEpoch = this.#heard.get(from)?.firstEpoch;
+    // A wiped peer with another file may have founded a cluster of its own, which must not remove this replica.
+    const isSameOrigin =
+      (chosen.value.founders ?? membersOf(own.value)).join() === membersOf(own.value).join();
     // A stranger that knows this directory has joined in a time that the directory has forgotten.
     const isOwn = own.value.identity === undefined
-      ? isUnjoined || peers.has(from) || isNamed && firstEpoch === epoch
+      ? isUnjoined || peers.has(from) && isSameOrigin || isNamed && firstEpoch === epoch
       : !this.#isForeign(chosen.value);
     if (isOwn) {
       const isRemoval = !isNamed && !isUnjoined && chosen.number > own.number &&
@@ -354,6 +413,7 @@ export class Configuration {
       return false;
     }
     warnings.set("second_cluster", message + (knewEarlier ? advice : ""));
+    this.#rival = { id: from, heardMs: this.#core.queue.now.monotonicMs };
     if (knewEarlier) this.#refusal = { code: "unavailable", message: message + advice, elsewhere: true };
     return false;
   }
@@ -394,9 +454,11 @@ export class Configuration {
     if (!next.ok) return refuse(next.failure);
     const config = configOf(next.value);
     if (!config.ok) return refuse(problemsText(config.failure));
-    const problem = checksAddresses && addressProblem(value, next.value) ||
+    const problem = checksAddresses && addressProblem(value, next.value, (id) => this.#isUp(id)) ||
       keysProblem(store.get(KEYS_KEY), config.value);
     if (problem) return refuse(problem);
+    const objection = changeProblem(value, next.value);
+    if (objection !== undefined) return fail({ code: "malformed_request", ...objection });
     const isView = this.#core.config.isFromEnvironment;
     if (isView && [...config.value.keyspaces.values()].some(({ mode }) => mode === "strong")) {
       return refuse(
@@ -408,7 +470,12 @@ export class Configuration {
       (isView && membersOf(value).length > 1
         ? contentHash({ members: membersOf(value) })
         : `${entropy.uint32().toString(16)}.${entropy.uint32().toString(16)}`);
-    return ok({ ...next.value, format: FORMAT, identity });
+    return ok({
+      ...next.value,
+      format: FORMAT,
+      identity,
+      ...(value.identity === undefined && { founders: membersOf(value) }),
+    });
   }
 
   /** Whether this is the live voter with the lowest id. Others may propose too, but would get in its way. */
@@ -467,6 +534,8 @@ export class Configuration {
     if (isWithout(chosen.value, selfId)) return this.#onRemoved(chosen);
     if (startProblem(chosen.value, selfId) !== undefined) return this.#end("restart");
     const next = runningConfig(durable);
+    // Only a start deletes the data of a purge that this directory has missed.
+    if (Object.keys(purgedIn(store, next)).length > 0) return this.#end("restart");
     const problem = keysProblem(store.get(KEYS_KEY), next);
     if (problem !== undefined) {
       return warnings.set("configuration", `cannot use configuration ${chosen.number}: ${problem}`);
@@ -483,8 +552,13 @@ export class Configuration {
       move: chosen.value.step,
     });
     this.#noteLostBranch(chosen);
+    const isInOrder = chosen.number === this.#running.number + 1;
+    const isHandedOver = this.#mover?.hasHandedOver === true;
     this.#running = this.#followed = chosen;
-    take(next);
+    take(next, {
+      isWitnessed: isInOrder &&
+        (chosen.value.step !== undefined || this.#mover === undefined || isHandedOver),
+    });
     this.#begin();
     queue.tellHost("configured");
   }
@@ -605,6 +679,8 @@ export class Configuration {
       running: this.#running.number,
       ...value,
       ...(waitsFor !== undefined && { waits_for: waitsFor }),
+      ...(number === 0 && this.#options.standing() === "undecided" && { unjoined: true }),
+      ...(this.#voter.latest.vote.abstains && { abstains: true }),
       ...(differences !== "" && { file_differs: differences }),
       ...(older.length > 0 && { older }),
     };

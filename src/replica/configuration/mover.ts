@@ -19,7 +19,7 @@
  *
  * ScyllaDB changes its topology with such barriers. The price is that a move waits for every member, until a person
  * declares it gone. Only a cluster without a file goes on without silent members, unless they are joining, or keys
- * would have no live replica. They fetch all keys again when they return, and until then requests through them may miss
+ * have or would have no live replica. They fetch all keys again when they return, and until then requests through them may miss
  * writes.
  * @module
  */
@@ -44,6 +44,8 @@ export interface MoverOptions {
   readonly compareWith: (peers: readonly ReplicaId[]) => ReadonlySet<ReplicaId>;
   readonly hasHintsFor: (peer: ReplicaId) => boolean;
   readonly groups: () => readonly GroupStatus[];
+  /** Whether the group of a strong keyspace goes on without this replica; see `repair/surplus.ts`. */
+  readonly isReleased: (keyspace: string) => boolean;
   /** Whether a keyspace that is being purged still has data here. */
   readonly unpurged: () => string | undefined;
   /** The last report of a peer. */
@@ -72,6 +74,12 @@ export class Mover {
       ...(this.#isDrained && { drained: true }),
       ...(this.#waits !== undefined && { waits: this.#waits }),
     };
+  }
+
+  /** Whether this replica has done its part of the last step, with all members. */
+  get hasHandedOver(): boolean {
+    return this.#running.value.step === "hand over" && this.#waits === undefined &&
+      this.#awaited.length === this.#options.core.peers.ids().length;
   }
 
   /** Does this replica's part. */
@@ -113,7 +121,13 @@ export class Mover {
         (isWithout({ content: this.#running.value.former! }, id) ||
           keyspace.nextLists.some((list) => list.includes(id) && !list.some(isLive)))
       );
-    return peers.ids().filter((id) => isLive(id) || peers.isUntried(id) || isNeeded(id));
+    const { content, step } = this.#running.value;
+    const isLastHolder = (id: ReplicaId): boolean =>
+      step === "copy" && !isWithout({ content }, id) &&
+      this.#moving.some((keyspace) =>
+        keyspace.replicasAfter(undefined).some((list) => list.includes(id) && !list.some(isLive))
+      );
+    return peers.ids().filter((id) => isLive(id) || peers.isUntried(id) || isNeeded(id) || isLastHolder(id));
   }
 
   get #moving(): Keyspace[] {
@@ -135,7 +149,7 @@ export class Mover {
   }
 
   #ownProblem(): string | undefined {
-    const { core: { selfId, peers, isRecovering }, isComplete, compareWith, hasHintsFor, reportOf } =
+    const { core: { selfId, peers, queue, isRecovering }, isComplete, compareWith, hasHintsFor, reportOf } =
       this.#options;
     const { step, joint } = this.#running.value;
     const awaited = this.#awaited;
@@ -149,22 +163,39 @@ export class Mover {
       if (problem !== undefined) return problem;
       const moving = this.#moving;
       this.#uncompared = compareWith(
-        peers.ids().filter((id) => selfId < id && moving.some((keyspace) => keyspace.isSharedBy(selfId, id))),
+        peers.ids().filter((id) =>
+          (selfId < id || this.#isLeaving(id) && !this.#isLeaving(selfId)) &&
+          moving.some((keyspace) => keyspace.isSharedBy(selfId, id))
+        ),
       );
     }
-    const other = awaited.find((id) => this.#uncompared!.has(id));
+    // Those that stay fetch what a leaving replica has, so its own disk may be full.
+    const isExcused = this.#isLeaving(selfId) && queue.lacksSpace && peers.older.length === 0;
+    const other = isExcused ? undefined : awaited.find((id) => this.#uncompared!.has(id));
     if (other !== undefined) return `the copies of ${selfId} and ${other} are not equal yet`;
-    const owed = step === "hand over" ? awaited.find(hasHintsFor) : undefined;
+    const owed = step === "hand over"
+      ? awaited.find((id) => !this.#isLeaving(id) && hasHintsFor(id))
+      : undefined;
     if (owed !== undefined) return `${selfId} has hints for ${owed}`;
     const unpurged = this.#options.unpurged();
     if (unpurged !== undefined) return `${selfId} deletes the data of ${unpurged}`;
     return this.#options.groups().map((group) => this.#groupProblem(group)).find(Boolean);
   }
 
+  #isLeaving(id: ReplicaId): boolean {
+    return isWithout({ content: this.#running.value.content }, id);
+  }
+
   #groupProblem({ keyspace: name, role, members, voter }: GroupStatus): string | undefined {
-    const { core: { selfId }, keyspaces } = this.#options;
+    const { core: { selfId, peers }, keyspaces, isReleased } = this.#options;
     const keyspace = keyspaces.get(name)!;
-    if (!keyspace.isHeldBy(selfId)) return undefined;
+    if (!keyspace.isHeldBy(selfId)) {
+      // The previous release confirms nothing.
+      const isDue = this.#running.value.step === "hand over" && peers.older.length === 0;
+      return isDue && !isReleased(name)
+        ? `the new replicas of ${name} have not taken over the group of ${selfId} yet`
+        : undefined;
+    }
     if (role === "outside") return `${selfId} is not a member of the group of ${name} yet`;
     if (this.#running.value.step !== "hand over") return undefined;
     // Every replica that stays checks this, because any of them may become the next leader.

@@ -6,6 +6,7 @@ import type { Answer, Proposal } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Entropy } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { FORCE } from "../../protocol/remedy.ts";
 import type { Core } from "../core/core.ts";
 import type { Known, VotedMessage } from "../messages/configuration.ts";
 import type { Voter } from "./voter.ts";
@@ -143,7 +144,10 @@ export class Proposals {
         : `a change needs the votes of more than half of ${voters.join(" ")}; ` +
           (outcome.granted.length === 0 ? "none voted" : `only ${outcome.granted.join(" ")} voted`);
       this.#proposed.shift();
-      proposed.then(proposed.mayHappen ? undecided(message) : { code: "unavailable", message });
+      const remedy = outcome.round > round ? undefined : FORCE;
+      proposed.then(
+        proposed.mayHappen ? undecided(message) : { code: "unavailable", message, ...(remedy && { remedy }) },
+      );
     });
   }
 

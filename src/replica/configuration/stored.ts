@@ -17,13 +17,16 @@ import {
   contentHash,
   FORMAT,
   isWithout,
+  memberTables,
 } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Edit, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { keysProblem } from "../../placement/key_kinds.ts";
+import { keysProblem, kindRemoval, purgedIn } from "../../placement/key_kinds.ts";
+import { KEYS_KEY } from "../../placement/store_keys.ts";
+import type { StoreReader } from "../../ports.ts";
 import { isKnown, type Known } from "../messages/configuration.ts";
 
 export const CONFIGURATION_FILE = "configuration.json";
@@ -49,6 +52,8 @@ export interface StoredConfiguration {
    * replica may still have writes to hand over. The members then tell it again.
    */
   readonly lastAsMember?: Known;
+  /** The flags of the last start that accept a loss; see `consent.ts`. */
+  readonly consents?: readonly string[] | undefined;
 }
 
 /** What a replica starts with. */
@@ -56,6 +61,8 @@ export interface ConfigurationStart {
   readonly stored: StoredConfiguration;
   /** The cluster file, with the secret. */
   readonly file: ClusterConfig;
+  /** The flags that this start ignores, because the one before had them too. */
+  readonly spent?: readonly string[];
 }
 
 /** Encodes the file, with its checksum as a field. */
@@ -83,21 +90,23 @@ export function decodeStored(bytes: Uint8Array): StoredConfiguration | undefined
  * `joined` is the configuration that other members reported to such a directory.
  */
 export function startOf(
-  { id, file, stored, isNew, joined }: {
+  { id, file, stored, isNew, joined, isReaddressed }: {
     readonly id: ReplicaId;
     readonly file: ClusterConfig;
     readonly stored: StoredConfiguration | undefined;
     readonly isNew: boolean;
     readonly joined?: Known | undefined;
+    /** Whether the members look for this replica at the address in its file, which is then an edit. */
+    readonly isReaddressed?: boolean | undefined;
   },
 ): Result<ConfigurationStart, string> {
   const { content } = file;
-  const isUnjoined = stored === undefined || stored.mayFound && stored.vote.chosen.number === 0;
   const start = {
     file,
-    stored: !isUnjoined ? withFile(asMember(stored, id), content) : {
+    stored: !isUnjoined(stored) ? withFile(asMember(stored!, id), content) : {
       vote: { chosen: joined ?? { number: 0, value: { content } }, abstains: true },
-      file: content,
+      file: isReaddressed ? withMemberOf(joined!.value.content, content, id) : content,
+      ...(stored?.consents && { consents: stored.consents }),
       ...((isNew || stored?.mayFound) && { mayFound: true }),
     } satisfies StoredConfiguration,
   };
@@ -118,6 +127,19 @@ export function startProblem(agreed: Agreed, id: ReplicaId): string | undefined 
   if (!isWithout(agreed, id)) return undefined;
   return `${id} was removed from the cluster, and its data directory is outdated; ` +
     "add it again with quartet client member add, and start it with --rebuild";
+}
+
+/** Whether a directory has never been part of a cluster, so that its file counts in full. */
+export function isUnjoined(stored: StoredConfiguration | undefined): boolean {
+  return stored === undefined || stored.mayFound === true && stored.vote.chosen.number === 0;
+}
+
+function withMemberOf(source: ClusterTable, content: ClusterTable, id: ReplicaId): ClusterTable {
+  const own = memberTables(source).find((member) => member.id === id);
+  return {
+    ...content,
+    replica: memberTables(content).map((member) => member.id === id ? own ?? member : member),
+  };
 }
 
 function asMember(stored: StoredConfiguration, id: ReplicaId): StoredConfiguration {
@@ -169,10 +191,14 @@ export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
 
 /** Why the stored kinds of keyspaces do not fit the configuration, or the edits of the cluster file. */
 export function startKeysProblem(
-  kinds: Uint8Array | undefined,
+  store: Pick<StoreReader, "get">,
   config: ClusterConfig,
   start: ConfigurationStart | undefined,
 ): string | undefined {
+  const kinds = Object.keys(purgedIn(store, config)).reduce(
+    (left, name) => kindRemoval(left, name)!.value,
+    store.get(KEYS_KEY),
+  );
   const isEdited = start !== undefined && placingEdits(openEdits(start)).length > 0;
   return keysProblem(kinds, config) ?? (isEdited ? keysProblem(kinds, start.file) : undefined);
 }
@@ -193,7 +219,7 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
   });
   if (!config.ok) throw new TypeError(`the agreed configuration is invalid: ${problemsText(config.failure)}`);
   const { secret, oldSecret, tlsFiles, authority, isFromEnvironment } = start.file;
-  const { identity, settled = 0, revived = [], forced, absent = {}, tokens, certificates } = value;
+  const { identity, settled = 0, revived = [], forced, absent = {}, tokens, certificates, purged } = value;
   return {
     ...config.value,
     ...(secret !== undefined && { secret }),
@@ -206,6 +232,7 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
       settled,
       revived,
       forced,
+      ...(purged && { purged }),
       ...(tokens && { tokens }),
       ...(certificates && { certificates }),
       absentMs: Math.max(0, ...Object.values(absent).map(({ at_ms }) => at_ms)),

@@ -30,6 +30,9 @@ const LEAD_AHEAD = stampOf(100);
  */
 const HEARTBEAT_MARGIN = stampOf(50);
 
+/** Under writes, the ceiling rises at least this often. */
+const PROGRESS_MS = 1000;
+
 /** The clock of one replica. */
 export class Clock {
   /** The last stamp. Invariant: no stamp that was issued, or observed since the start, is greater. */
@@ -44,6 +47,8 @@ export class Clock {
    */
   #ceiling: Stamp = 0;
   #isRenewing = false;
+  /** When the ceiling was last raised, and the greatest stamp of a write then. */
+  #renewed = { wallMs: 0, seen: 0 };
 
   /**
    * Starts the clock at the ceiling on disk: earlier processes issued only stamps below it. If no valid
@@ -128,8 +133,14 @@ export class Clock {
     const wall = stampOf(wallMs);
     const present = isSeen ? this.#seen : Math.max(this.#last, wall);
     const lead = this.#last - wall > LEAD ? LEAD_AHEAD : LEAD;
-    if (this.#isRenewing || this.#ceiling - present > lead / 2) return undefined;
+    const isRoomy = this.#ceiling - present > lead / 2;
+    // Peers measure the progress of a directory by its ceiling, which may be hours ahead if a clock once was.
+    const isStill = Math.abs(wallMs - this.#renewed.wallMs) >= PROGRESS_MS &&
+      (!isSeen || this.#seen > this.#renewed.seen);
+    if (this.#isRenewing || isRoomy && !isStill) return undefined;
     this.#isRenewing = true;
+    this.#renewed = { wallMs, seen: this.#seen };
+    if (isRoomy) return this.#ceiling + 1;
     if (lead < LEAD) mark("clock: raised the ceiling less because stamps run ahead");
     return present + lead;
   }

@@ -54,6 +54,7 @@ function isAgreed(value: unknown): value is Agreed {
     settled = 0,
     forced = { number: 0, after: 0 },
     absent = {},
+    purged = {},
     restores = {},
     tokens = {},
     certificates = [],
@@ -62,13 +63,15 @@ function isAgreed(value: unknown): value is Agreed {
     ? former === undefined
     : (step === "copy" || step === "hand over") && isFields(former);
   return isStep && isFields(tokens) && Object.values(tokens).every(isGrant) &&
-    [gone, moved, revived, certificates].every(isNames) && typeof identity === "string" &&
+    [gone, moved, revived, certificates, value.founders ?? []].every(isNames) &&
+    typeof identity === "string" &&
     isFields(forced) && isFields(absent) && isFields(restores) && isNames(Object.values(restores)) &&
     [format, settled, forced.number, forced.after].every(Number.isSafeInteger) &&
     Object.values(absent).every((each) =>
       isFields(each) && Number.isSafeInteger(each.at_ms) && isFields(each.member)
     ) &&
-    Array.isArray(leaving) && leaving.every(isFields) &&
+    isFields(purged) && Object.values(purged).every(Number.isSafeInteger) && Array.isArray(leaving) &&
+    leaving.every(isFields) &&
     isFields(dropped) && Object.values(dropped).every(isDropped) && configOf(value as unknown as Agreed).ok;
 }
 

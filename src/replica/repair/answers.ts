@@ -1,6 +1,7 @@
 /** The responding side of anti-entropy passes, which keeps no state between requests. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
+import { isWithout } from "../../config/agreed.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -65,6 +66,8 @@ export class RepairAnswers {
     const entries: Entry[] = [];
     const wants: ByteString[] = [];
     let bytes = 0;
+    // A leaving replica may have no room for the merge from which its own siblings would be sent back.
+    const givesAll = isWithout({ content: this.#repair.core.config.content }, this.#repair.core.selfId);
     let listBytes = 0;
     let count = 0;
     let last: ByteString | undefined;
@@ -75,7 +78,7 @@ export class RepairAnswers {
       const record = this.#repair.read(keyspace, key);
       const lack = this.#lackOf(keyspace, key, claims.get(key), record, message.floor);
       if (lack !== "none") {
-        const isGiven = lack === "theirs" && message.dry_run !== true;
+        const isGiven = (lack === "theirs" || givesAll && record !== undefined) && message.dry_run !== true;
         const size = isGiven ? key.length + record!.length : 0;
         const listSize = isGiven ? 0 : listBytesOf(keyspace, key);
         const isFull = bytes + size > this.#repair.pageBytesMax ||

@@ -555,6 +555,7 @@ export class Filling {
   #noteCounting(): void {
     if (this.#before === undefined) return;
     this.#counts = this.#keyspaces.every((keyspace) => {
+      if (!keyspace.isCountedOn(this.#selfId)) return true;
       const sources = this.#sources.filter((source) => source.keyspace === keyspace);
       if (this.#late.has(keyspace) || sources.every(({ isDone }) => isDone)) return true;
       const missing = sources.filter(({ isDone, isNew }) => !isDone || isNew).map(({ peer }) => peer);

@@ -65,6 +65,8 @@ export interface LineageRecord {
   };
   /** The number of the start at which the directory last went back. */
   readonly wentBack?: number | undefined;
+  /** The number of the start at which it last found that another directory had taken its place for a while. */
+  readonly superseded?: number | undefined;
 }
 
 export type Doubt = "replaced" | "went back";
@@ -90,6 +92,7 @@ export class Lineage {
   #peers: Record<ReplicaId, Start> = {};
   #doubted: LineageRecord["doubted"];
   #wentBack: number | undefined;
+  #superseded: number | undefined;
   /** The greatest number of a configuration that a peer has reported. */
   #newest = 0;
   /** Whether this is the first start of the directory, which then has forgotten nothing. */
@@ -126,6 +129,7 @@ export class Lineage {
     this.#peers = { ...record.peers };
     this.#doubted = record.doubted;
     this.#wentBack = record.wentBack;
+    this.#superseded = record.superseded;
     this.configure();
     const start = this.#newStart((this.#stored?.number ?? 0) + 1);
     this.#starts = [...record.starts, start].slice(-STARTS_MAX);
@@ -140,7 +144,7 @@ export class Lineage {
 
   /** Changes when the directory is replaced or goes back, and so has forgotten its votes. */
   get life(): string {
-    return `${this.#options.core.epoch}.${this.#wentBack ?? 0}`;
+    return `${this.#options.core.epoch}.${Math.max(this.#wentBack ?? 0, this.#superseded ?? 0)}`;
   }
 
   /** Treats the directory as an old copy, because an operator says so. */
@@ -224,6 +228,8 @@ export class Lineage {
       known_epochs.indexOf(epoch) < known_epochs.indexOf(known.epoch)
     ) {
       mark("lineage: an earlier directory is back");
+      // Raft knows the two directories apart, but the other one has voted on the configuration under the same id.
+      this.#superseded = this.#starts.at(-1)!.number;
       this.#storeWith(this.#unstored ?? this.#options.onSuperseded);
     }
   }
@@ -306,6 +312,7 @@ export class Lineage {
       peers: this.#peers,
       doubted: this.#doubted,
       wentBack: this.#wentBack,
+      superseded: this.#superseded,
     };
     this.#isChanged = false;
     this.#storedMs = queue.now.monotonicMs;

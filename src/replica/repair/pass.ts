@@ -48,6 +48,8 @@ type Answer = ComparedMessage | ListedMessage | GivenMessage;
 /** The result of a pass. */
 export interface PassResult {
   readonly end: PassEnd;
+  /** Whether all that was left undone is what the full disk of the peer has refused. */
+  readonly isFetched?: boolean;
   /** The numbers of keys that differed, were sent to the peer, and changed on this replica. */
   readonly differing: number;
   readonly sent: number;
@@ -210,6 +212,7 @@ export class RepairPass {
     this.#options.onEnded({
       end,
       reason,
+      isFetched: end === "unmended" && this.#isRepaired,
       differing: this.#differing,
       sent: this.#sent,
       received: this.#received,
@@ -240,7 +243,7 @@ export class RepairPass {
     if (this.#hasEnded || this.#storingCount >= STORING_MAX || this.#question !== undefined) return;
     if (this.#differing > (this.#options.differingMax ?? Infinity)) return this.end("agreed");
     const stage = this.#stage ??= this.#nextStage();
-    if (stage === undefined) return this.end(this.#isRepaired ? "agreed" : "unmended");
+    if (stage === undefined) return this.end(this.#isRepaired && !this.#isPeerFull ? "agreed" : "unmended");
     const split = stage.walk.question();
     if (split !== undefined) {
       if (split.parts > 1) this.#hasSplit = true;
@@ -400,8 +403,8 @@ export class RepairPass {
     // versions.
     if (question.type === "give" && (lacksRoom(code) || code === "malformed_request")) {
       mark("repairs: peer refused versions that it lacks");
-      this.#isRepaired = false;
       if (lacksRoom(code)) this.#isPeerFull = true;
+      else this.#isRepaired = false;
       return this.#advance();
     }
     this.end(code === "overloaded" ? "busy" : "failed", message);

@@ -5,6 +5,7 @@
  * @module
  */
 import { mark } from "../../base/mark.ts";
+import { isWithout } from "../../config/agreed.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Entropy, Log } from "../../ports.ts";
@@ -26,6 +27,8 @@ import { Gauges } from "./gauges.ts";
 import { type BegunPass, type PassResult, RepairPass } from "./pass.ts";
 import { AntiEntropy, HalfPace } from "./schedule.ts";
 import { Volumes } from "./volumes.ts";
+
+const RETRY_MS = 2000;
 
 /** The counter for each outcome of a pass. A successful dry run has a separate counter. */
 const ENDED: Readonly<Record<PassResult["end"], string>> = {
@@ -300,6 +303,11 @@ export class Repairs {
     return this.#sharedWith(peer).some((keyspace) => this.#filling.isPassWanted(peer, keyspace));
   }
 
+  /** A replica that leaves the cluster answers a list with every record that differs, and need not be given any. */
+  #givesAll(peer: ReplicaId): boolean {
+    return isWithout({ content: this.#core.config.content }, peer) && !this.#core.peers.older.includes(peer);
+  }
+
   #begin(options: BegunPass): void {
     // A pass that fills this replica has no rate limit. Why: while this replica lacks data, its answers
     // usually do not count towards any level.
@@ -323,9 +331,14 @@ export class Repairs {
         if (!isFilling) this.#schedule.onMoved(count);
       },
       onEnded: (result) => {
-        if (isComplete(options) && result.end === "agreed") owed.delete(options.peer);
+        const isEnough = result.end === "agreed" || result.isFetched && this.#givesAll(options.peer);
+        if (isComplete(options) && isEnough) owed.delete(options.peer);
         this.#onEnded({ ...options, keyspaces: this.#passed }, result);
         if (isComplete(options) && result.end === "agreed") this.#onAgreed(options.peer, until);
+        // A move waits for this pass, so it is not put off for a whole interval.
+        if (owed.has(options.peer) && result.end === "unmended") {
+          this.#schedule.onReturned(options.peer, this.#nowMs + RETRY_MS);
+        }
         options.onEnded(result);
       },
     });

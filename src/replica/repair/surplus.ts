@@ -1,6 +1,14 @@
 /**
- * Deletes the keys that a finished move has given to other replicas (`replica/configuration/mover.ts`), and the
+ * Deletes the data that a finished move has given to other replicas (`replica/configuration/mover.ts`), and the
  * keyspaces that a person has purged.
+ *
+ * A configuration only says who holds a key, not that the holder has it: this replica may have been silent during the
+ * move, or all directories may be copies from different times. So a former replica needs evidence of its own:
+ * - this process has done its part of every step, and had no surplus before the move; or
+ * - it sends its keys to all their replicas once more, and deletes those that they acknowledge; and
+ * - it keeps its member of a Raft group running, until a replica of the keyspace reports the same group without it.
+ *
+ * The first is the usual case, and costs nothing. It is not stored, because a copy of the directory would have it too.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
@@ -12,8 +20,11 @@ import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataRange, groupKey, groupRange, KEYS_KEY } from "../../placement/store_keys.ts";
 import { endOf } from "../../placement/store_pages.ts";
 import type { KeyRange, StoreReader, StoreWrite } from "../../ports.ts";
+import { decodeRecord } from "../../versions/record.ts";
+import type { Core } from "../core/core.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
+import type { NamedEntry } from "../messages/copies.ts";
 import { deletedLogWrite } from "../strong/state/deleted_log.ts";
 
 /** A batch ends after this many keys, but never within a cell. */
@@ -26,6 +37,8 @@ const BATCH_COUNT = 256;
 const KEYS_COUNT = 64;
 const REST_FACTOR = 4;
 const REST_MS_MAX = 250;
+
+const GIVEN_BYTES_MAX = 256 * 1024;
 
 /** The limits of a batch of entries. */
 const PAGE = { countMax: BATCH_COUNT, bytesMax: 1024 * 1024, passedMax: 2048 };
@@ -57,6 +70,11 @@ interface Place {
   next: number;
 }
 
+interface Foreign {
+  readonly keyspace: Keyspace;
+  readonly key: ByteString;
+}
+
 /** A range of entries that belong to other replicas, and the key at which the next batch begins. */
 interface Stretch extends KeyRange {
   readonly keyspace: string;
@@ -65,30 +83,40 @@ interface Stretch extends KeyRange {
   next: ByteString;
 }
 
+interface SurplusOptions {
+  readonly core: Pick<Core, "selfId" | "queue" | "questions" | "warnings"> & { readonly store: StoreReader };
+  readonly leaves: Leaves;
+  readonly config: ClusterConfig;
+  /** Whether this process has seen the replicas of all its surplus confirm it. */
+  readonly isConfirmed: boolean;
+  /** Whether the directory has missed the purge, and so has also forgotten what its Raft members did afterwards. */
+  readonly isLate?: boolean;
+}
+
 /** Deletes the local keys that belong to other replicas. */
 export class Surplus {
+  readonly #options: SurplusOptions;
   readonly #queue: EffectQueue;
   readonly #store: StoreReader;
   readonly #leaves: Leaves;
   readonly #places: readonly Place[];
   /** The entries of strong keyspaces and of purged ones. */
-  readonly #stretches: readonly Stretch[];
+  readonly #stretches: Stretch[];
   readonly #purging: readonly string[];
+  /** The strong keyspaces that have moved away, and whose copies stay until `release`. */
+  readonly #kept: Set<string>;
   #isChecked = false;
   #isDeleting = false;
+  #isClosed = false;
   /** The earliest time for a search for keys. */
   #searchMs = -Infinity;
   #restUntilMs = -Infinity;
 
-  constructor({ queue, store, leaves, config, selfId }: {
-    readonly queue: EffectQueue;
-    readonly store: StoreReader;
-    readonly leaves: Leaves;
-    readonly config: ClusterConfig;
-    readonly selfId: ReplicaId;
-  }) {
+  constructor(options: SurplusOptions) {
+    const { core: { queue, store, selfId }, leaves, config, isConfirmed } = options;
     const { moved = [], purging = [], dropped = {} } = config;
     const keyspaces = [...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));
+    this.#options = options;
     this.#queue = queue;
     this.#store = store;
     this.#leaves = leaves;
@@ -97,11 +125,35 @@ export class Surplus {
       .map((keyspace) => ({ keyspace, cells: keyspace.foreignCellsOf(selfId), next: 0 }));
     const left = keyspaces.filter((keyspace) =>
       keyspace.config.mode === "strong" && !keyspace.isHeldBy(selfId)
-    );
+    ).map(({ name }) => name);
+    // The end of a log is recorded first, so a deletion that has begun goes on.
+    this.#kept = new Set(left.filter((name) => !isConfirmed && deletedLogWrite(store, name) !== undefined));
     this.#stretches = [
-      ...left.flatMap(({ name }) => stretchesOf(name, { isStrong: true })),
+      ...left.filter((name) => !this.#kept.has(name)).flatMap((name) =>
+        stretchesOf(name, { isStrong: true })
+      ),
       ...purging.flatMap((name) => stretchesOf(name, { isStrong: dropped[name]!.startsWith("strong") })),
     ];
+  }
+
+  get kept(): readonly string[] {
+    return [...this.#kept];
+  }
+
+  /** Deletes the copy of a strong keyspace. Requires: the caller ends its member in this step. */
+  release(keyspace: string): void {
+    mark("surplus: a group has gone on without this replica");
+    this.#kept.delete(keyspace);
+    this.#stretches.push(...stretchesOf(keyspace, { isStrong: true }));
+  }
+
+  /** Ends the work under this configuration. Returns whether nothing is left that would need a confirmation. */
+  close(): boolean {
+    this.#isClosed = true;
+    this.#options.core.warnings.clear("surplus");
+    return this.#options.isConfirmed ||
+      this.#kept.size === 0 &&
+        !this.#places.some(({ keyspace, cells }) => this.#leaves.of(keyspace.name).hasKeysIn(cells));
   }
 
   /**
@@ -131,7 +183,52 @@ export class Surplus {
     if (this.#isDeleting || this.#queue.isDiskFull || this.#queue.isOverloaded) return;
     if (this.#queue.now.monotonicMs < this.#restUntilMs) return;
     const keys = this.#foreignKeys();
-    const writes = keys.length > 0 ? keys : this.#entries();
+    if (keys.length > 0 && !this.#options.isConfirmed) return this.#give(keys);
+    this.#delete(keys.length > 0 ? dropsOf(keys) : this.#entries(), { isPaced: keys.length > 0 });
+  }
+
+  /** Sends keys to their replicas, and deletes them when all have acknowledged. The next search finds the others. */
+  #give(found: readonly Foreign[]): void {
+    const { core: { questions, warnings }, config: { settings } } = this.#options;
+    const [keys, byHolder] = [[] as Foreign[], new Map<ReplicaId, NamedEntry[]>()];
+    let bytes = 0;
+    for (const { keyspace, key } of found) {
+      const record = this.#store.get(keyspace.storeKey(key));
+      bytes += key.length + (record?.length ?? 0);
+      if (
+        record === undefined || keys.length > 0 && bytes > Math.min(GIVEN_BYTES_MAX, settings.valueBytesMax)
+      ) continue;
+      keys.push({ keyspace, key });
+      const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: decodeRecord(record) };
+      for (const id of keyspace.replicasOf(key)) byHolder.set(id, [...byHolder.get(id) ?? [], entry]);
+    }
+    const [open, missing] = [new Set(byHolder.keys()), new Set(byHolder.keys())];
+    const onEnd = (id: ReplicaId, { isStored }: { readonly isStored: boolean }): void => {
+      if (isStored) missing.delete(id);
+      if (!open.delete(id) || open.size > 0 || this.#isClosed) return;
+      this.#isDeleting = false;
+      if (missing.size === 0) {
+        mark("surplus: keys given to their replicas once more");
+        warnings.clear("surplus");
+        return this.#delete(dropsOf(keys), { isPaced: true });
+      }
+      this.#restUntilMs = this.#queue.now.monotonicMs + SEARCH_INTERVAL_MS;
+      warnings.set(
+        "surplus",
+        `keys that have moved away stay here until ${[...missing].join(" ")} has stored them`,
+      );
+    };
+    this.#isDeleting = open.size > 0;
+    for (const [id, entries] of byHolder) {
+      questions.ask([id], { type: "write", cause: "hint", entries }, {
+        deadlineMs: this.#queue.now.monotonicMs + settings.requestTimeoutMs,
+        onAnswer: (_from, { refused = [] }) => onEnd(id, { isStored: refused.length === 0 }),
+        onFailure: () => onEnd(id, { isStored: false }),
+      });
+    }
+  }
+
+  #delete(writes: readonly StoreWrite[], { isPaced }: { readonly isPaced: boolean }): void {
     if (writes.length === 0) return;
     mark("surplus: keys of other replicas deleted");
     this.#isDeleting = true;
@@ -139,7 +236,7 @@ export class Surplus {
     this.#queue.apply(writes, (result) => {
       this.#isDeleting = false;
       const { monotonicMs } = this.#queue.now;
-      if (keys.length > 0) {
+      if (isPaced) {
         this.#restUntilMs = monotonicMs + Math.min(REST_MS_MAX, REST_FACTOR * (monotonicMs - beginMs));
       }
       if (result.kind === "applied") return;
@@ -148,32 +245,32 @@ export class Surplus {
     });
   }
 
-  /** The deletes for the next batch of keys; empty during the pause between two searches. */
-  #foreignKeys(): readonly StoreWrite[] {
-    const writes: StoreWrite[] = [];
+  /** The next batch of keys; empty during the pause between two searches. */
+  #foreignKeys(): readonly Foreign[] {
+    const found: Foreign[] = [];
     const nowMs = this.#queue.now.monotonicMs;
-    if (nowMs < this.#searchMs) return writes;
+    if (nowMs < this.#searchMs) return found;
     for (const place of this.#places) {
       const { keyspace, cells } = place;
       const leaves = this.#leaves.of(keyspace.name);
       if (leaves.isBlank) continue;
       for (; place.next < cells.length; place.next++) {
-        if (writes.length >= KEYS_COUNT) return writes;
-        for (const key of leaves.keysOf(cells[place.next]!)) {
-          writes.push({ key: keyspace.storeKey(key), value: DROP });
-        }
+        if (found.length >= KEYS_COUNT) return found;
+        for (const key of leaves.keysOf(cells[place.next]!)) found.push({ keyspace, key });
       }
     }
     for (const place of this.#places) place.next = 0;
     this.#searchMs = nowMs + SEARCH_INTERVAL_MS;
-    return writes;
+    return found;
   }
 
   #entries(): readonly StoreWrite[] {
     for (const stretch of this.#stretches) {
       const { next: begin, end } = stretch;
       if (begin === end) continue;
-      const logEnd = begin === stretch.begin ? deletedLogWrite(this.#store, stretch.keyspace) : undefined;
+      const logEnd = begin === stretch.begin && !this.#options.isLate
+        ? deletedLogWrite(this.#store, stretch.keyspace)
+        : undefined;
       if (logEnd !== undefined) return [logEnd];
       const page = this.#store.scan({ begin, end, ...PAGE });
       // The next batch continues after this page. Why: a scan from the beginning would read past all deleted
@@ -185,6 +282,10 @@ export class Surplus {
     }
     return [];
   }
+}
+
+function dropsOf(keys: readonly Foreign[]): StoreWrite[] {
+  return keys.map(({ keyspace, key }) => ({ key: keyspace.storeKey(key), value: DROP }));
 }
 
 /** All entries of a keyspace. */

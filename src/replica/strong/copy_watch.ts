@@ -50,6 +50,7 @@ export interface CopyWatchOptions {
 
 /** Compares the copies of one keyspace. */
 export class CopyWatch {
+  readonly #warned = new Set<string>();
   readonly #options: CopyWatchOptions;
   #reportedIndex = 0;
   #reportedMs = -Infinity;
@@ -153,6 +154,12 @@ export class CopyWatch {
     return undefined;
   }
 
+  /** Ends the warnings about this keyspace. */
+  close(): void {
+    const { core: { warnings }, keyspace } = this.#options.group;
+    for (const name of this.#warned) warnings.clear(`${name}:${keyspace.name}`);
+  }
+
   /** Updates the warnings for operators. */
   warn({ role, log: { membership } }: Raft<Command>): void {
     if (role !== "leader") this.#split = undefined;
@@ -191,6 +198,7 @@ export class CopyWatch {
 
   #say(name: string, members: readonly MemberName[], textFor: (ids: string) => string): void {
     const { core: { warnings }, keyspace } = this.#options.group;
+    this.#warned.add(name);
     if (members.length === 0) warnings.clear(`${name}:${keyspace.name}`);
     else warnings.set(`${name}:${keyspace.name}`, textFor(members.map(replicaOf).sort().join(" and ")));
   }

@@ -13,6 +13,7 @@ import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
+import type { GroupName } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
@@ -56,6 +57,9 @@ import { SnapshotReceiver } from "./state/snapshot_receiver.ts";
 import { SnapshotSender } from "./state/snapshots.ts";
 import { memberStatus, outsideStatus } from "./status.ts";
 
+/** A group that has a majority elects a leader within this many election timeouts. */
+const LISTENED_ELECTIONS = 4;
+
 /** One group on one replica. */
 export class Group {
   /** Changes with the configuration, but keeps its name and kind. */
@@ -70,6 +74,8 @@ export class Group {
   /** Undefined until this replica is a member. */
   #raft: Raft<Command> | undefined;
   readonly #identity: MemberIdentity;
+  /** After a start with `--accept-loss`: when this copy goes on alone, unless the group shows by then that it works. */
+  #consentMs: number | undefined;
   #isRecoveryDue = false;
   readonly #founding = new Founding();
   /** Defined from a start with `--restore` until the group goes on. */
@@ -142,6 +148,7 @@ export class Group {
   /** Ends this member, because the keyspace was dropped or has moved away. */
   close(): void {
     this.#store.close();
+    this.#copies.close();
     this.#sender.stop();
     this.#raft = undefined;
     this.#waits.abandonReads();
@@ -196,8 +203,20 @@ export class Group {
   /** The next time at which `tick` has something to do; 0 while the group has not settled. */
   get deadlineMs(): number {
     const isSettled = this.hasState && !this.#isReplacing && !this.isRestoring &&
-      this.#restoring === undefined;
+      this.#consentMs === undefined;
     return isSettled ? this.#raft!.deadlineMs : 0;
+  }
+
+  /** The group of this member; undefined if it has none. */
+  get name(): GroupName | undefined {
+    return this.#raft && this.#identity.name;
+  }
+
+  /** Whether this member knows that the group works without the replicas that have held the keyspace before. */
+  get isHandedOver(): boolean {
+    const voters = this.#raft?.log.membership.voters ?? [];
+    return this.hasState && this.leaderId !== undefined &&
+      voters.every((name) => this.#replicas.includes(replicaOf(name)));
   }
 
   get leaderId(): ReplicaId | undefined {
@@ -208,12 +227,16 @@ export class Group {
   recover(): void {
     const found = this.#applied.recover();
     // Decided at startup. Why: a copy received later from other members must not replace their state.
-    this.#isRecoveryDue = this.#options.acceptsLoss && hasCopy(found);
-    if (this.#options.acceptsLoss && !this.#isRecoveryDue) this.#logger.onRecoveryRefused();
+    const { acceptsLoss, core: { queue, config: { settings } } } = this.#options;
+    if (acceptsLoss && !hasCopy(found)) this.#logger.onRecoveryRefused();
+    else if (acceptsLoss) {
+      this.#consentMs = queue.now.monotonicMs + settings.redialCapMs +
+        LISTENED_ELECTIONS * settings.electionTimeoutMs;
+    }
     if (found === undefined) return;
     this.#join(found);
     if (this.#options.isRestored && !this.#options.acceptsLoss) {
-      this.#restoring = new Restoring([this.#core.selfId, ...this.#others]);
+      this.#restoring = new Restoring(() => this.#awaitedCopies);
     }
   }
 
@@ -221,7 +244,9 @@ export class Group {
   onWentBack(): StoreWrite[] {
     const raft = this.#raft;
     // With --accept-loss an operator has chosen this copy, whatever its age.
-    if (raft === undefined || this.#options.acceptsLoss || this.#isReplacing) return [];
+    if (raft === undefined || this.#isRecoveryDue && this.#options.acceptsLoss || this.#isReplacing) {
+      return [];
+    }
     this.#identity.isOld ||= !this.#identity.isDamaged;
     this.#identity.isDamaged = true;
     this.#hasReported = false;
@@ -244,7 +269,7 @@ export class Group {
         `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
       return { reason, remedy: acceptLoss(selfId, name) };
     }
-    if (!this.#identity.isDamaged) return undefined;
+    if (!this.#identity.isDamaged || this.#consentMs !== undefined) return undefined;
     const missing = this.#restoring?.missing;
     const restore = (ids: readonly ReplicaId[]): Remedy | undefined =>
       this.leaderId === undefined
@@ -276,6 +301,7 @@ export class Group {
     if (this.#raft === undefined) return this.#createGroup();
     if (this.#isReplacing) return;
     if (this.#restoring !== undefined) this.#restore(this.#raft, this.#restoring);
+    if (this.#consentMs !== undefined) this.#weighConsent(this.#raft, this.#consentMs);
     if (this.#isRecoveryDue) return this.#forceRecovery(this.#raft);
     const { isDiskFull } = this.#raft;
     this.#act((raft) => raft.tick(this.#core.queue.now.monotonicMs));
@@ -425,12 +451,14 @@ export class Group {
   status(): GroupStatus {
     const raft = this.#raft;
     if (raft === undefined) return outsideStatus(this.keyspace.name, this.#founding.missing(this.#others));
-    return memberStatus(this.keyspace.name, raft, {
+    const status = memberStatus(this.keyspace.name, raft, {
       identity: this.#identity,
       applied: this.appliedIndex,
       election: this.#logger.election,
       nowMs: this.#core.queue.now.monotonicMs,
     });
+    const lost = this.lostVoters;
+    return lost.length === 0 ? status : { ...status, lost };
   }
 
   /** Creates the group if this replica is the first replica and all others have reported having no group. */
@@ -444,6 +472,8 @@ export class Group {
     if (next.kind === "ask") return this.#send(next.names, { kind: "found" });
     const isLost = this.#founding.losers(this.#replicas).length > 0;
     if (next.kind === "wait" || isLost && !this.#options.acceptsLoss) return;
+    // By its own file a newcomer may be the only replica of a keyspace that has long had a group.
+    if (!this.#options.isInformed()) return;
     const member = { group: newGroupId(this.#options, this.#self), ...NEW_STATE };
     // Members that went back join as excluded ones, so they must not be needed for a majority.
     const entries = [{
@@ -472,6 +502,20 @@ export class Group {
     return { kind: "free", ...(this.#doubt !== undefined && { doubted: true }) };
   }
 
+  /** Any member may have a later configuration, which names other replicas. */
+  get #awaitedCopies(): ReplicaId[] {
+    const { selfId, peers } = this.#core;
+    return [...new Set([selfId, ...this.#others, ...peers.ids().filter((id) => !peers.isAlive(id))])];
+  }
+
+  #weighConsent({ leader }: Raft<Command>, endMs: number): void {
+    if (leader === undefined && this.#core.queue.now.monotonicMs < endMs) return;
+    this.#consentMs = undefined;
+    if (leader !== undefined) return this.#logger.onRecoveryNeedless();
+    this.#identity.isDamaged = false;
+    this.#isRecoveryDue = true;
+  }
+
   /** Compares the restored copies, and continues with the local one if it is the most recent. */
   #restore({ log }: Raft<Command>, restoring: Restoring): void {
     const { selfId, queue } = this.#core;
@@ -487,7 +531,9 @@ export class Group {
       this.#send(names, { kind: "restored", ...copy });
       this.#send(names, { kind: "found" });
     }
-    if (restoring.best !== selfId || restoring.objection(log) !== undefined) return;
+    if (!this.#options.isInformed() || restoring.best !== selfId || restoring.objection(log) !== undefined) {
+      return;
+    }
     mark("group: the most recent of the restored copies continues");
     this.#restoring = undefined;
     this.#identity.isDamaged = false;
@@ -533,7 +579,7 @@ export class Group {
     this.#receiver.drop();
     this.#sender.stop();
     this.#waits.abandonReads();
-    this.#restoring = undefined;
+    this.#restoring = this.#consentMs = undefined;
     // A name that does not answer this member's own report may have voted in a time that the directory has
     // forgotten. The member then stays excluded, and the leader gives it the next name.
     const isFresh = this.#hasReported && this.#identity.isNext(generation, life);

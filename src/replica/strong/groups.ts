@@ -1,6 +1,7 @@
 /** The groups of all strong keyspaces that one replica holds. @module */
 import { mark } from "../../base/mark.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
+import type { GroupName } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { groupKey } from "../../placement/store_keys.ts";
@@ -16,7 +17,7 @@ import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
-interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage"> {
+interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage" | "isInformed"> {
   readonly core: Core;
   readonly clock: Clock;
   /** All keyspaces of the cluster, including eventual keyspaces. */
@@ -25,6 +26,8 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage"> {
   readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
   readonly acceptLoss: readonly string[];
+  /** Whether the copy of a keyspace that has moved away must stay; see `repair/surplus.ts`. */
+  readonly isKept: (keyspace: string) => boolean;
   readonly log: Log;
 }
 
@@ -64,6 +67,7 @@ export class Groups {
     return [...this.#options.keyspaces.values()].filter((keyspace) =>
       keyspace.config.mode === "strong" &&
       (keyspace.isHeldBy(selfId) || keyspace.formerReplicas.includes(selfId) ||
+        this.#options.isKept(keyspace.name) ||
         !config.moved?.includes(keyspace.name) && store.get(groupKey(keyspace.name, "m")) !== undefined)
     );
   }
@@ -72,11 +76,11 @@ export class Groups {
     keyspace: Keyspace,
     { acceptLoss, isRestored }: Pick<GroupsOptions, "acceptLoss" | "isRestored">,
   ): Group {
-    const { core, clock, entropy, witness, lineage, log } = this.#options;
+    const { core, clock, entropy, witness, lineage, isInformed, log } = this.#options;
     const { name } = keyspace;
     const history = new History({ bytesMax: historyBytesMax(core.config.keyspaces.size) });
     const group = new Group({
-      ...{ core, clock, keyspace, isRestored, lineage, log, history },
+      ...{ core, clock, keyspace, isRestored, lineage, isInformed, log, history },
       seed: entropy.uint32(),
       acceptsLoss: acceptLoss.includes(name),
       witness: witness?.(name),
@@ -98,6 +102,13 @@ export class Groups {
   /** All groups. */
   all(): Iterable<Group> {
     return this.#groups.values();
+  }
+
+  /** The groups of which this replica knows that they work without their former replicas. */
+  get handedOver(): Record<string, GroupName> {
+    return Object.fromEntries(
+      [...this.#groups].filter(([, group]) => group.isHandedOver).map(([name, group]) => [name, group.name!]),
+    );
   }
 
   /** Whether this replica has no strong keyspace. */

@@ -6,6 +6,7 @@ import { utf8ByteString } from "../../base/bytes.ts";
 import { hash64, hexOf } from "../../base/hash64.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { HardState } from "../../consensus/saves.ts";
+import type { GroupName } from "../../membership/messages.ts";
 import type { History } from "../watch/history.ts";
 import type { CopyMark, GroupBody, GroupMessage } from "../messages/group.ts";
 import { lifeOf, memberName } from "./members.ts";
@@ -38,6 +39,10 @@ export class MemberIdentity {
   /** The name of the member. */
   get self(): MemberName {
     return this.#self;
+  }
+
+  get name(): GroupName {
+    return [this.#group, this.#generation];
   }
 
   /** Identifies the last forced recovery; 0 if there has been none. */

@@ -54,6 +54,10 @@ export class GroupLogger {
     );
   }
 
+  onRecoveryNeedless(): void {
+    this.#write("warn", `--accept-loss ${this.#keyspace} changes nothing, because the keyspace has a leader`);
+  }
+
   /** Logs a message that breaks the rules of Raft. */
   onContradiction(member: MemberName, says: string): void {
     this.#write("error", "ignored a message that breaks the rules of Raft", { member, says });

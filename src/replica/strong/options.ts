@@ -35,6 +35,8 @@ export interface GroupOptions {
   /** Whether all replicas start from copies (`--restore`). */
   readonly isRestored: boolean;
   readonly lineage: Pick<Lineage, "doubtOf" | "hasListened">;
+  /** Whether this directory knows the agreed configuration, or that the cluster is new. */
+  readonly isInformed: () => boolean;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;

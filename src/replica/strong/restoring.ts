@@ -20,11 +20,11 @@ export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0 };
 
 /** The copies that one restored member has heard of. */
 export class Restoring {
-  readonly #replicas: readonly ReplicaId[];
+  readonly #replicas: () => readonly ReplicaId[];
   readonly #copies = new Map<ReplicaId, Ranked>();
   #reportedMs = -Infinity;
 
-  constructor(replicas: readonly ReplicaId[]) {
+  constructor(replicas: () => readonly ReplicaId[]) {
     this.#replicas = replicas;
   }
 
@@ -41,7 +41,7 @@ export class Restoring {
 
   /** The replicas that have not reported. */
   get missing(): ReplicaId[] {
-    return this.#replicas.filter((id) => !this.#copies.has(id));
+    return this.#replicas().filter((id) => !this.#copies.has(id));
   }
 
   /** The replica with the most recent log, among the intact ones if there are any. Undefined while reports are missing. */

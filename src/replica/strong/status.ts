@@ -2,6 +2,7 @@
 import type { MemberName } from "../../consensus/messages.ts";
 import type { ElectionCause } from "../../consensus/election_timer.ts";
 import type { Raft } from "../../consensus/raft.ts";
+import type { GroupName } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Command } from "../messages/command.ts";
@@ -36,8 +37,8 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { identity: { self, isDamaged }, applied, election, nowMs }: {
-    readonly identity: { readonly self: MemberName; readonly isDamaged: boolean };
+  { identity: { self, isDamaged, name: [group] }, applied, election, nowMs }: {
+    readonly identity: { readonly self: MemberName; readonly isDamaged: boolean; readonly name: GroupName };
     readonly applied: number;
     readonly election: SeenElection | undefined;
     readonly nowMs: number;
@@ -47,6 +48,7 @@ export function memberStatus(
   const { voters, learners } = log.membership;
   return {
     keyspace,
+    group,
     role,
     voter: voters.includes(self) && !isDamaged,
     leader: leader && replicaOf(leader),

@@ -518,7 +518,13 @@ export class SimReplica implements SimEndpoint {
     const config = runningConfig(start);
     const leaves = leavesOf(config, log);
     const { cluster } = config;
-    const { epoch } = await openIdentity(disk, { cluster, id: this.id, entropy, derive: leaves });
+    const { epoch } = await openIdentity(disk, {
+      cluster,
+      id: this.id,
+      entropy,
+      derive: leaves,
+      isRestored: flags.isRestored,
+    });
     const halt = (cause: unknown): void => {
       if (!isAlive()) return;
       // Tables are not read completely at startup, so the replica may detect the damage later.

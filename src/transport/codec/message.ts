@@ -216,7 +216,12 @@ function isConfigurationReport(value: unknown): value is ConfigurationReport {
   return isFields(value) && isCount(value.number) && isCount(value.running) &&
     isOptional(value.settled, isCount) &&
     [value.identity, value.waits, value.edit, value.wish].every((text) => isOptional(text, isString)) &&
-    (value.drained === undefined || value.drained === true);
+    (value.drained === undefined || value.drained === true) && isOptional(value.keeps, isNameList) &&
+    (value.groups === undefined || isFields(value.groups) && Object.values(value.groups).every(isGroupName));
+}
+
+function isGroupName(value: unknown): boolean {
+  return Array.isArray(value) && isString(value[0]) && isCount(value[1]);
 }
 
 function isLives(value: unknown): value is Lives {

@@ -10,7 +10,7 @@ import { MANIFEST } from "../../../src/storage/manifest.ts";
 const [A, B, C] = ["127.0.0.1:81", "127.0.0.1:82", "127.0.0.1:83"] as const;
 
 function open(data: string, env: Readonly<Record<string, string>> = {}): ReturnType<typeof openView> {
-  const options = { data, secret: undefined, isRebuilt: false, onLeft: () => {} };
+  const options = { data, secret: undefined, onLeft: () => {} };
   return openView(new Map(Object.entries({ VIEW: A, IPPORT: A, ...env })), options);
 }
 

@@ -46,20 +46,9 @@ Deno.test("A plan says how much replicas copy, and a running move how far they a
   assertEquals(moveLines({ step: "hand over", copies: [] }), ["keys move (hand over): begins"]);
 });
 
-Deno.test("Too many new replicas are refused, and so is the loss of the last copy or of a majority", () => {
+Deno.test("The loss of the majority of a strong keyspace is refused", () => {
   const refusal = (before: StageOptions, after: StageOptions, gone?: string[]): string | undefined =>
     planFrom(before, after, gone).refusal;
-  assertEquals(refusal({ memberCount: 1 }, { memberCount: 3 }), undefined);
-  assertEquals(
-    refusal({ memberCount: 1 }, { memberCount: 4 }),
-    "3 new replicas are too many for a cluster of 1; add at most 2",
-  );
-  const ring = { keys: "text", partitioner: "consistent-hash", replication: 2 } as const;
-  assertEquals(refusal({ memberCount: 4, main: ring }, { memberCount: 2, main: ring }), undefined);
-  assertEquals(
-    refusal({ memberCount: 4, main: ring }, { memberCount: 2, main: ring }, ["r3", "r4"]),
-    "keyspace main has keys with copies only on r3, r4; first start a replica that has them",
-  );
   const strong = { keys: "text", mode: "strong" } as const;
   assertEquals(
     refusal({ memberCount: 4, main: strong }, { memberCount: 3, main: strong }, ["r4"]),

@@ -11,8 +11,25 @@ import { encodeRecord } from "../../../src/versions/record.ts";
 import { configOf } from "../../harness/replica_stage.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
 import { StoreUnderTest } from "../../storage/store_under_test.ts";
+import { Warnings } from "../../../src/base/warnings.ts";
+import { Questions } from "../../../src/replica/core/questions.ts";
 
 const KEY_COUNT = 3000;
+
+type Options = ConstructorParameters<typeof Surplus>[0];
+
+function surplusOf(
+  queue: EffectQueue,
+  store: Options["core"]["store"],
+  more: Pick<Options, "config" | "leaves">,
+): Surplus {
+  const questions = new Questions({ queue, nextRound: () => 1 });
+  return new Surplus({
+    core: { selfId: "r4", queue, store, questions, warnings: new Warnings() },
+    isConfirmed: true,
+    ...more,
+  });
+}
 
 Deno.test("after a move, the entries of a strong keyspace are deleted, and deleted ones are not read again", async () => {
   const config = configOf({
@@ -40,13 +57,7 @@ Deno.test("after a move, the entries of a strong keyspace are deleted, and delet
     },
   };
   const queue = new EffectQueue();
-  const surplus = new Surplus({
-    queue,
-    store: reader,
-    leaves: leavesOf(config, { write: () => {} }),
-    config,
-    selfId: "r4",
-  });
+  const surplus = surplusOf(queue, reader, { config, leaves: leavesOf(config, { write: () => {} }) });
   let isRefused = false;
   for (let idle = 0; idle < 5;) {
     surplus.tick();
@@ -92,7 +103,7 @@ Deno.test("after a move, the keys of an eventual keyspace are deleted in one sea
     return keysOf(cell);
   };
   const queue = new EffectQueue();
-  const surplus = new Surplus({ queue, store: disk.reader, leaves, config, selfId: "r4" });
+  const surplus = surplusOf(queue, disk.reader, { config, leaves });
   let batchCount = 0;
   for (let tick = 0; tick < 100; tick++) {
     surplus.tick();

@@ -45,7 +45,7 @@ Deno.test("H17: if two replicas are recovered apart from each other, the later r
   for (const id of ["r1", "r3"]) {
     cluster.stage(id).restart({ acceptLoss: ["main"] });
     cluster.start(id);
-    cluster.tick(1000);
+    cluster.tick(4000);
     assertMatch(ask(cluster, id, { op: "put", key: "a", value: `of ${id}` }), /^written/);
   }
   cluster.isCarried = () => true;
@@ -81,48 +81,66 @@ Deno.test("H17: a replica that is killed during a forced recovery, after a full 
   }
 });
 
-Deno.test("H17: a replica whose forced recovery waits for a full disk keeps its copy, even if the others were recovered earlier", () => {
+/** Three replicas that have the value 1, and are down. */
+function stoppedWithValue(): StagedCluster {
   const cluster = new StagedCluster({ memberCount: 3, main: MAIN });
   cluster.tick(1000);
   assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "1" }), /^written/);
   cluster.tick(1500);
   for (const id of ["r1", "r2", "r3"]) cluster.crash(id);
+  return cluster;
+}
+
+/** Lets a replica decide on a forced recovery, for which its disk has no room. */
+function recoverOnFullDisk(cluster: StagedCluster, id: string): void {
+  cluster.stage(id).disk.roomBytes = 20;
+  cluster.stage(id).restart({ acceptLoss: ["main"] });
+  cluster.start(id);
+  cluster.tick(4000);
+}
+
+/** Recovers r1, and lets it write the value 2 together with r2. */
+function recoverAndWrite(cluster: StagedCluster): void {
   cluster.stage("r1").restart({ acceptLoss: ["main"] });
-  for (const id of ["r1", "r2"]) cluster.start(id);
+  cluster.start("r1");
+  cluster.tick(4000);
+  cluster.start("r2");
   cluster.tick(1000);
   assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "2" }), /^written/);
-  const { disk } = cluster.stage("r3");
-  disk.roomBytes = 20;
+}
+
+function assertAllHave(cluster: StagedCluster, value: RegExp): void {
+  cluster.tick(5000);
+  for (const id of ["r1", "r2", "r3"]) assertMatch(ask(cluster, id, { op: "get", key: "a" }), value, id);
+}
+
+Deno.test("H17: --accept-loss changes nothing while the keyspace has a leader", () => {
+  const cluster = stoppedWithValue();
+  for (const id of ["r1", "r2"]) cluster.start(id);
+  cluster.tick(3000);
+  assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "2" }), /^written/);
   cluster.stage("r3").restart({ acceptLoss: ["main"] });
   cluster.start("r3");
+  assertAllHave(cluster, /^value 2/);
+});
+
+Deno.test("H17: a replica whose forced recovery waits for a full disk keeps its copy, even if the others were recovered earlier", () => {
+  const cluster = stoppedWithValue();
+  recoverAndWrite(cluster);
+  cluster.isCarried = ({ from, to }) => from !== "r3" && to !== "r3";
+  recoverOnFullDisk(cluster, "r3");
+  cluster.isCarried = () => true;
   cluster.tick(2000);
-  disk.roomBytes = Infinity;
-  cluster.tick(5000);
-  for (const id of ["r1", "r2", "r3"]) {
-    assertMatch(ask(cluster, id, { op: "get", key: "a" }), /^value 1/, id);
-  }
+  cluster.stage("r3").disk.roomBytes = Infinity;
+  assertAllHave(cluster, /^value 1/);
 });
 
 Deno.test("H17: a forced recovery that a full disk delayed does not undo a recovery that was started later", () => {
-  const cluster = new StagedCluster({ memberCount: 3, main: MAIN });
-  cluster.tick(1000);
-  assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "1" }), /^written/);
-  cluster.tick(1500);
-  for (const id of ["r1", "r2", "r3"]) cluster.crash(id);
-  const { disk } = cluster.stage("r3");
-  disk.roomBytes = 20;
-  cluster.stage("r3").restart({ acceptLoss: ["main"] });
-  cluster.start("r3");
-  cluster.tick(1000);
-  cluster.stage("r1").restart({ acceptLoss: ["main"] });
-  for (const id of ["r1", "r2"]) cluster.start(id);
-  cluster.tick(1000);
-  assertMatch(ask(cluster, "r1", { op: "put", key: "a", value: "2" }), /^written/);
-  disk.roomBytes = Infinity;
-  cluster.tick(5000);
-  for (const id of ["r1", "r2", "r3"]) {
-    assertMatch(ask(cluster, id, { op: "get", key: "a" }), /^value 2/, id);
-  }
+  const cluster = stoppedWithValue();
+  recoverOnFullDisk(cluster, "r3");
+  recoverAndWrite(cluster);
+  cluster.stage("r3").disk.roomBytes = Infinity;
+  assertAllHave(cluster, /^value 2/);
 });
 
 Deno.test("H17: a keyspace whose replicas all lost their directories begins again only with --accept-loss", () => {

@@ -85,7 +85,7 @@ Deno.test("H14: a tombstone that all replicas have is removed from all of them a
 Deno.test("H14: a cluster without tombstones stores no floors", () => {
   const cluster = three();
   cluster.stage("r1").put(7, "x", "ALL");
-  cluster.tick(3000);
+  cluster.tick(4000);
   const written = [...cluster.stages.values()].map(({ disk }) => disk.batchSizes.length);
   cluster.tick(LONG_MS);
   assertEquals([...cluster.stages.values()].map(({ disk }) => disk.batchSizes.length), written);

@@ -1,0 +1,41 @@
+/** Tests of `src/placement/guards.ts`. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import type { Agreed } from "../../src/config/agreed.ts";
+import { afterChange } from "../../src/placement/changes.ts";
+import { changeProblem } from "../../src/placement/guards.ts";
+
+function contentOf(ids: string): Agreed["content"] {
+  return {
+    cluster: "test",
+    replica: ids.split(" ").map((id) => ({ id, address: `127.0.0.1:741${id[1]}` })),
+    keyspace: { main: { keys: "text", partitioner: "all", replication: Math.min(2, ids.split(" ").length) } },
+  };
+}
+
+/** The configuration after a change to these members, and the refusal of that change. */
+function change(present: Agreed, ids: string, gone: string[] = []): [Agreed, string | undefined] {
+  const next = afterChange(present, { content: contentOf(ids), gone });
+  assert(next.ok);
+  return [next.value, changeProblem(present, next.value)?.message];
+}
+
+Deno.test("A cluster of N replicas adds at most N + 1, also in two changes during one move", () => {
+  const alone = { content: contentOf("r1") };
+  const [moving, refusal] = change(alone, "r1 r2 r3");
+  assertEquals(refusal, undefined);
+  for (const present of [alone, moving]) {
+    assertEquals(
+      change(present, "r1 r2 r3 r4")[1],
+      "3 new replicas are too many for a cluster of 1; add at most 2",
+    );
+  }
+});
+
+Deno.test("All replicas of a key cannot be declared gone, neither at once nor one after the other", () => {
+  const four = { content: contentOf("r1 r2 r3 r4") };
+  assertEquals(change(four, "r3 r4")[1], undefined);
+  assertStringIncludes(change(four, "r3 r4", ["r1", "r2"])[1]!, "main has keys with copies only on r1, r2");
+  const [moving, refusal] = change(four, "r2 r3 r4", ["r1"]);
+  assertEquals(refusal, undefined);
+  assertStringIncludes(change(moving, "r3 r4", ["r2"])[1]!, "an empty one as r2");
+});

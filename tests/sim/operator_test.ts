@@ -1,0 +1,367 @@
+/**
+ * Mistakes of an operator, one story each. Clients write throughout, and the judge of loss watches. Afterwards the
+ * operator follows only the remedies of `status`, and must reach a healthy cluster.
+ * @module
+ */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { fileOf, type Lab, type Plan } from "../../scripts/operator/lab.ts";
+import type { Machine } from "../../scripts/operator/machine.ts";
+import { runOperator } from "../../scripts/operator/run.ts";
+import { changePeers, replaceDirectory, restoreAll, startWith } from "../../scripts/operator/steps.ts";
+import { runClient } from "../../scripts/operator/terminal.ts";
+import { withMember } from "../../src/cli/cluster/edits.ts";
+import type { Request } from "../../src/protocol/request.ts";
+import type { Health } from "../../src/view/health.ts";
+
+type Machines = readonly [Machine, Machine, Machine, Machine];
+
+function story(
+  name: string,
+  plan: Omit<Plan, "ids"> & Partial<Plan>,
+  steps: (lab: Lab, machines: Machines) => Promise<void>,
+): void {
+  Deno.test(`operator: ${name}`, async () => {
+    const { violation, acknowledged } = await runOperator(1, {
+      plan: { ids: [1, 2, 3, 4], ...plan },
+      story: (lab) => steps(lab, lab.machines as unknown as Machines),
+    });
+    assertEquals(violation?.sentence, undefined);
+    assert(acknowledged > 10, `${acknowledged} writes`);
+  });
+}
+
+async function must(lab: Lab, line: string): Promise<void> {
+  const { ok, message } = await runClient(lab, line);
+  assert(ok, `${line}: ${message}`);
+}
+
+async function ask(lab: Lab, { id }: Machine, request: Request): Promise<string> {
+  return JSON.stringify(
+    (await lab.callerOf({ members: lab.machine(id)!.replica.config.members }).ask(id, request)).result,
+  );
+}
+
+function copiesOf(...machines: Machine[]): Map<Machine, ReturnType<Machine["snapshot"]>> {
+  return new Map(machines.map((machine) => [machine, machine.snapshot()]));
+}
+
+function startListed(lab: Lab, machine: Machine): void {
+  const content = withMember(lab.file.content, {
+    id: machine.id,
+    address: `${machine.host}:7411`,
+    http: undefined,
+  });
+  assert(content.ok);
+  machine.file = fileOf(content.value)!;
+  machine.start();
+}
+
+story("a newcomer that starts before it is added founds no group", {
+  ids: [9, 1],
+  founderCount: 1,
+  keyspaces: { ledger: 1 },
+}, async (lab, [, r1]) => {
+  startListed(lab, r1);
+  await lab.pause(4000);
+  assertEquals(r1.directory.groupOf("ledger"), undefined);
+  await must(lab, "member add r1 10.0.0.1:7411 --yes");
+});
+
+story("apply does not take the file of a newcomer for the configuration", {
+  ids: [9, 1],
+  founderCount: 1,
+  keyspaces: { items: 1 },
+}, async (lab, [, r1]) => {
+  startListed(lab, r1);
+  await lab.pause(1000);
+  lab.file = r1.file;
+  await must(lab, "apply --yes");
+  assertEquals(lab.members.length, 2);
+});
+
+story("a wiped replica that starts first founds no group by an outdated file", {
+  founderCount: 3,
+  keyspaces: { ledger: 1 },
+}, async (lab, [r1, r2, r3]) => {
+  await must(lab, "setting ledger.replication 3");
+  for (const machine of [r2, r3]) machine.stop();
+  replaceDirectory(lab, r1, "is wiped");
+  r1.start();
+  await lab.pause(4000);
+  assertEquals(r1.directory.groupOf("ledger"), undefined);
+});
+
+for (const [keyspace, options] of [["shelf", ""], ["ledger", " mode=strong"]] as const) {
+  const plan = { founderCount: 3, keyspaces: { items: 3, [keyspace]: 3 } };
+  const purge = async (lab: Lab): Promise<void> => {
+    await must(lab, `keyspace drop ${keyspace} --purge --yes`);
+    await must(lab, `keyspace create ${keyspace}${options}`);
+    await lab.pause(2000);
+  };
+
+  story(`an old copy does not bring the purged keys of ${keyspace} back`, plan, async (lab, [, , r3]) => {
+    const copy = r3.snapshot();
+    await purge(lab);
+    replaceDirectory(lab, r3, "gets an old copy", copy);
+    r3.start();
+  });
+
+  story(`a restore does not bring the purged keys of ${keyspace} back`, plan, async (lab, [r1, r2, r3]) => {
+    await lab.pause(6000);
+    const before = copiesOf(r1);
+    await purge(lab);
+    restoreAll(lab, new Map([...before, ...copiesOf(r2, r3)]));
+  });
+}
+
+story("a purged name may return with another mode while a directory is away", {
+  founderCount: 3,
+  keyspaces: { items: 3, shelf: 3 },
+}, async (lab, [, , r3]) => {
+  const copy = r3.snapshot();
+  await must(lab, "keyspace drop shelf --purge --yes");
+  await must(lab, "keyspace create shelf mode=strong");
+  replaceDirectory(lab, r3, "gets an old copy", copy);
+  r3.start();
+});
+
+story("a holder that is down while a server joins keeps its keys", {
+  ids: [2, 3, 4, 1],
+  founderCount: 3,
+  copies: 1,
+  keyspaces: {},
+}, async (lab, [holder, other, , joiner]) => {
+  joiner.file = lab.viewOf(joiner, [joiner]);
+  joiner.start();
+  holder.stop();
+  await lab.pause(2000);
+  await changePeers(lab, other, "add", joiner);
+  assertEquals(lab.newest.value.step, "copy");
+});
+
+story(
+  "an empty server whose VIEW names the cluster is added",
+  { founderCount: 2, copies: 3, keyspaces: {} },
+  async (lab, [first, second, late]) => {
+    late.file = lab.viewOf(late, [first, second, late]);
+    late.start();
+    await lab.pause(1000);
+    await changePeers(lab, first, "add", late);
+    assertEquals(lab.members.length, 3);
+  },
+);
+
+for (const keyspace of ["shelf", "ledger"]) {
+  story(`a former replica of ${keyspace} hands over what restored copies lack`, {
+    ids: [2, 3, 1],
+    founderCount: 2,
+    keyspaces: { [keyspace]: 1 },
+  }, async (lab, [r2, r3, r1]) => {
+    const before = copiesOf(r2);
+    r1.start();
+    await must(lab, "member add r1 10.0.0.1:7411 --yes");
+    await lab.pause(2000);
+    restoreAll(lab, new Map([...before, ...copiesOf(r3)]));
+  });
+}
+
+story(
+  "--accept-loss that stays on the command line acts once",
+  { founderCount: 3, keyspaces: { ledger: 3 } },
+  async (lab, [r1, r2, r3]) => {
+    for (const machine of [r2, r3]) replaceDirectory(lab, machine, "is wiped");
+    startWith(lab, r1, { acceptLoss: ["ledger"] }, { isLeft: true });
+    for (const machine of [r2, r3]) machine.start();
+    await lab.pause(6000);
+    r1.stop();
+    await lab.pause(4000);
+    // After a power failure the others come back last.
+    for (const machine of [r2, r3]) machine.stop();
+    r1.start();
+    await lab.pause(6000);
+    assertStringIncludes(
+      JSON.stringify(r1.replica.status?.warnings ?? []),
+      "--accept-loss ledger is ignored",
+    );
+  },
+);
+
+story(
+  "--rebuild that stays on the command line acts once",
+  { founderCount: 2, keyspaces: { shelf: 1 } },
+  async (lab, [r1]) => {
+    startWith(lab, r1, { isRebuilt: true, acceptLoss: ["shelf"] }, { isLeft: true });
+    await lab.pause(4000);
+    r1.start();
+  },
+);
+
+story("--rebuild keeps the last copy of a keyspace that the file lacks", {
+  founderCount: 1,
+  keyspaces: { items: 1 },
+}, async (lab, [r1]) => {
+  await must(lab, "keyspace create shelf");
+  await lab.pause(3000);
+  startWith(lab, r1, { isRebuilt: true, acceptLoss: ["items"] });
+  await lab.pause(500);
+  assertStringIncludes(r1.refusal?.message ?? "", "last copy of keys of shelf");
+});
+
+story(
+  "a raw request cannot declare all replicas of a key gone",
+  { founderCount: 4, keyspaces: { shelf: 2 } },
+  async (lab, [r1, r2, r3]) => {
+    r1.stop();
+    r2.stop();
+    const content = { ...lab.file.content, replica: (lab.file.content.replica as unknown[]).slice(2) };
+    const answer = await ask(lab, r3, {
+      op: "configure",
+      number: 0,
+      content,
+      gone: ["r1", "r2"],
+      force: true,
+    });
+    assertStringIncludes(answer, "copies only on r1, r2");
+  },
+);
+
+story("a directory that another one has replaced for a while does not vote", {
+  founderCount: 3,
+  keyspaces: { items: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  const disk = replaceDirectory(lab, r3, "runs without its disk");
+  r3.start();
+  await lab.pause(4000);
+  r2.stop();
+  await must(lab, "keyspace create shelf");
+  r1.stop();
+  replaceDirectory(lab, r3, "gets its disk back", disk);
+  for (const machine of [r2, r3]) machine.start();
+  await lab.pause(2000);
+  assertStringIncludes(`${(await runClient(lab, "keyspace create carts")).message}`, "only r2 voted");
+});
+
+story(
+  "a context from before a restore replaces no later write",
+  { founderCount: 2, keyspaces: { carts: 2 } },
+  async (lab, [r1, r2]) => {
+    const [copies, { queue }] = [copiesOf(r1, r2), lab.world];
+    const cart = { keyspace: "carts", key: "own", level: "ALL" } as const;
+    r2.replica.clock.set(queue.nowMs, 8000);
+    await ask(lab, r2, { op: "put", ...cart, value: "ahead" });
+    await ask(lab, r1, { op: "put", ...cart, value: "forgotten" });
+    const { context } = JSON.parse(await ask(lab, r1, { op: "get", ...cart })).value.receipt;
+    r2.replica.clock.set(queue.nowMs, 0);
+    restoreAll(lab, copies);
+    await lab.pause(2000);
+    await ask(lab, r1, { op: "put", ...cart, value: "unseen" });
+    await ask(lab, r1, { op: "put", ...cart, value: "late", context });
+    assertStringIncludes(await ask(lab, r1, { op: "get", ...cart }), "unseen");
+  },
+);
+
+story(
+  "a snapshot is noticed after the clocks were once ahead",
+  { founderCount: 3, keyspaces: { shelf: 3 } },
+  async (lab, [r1, r2, r3]) => {
+    for (const skewMs of [3_600_000, 0]) {
+      for (const { replica } of [r1, r2, r3]) replica.clock.set(lab.world.queue.nowMs, skewMs);
+      await lab.pause(3000);
+    }
+    const copy = r3.snapshot();
+    await lab.pause(5000);
+    r2.stop();
+    replaceDirectory(lab, r3, "gets an old copy", copy);
+    r3.start();
+    await lab.pause(1500);
+    assertStringIncludes(r3.replica.status?.reason ?? "", "older copy");
+  },
+);
+
+story("a lost member can be removed while another one has no vote", {
+  founderCount: 3,
+  keyspaces: { items: 2 },
+}, async (lab, [r1, , r3]) => {
+  for (const machine of [r1, r3]) replaceDirectory(lab, machine, "is wiped");
+  r3.isLost = true;
+  r1.start();
+  await lab.pause(3000);
+  const { remedy } = await runClient(lab, "member remove r3 --gone --yes") as { remedy: { command: string } };
+  await must(lab, remedy.command.replace("quartet client ", ""));
+});
+
+story("a replica with a full disk is replaced, and its siblings arrive", {
+  founderCount: 3,
+  keyspaces: { items: 3, carts: 3 },
+}, async (lab, [, , r3, r4]) => {
+  const { disk } = r3.replica;
+  disk.bytesMax = disk.usedBytes() + 100_000;
+  await lab.pause(3000);
+  assert(r3.replica.status?.disk_full);
+  r4.start();
+  await must(lab, "member replace r3 r4 10.0.0.4:7411 --yes");
+});
+
+story(
+  "a stopped member gets another address",
+  { founderCount: 3, keyspaces: { items: 3, ledger: 3 } },
+  async (lab, [, , r3]) => {
+    const line = "member replace r3 r3 10.1.0.3:7411 --yes";
+    assertStringIncludes(`${(await runClient(lab, line)).message}`, "cannot change while it runs");
+    replaceDirectory(lab, r3, "is wiped");
+    await lab.pause(2000);
+    await must(lab, line);
+    r3.host = "10.1.0.3";
+  },
+);
+
+story("a dropped keyspace that returns does not stop the others", {
+  founderCount: 1,
+  keyspaces: { items: 1, shelf: 1 },
+}, async (lab, [r1, r2, r3]) => {
+  await must(lab, "keyspace drop shelf --yes");
+  for (const machine of [r2, r3]) {
+    machine.start();
+    await must(lab, `member add ${machine.id} ${machine.host}:7411 --yes`);
+  }
+  await must(lab, "setting items.replication 3");
+  lab.file = r2.replica.config;
+  r1.stop();
+  await runClient(lab, "keyspace create shelf");
+  assertStringIncludes(
+    await ask(lab, r2, { op: "put", keyspace: "items", key: "own", value: "1", level: "QUORUM" }),
+    "written",
+  );
+});
+
+story("a wiped member that founds a cluster alone does not remove the others", {
+  founderCount: 2,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first, second, third]) => {
+  first.stop();
+  replaceDirectory(lab, second, "is wiped");
+  for (const machine of [second, third]) {
+    machine.file = lab.viewOf(machine, [machine]);
+    machine.start();
+  }
+  await lab.pause(1000);
+  await changePeers(lab, second, "add", third);
+  const { directory } = first;
+  first.start();
+  await lab.pause(3000);
+  assert(first.directory === directory, "its data was set aside");
+  for (const machine of [second, third]) replaceDirectory(lab, machine, "is wiped");
+  second.file = lab.viewOf(second, [first, second]);
+});
+
+story("a replica that only lags is not said to have another file", {
+  founderCount: 3,
+  keyspaces: { items: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  for (const { id } of [r1, r2]) lab.network.block(id, r3.id);
+  await runClient(lab, "keyspace create shelf");
+  const { problems } = (await runClient(lab, "status")).health as Health;
+  assertEquals(problems.filter((text) => /reject|cluster\.toml/.test(text)), []);
+  assertStringIncludes(problems.join(), "cannot reach");
+});
