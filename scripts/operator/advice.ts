@@ -8,7 +8,7 @@ import type { Remedy } from "../../src/protocol/remedy.ts";
 import type { Health } from "../../src/view/health.ts";
 import { addressOf, fileOf, type Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
-import { startWith } from "./steps.ts";
+import { replaceDirectory, startWith, swapDisks } from "./steps.ts";
 import { runClient } from "./terminal.ts";
 
 const POLL_MS = 1000;
@@ -105,6 +105,7 @@ function newHostOf({ host }: Machine): string {
 async function start(lab: Lab, machines: readonly Machine[], command: string): Promise<Remedy | undefined> {
   const acceptLoss = /--accept-loss (\S+)/.exec(command)?.[1]?.split(",");
   for (const machine of machines) {
+    if (command.includes("--data")) await giveOwnDirectory(lab, machine);
     machine.isLost = false;
     startWith(lab, machine, {
       ...(command.includes("--rebuild") && { isRebuilt: true }),
@@ -114,6 +115,14 @@ async function start(lab: Lab, machines: readonly Machine[], command: string): P
   }
   await lab.pause(POLL_MS);
   return machines.map(({ refusal }) => refusal?.remedy).find(Boolean);
+}
+
+/** The replica gets its own directory if another machine has it, and otherwise an empty one. */
+async function giveOwnDirectory(lab: Lab, machine: Machine): Promise<void> {
+  for (const other of lab.machines) {
+    if (other !== machine && await other.owner() === machine.id) return swapDisks(lab, machine, other);
+  }
+  replaceDirectory(lab, machine, "gets an empty directory");
 }
 
 async function replaceFiles(lab: Lab, machines: readonly Machine[]): Promise<Remedy | undefined> {

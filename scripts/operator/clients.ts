@@ -139,7 +139,7 @@ export class Clients {
     const { replica, directory } = this.#lab.machine(coordinator)!;
     world.trace(`acknowledged: ${nameOf(write)} at ${fields.level} on ${acked.join(" ")}`);
     judge.onAcknowledged(write, {
-      number: replica.config.agreement!.number,
+      number: Math.max(replica.config.agreement!.number, directory.forgottenNumber),
       generation: directory.groupOf(keyspace)?.generation ?? 0,
     });
   }

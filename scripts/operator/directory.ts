@@ -10,6 +10,8 @@ import { EVERYTHING } from "../../src/sim/world/sim_store.ts";
 export const VALUES = /<w\d+>/g;
 
 export class Directory {
+  /** The number of the configuration that it ran when its file was removed. */
+  forgottenNumber = 0;
   /** The newest configuration that it has stored. */
   chosen: Known | undefined;
   /** For each value, the number of entries that have it. */

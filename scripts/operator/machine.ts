@@ -15,6 +15,7 @@ import { writeAll } from "../../src/storage/transfer.ts";
 import { Directory } from "./directory.ts";
 import type { Lab } from "./lab.ts";
 import type { Consent } from "./loss_judge.ts";
+import { foreignProblem, ownerAt } from "../../src/cli/replica/owner.ts";
 
 /** The flags of `quartet replica` that an operator gives in trouble. */
 export interface CommandLine extends StartFlags {
@@ -101,6 +102,12 @@ export class Machine implements Supervisor {
     return before;
   }
 
+  /** The replica to which the directory belongs. */
+  async owner(): Promise<string | undefined> {
+    await this.#writeFiles();
+    return (await ownerAt(this.#site))?.id;
+  }
+
   /** A snapshot of the file system. */
   snapshot(): Stowed {
     const { disk } = this.replica;
@@ -145,6 +152,9 @@ export class Machine implements Supervisor {
     const site = this.#site;
     const consents = await siftConsents({ isRebuilt: false, acceptLoss: [], ...line }, id, site);
     const { isRebuilt, acceptLoss } = consents;
+    const foreign = isRebuilt ? undefined : await foreignProblem(site, { cluster: file.cluster, id });
+    if (turn !== this.#turn) return;
+    if (foreign !== undefined) return this.#fail(foreign);
     const found = file.isFromEnvironment
       ? startOf({
         id,

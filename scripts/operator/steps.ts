@@ -72,6 +72,12 @@ export function replaceDirectory(lab: Lab, machine: Machine, how: string, next?:
   return before;
 }
 
+export function swapDisks(lab: Lab, one: Machine, other: Machine): void {
+  const first = replaceDirectory(lab, one, "gives its disk away");
+  const second = replaceDirectory(lab, other, `gets the disk of ${one.id}`, first);
+  replaceDirectory(lab, one, `gets the disk of ${other.id}`, second);
+}
+
 /** Starts a replica with flags. They stay on its command line if the operator forgets to remove them. */
 export function startWith(lab: Lab, machine: Machine, line: CommandLine, { isLeft = false } = {}): void {
   lab.world.trace(`$ start ${machine.id} ${JSON.stringify(line)}${isLeft ? ", for good" : ""}`);
@@ -223,13 +229,7 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
   async swap(lab, random): Promise<void> {
     const [one, other] = [any(lab, random), any(lab, random)];
     for (let count = 0; count < 2 && one !== other; count++) {
-      const second = replaceDirectory(
-        lab,
-        other,
-        `gets the disk of ${one.id}`,
-        replaceDirectory(lab, one, "gives its disk away"),
-      );
-      replaceDirectory(lab, one, `gets the disk of ${other.id}`, second);
+      swapDisks(lab, one, other);
       for (const machine of [one, other]) machine.start();
       await lab.pause(random.below(200));
     }

@@ -175,8 +175,8 @@ export class Host {
   }
 
   /** See `Replica`. */
-  get isRestoring(): boolean {
-    return this.#replica.isRestoring;
+  get pendingFlags(): Replica["pendingFlags"] {
+    return this.#replica.pendingFlags;
   }
 
   /** The injected faults that outlast a restart. A paused replica could not start. */
@@ -213,11 +213,11 @@ export class Host {
 
   #newReplica(): Replica {
     const { config, start, id, dataDirectory, log, acceptLoss = [], isRestored = false } = this.#options;
-    const { engine, leaves, epoch, disk } = this.#store;
+    const { engine, leaves, epoch, formerEpochs, disk } = this.#store;
     const commit = runningCommit();
     const gauge = new MachineGauge(dataDirectory);
     return new Replica({
-      ...{ config, start, id, epoch, log, leaves, acceptLoss, isRestored },
+      ...{ config, start, id, epoch, formerEpochs, log, leaves, acceptLoss, isRestored },
       entropy: new DenoEntropy(),
       store: engine.reader,
       space: engine.space,

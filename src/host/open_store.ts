@@ -19,14 +19,19 @@ export class OpenStore {
   readonly engine: Engine;
   readonly leaves: Leaves;
   readonly epoch: string;
+  readonly formerEpochs: readonly string[];
 
   private constructor(
-    { disk, engine, leaves, epoch }: Pick<OpenStore, "disk" | "engine" | "leaves" | "epoch">,
+    { disk, engine, leaves, epoch, formerEpochs }: Pick<
+      OpenStore,
+      "disk" | "engine" | "leaves" | "epoch" | "formerEpochs"
+    >,
   ) {
     this.disk = disk;
     this.engine = engine;
     this.leaves = leaves;
     this.epoch = epoch;
+    this.formerEpochs = formerEpochs;
   }
 
   /** Locks and recovers a directory. Releases the lock if recovery fails. */
@@ -38,7 +43,7 @@ export class OpenStore {
       const leaves = leavesOf(config, log);
       const { cluster, settings } = config;
       const entropy = new DenoEntropy();
-      const { epoch } = await openIdentity(disk, {
+      const { epoch, formerEpochs } = await openIdentity(disk, {
         cluster,
         id,
         entropy,
@@ -61,7 +66,7 @@ export class OpenStore {
         entropy,
         halt: options.halt,
       });
-      return new OpenStore({ disk, engine, leaves, epoch });
+      return new OpenStore({ disk, engine, leaves, epoch, formerEpochs });
     } catch (cause) {
       disk.close();
       throw cause;

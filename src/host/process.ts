@@ -155,7 +155,7 @@ class ReplicaProcess {
       const host = this.#host!;
       // A replica that has lost its directory refuses all requests until the process is restarted.
       if (this.#isEnding || this.exitCode === EXIT.corrupt) return;
-      this.#carried = { isRestored: host.isRestoring, faults: host.lastingFaults };
+      this.#carried = { ...host.pendingFlags, faults: host.lastingFaults };
       this.#host = undefined;
       await (this.#isAbandoned ? host.abandon() : host.stop());
       this.#isAbandoned = false;

@@ -9,7 +9,7 @@ import { decodeText, encodeText } from "../base/bytes.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { StoreReader, StoreWrite } from "../ports.ts";
-import { decodeLayout } from "./layout.ts";
+import { decodeLayout, highestRun } from "./layout.ts";
 import { FILLED_KEY, KEYS_KEY } from "./store_keys.ts";
 
 /**
@@ -72,7 +72,7 @@ export function purgedIn(store: Pick<StoreReader, "get">, { agreement }: Cluster
   const layout = Object.keys(purged).length === 0 ? undefined : store.get(FILLED_KEY);
   // A directory that has never been complete has got its keys from the members.
   if (layout === undefined) return {};
-  const { number = 0 } = decodeLayout(layout);
+  const number = highestRun(decodeLayout(layout));
   const kinds = Object.entries(decodeKinds(store.get(KEYS_KEY)));
   return Object.fromEntries(kinds.filter(([name]) => Object.hasOwn(purged, name) && number < purged[name]!));
 }

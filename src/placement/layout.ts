@@ -26,6 +26,13 @@ export interface Layout {
   readonly founding?: true;
   /** The number of the last configuration that the directory has run. */
   readonly number?: number;
+  /** The highest such number, if the directory has since lost its configuration and runs an earlier one. */
+  readonly highest?: number | undefined;
+}
+
+/** The number of the latest configuration that the directory has ever run; 0 before the first change. */
+export function highestRun({ number = 0, highest = 0 }: Pick<Layout, "number" | "highest"> = {}): number {
+  return Math.max(number, highest);
 }
 
 /** The change of one keyspace's placement since an earlier layout, for one current member. */

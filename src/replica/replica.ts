@@ -261,6 +261,9 @@ export class Replica {
     this.#surplus = new Surplus({ core, config, leaves: options.leaves, isConfirmed: false });
     const dropped = purgedIn(store, config);
     const purging = Object.keys(dropped);
+    if (purging.length > 0) {
+      log.write("warn", "deletes keyspaces that were purged meanwhile", { keyspaces: purging.join(" ") });
+    }
     this.#missedPurge = purging.length === 0 ? undefined : new Surplus({
       core,
       config: { ...config, moved: [], dropped, purging },
@@ -314,6 +317,7 @@ export class Replica {
       entropy: this.#options.entropy,
       log: this.#log,
       keyspaces: this.#topology.keyspaces,
+      formerEpochs: this.#options.formerEpochs ?? [],
       life: () => this.#lineage.life,
       standing: () => this.#filling.standing,
       beginAgain: () => this.#beginAgain(),
@@ -411,9 +415,15 @@ export class Replica {
     return this.#groups.isLeading;
   }
 
-  /** Whether a restart within the process needs `isRestored` again. */
-  get isRestoring(): boolean {
-    return [...this.#groups.all()].some(({ isRestoring }) => isRestoring);
+  /** The flags that have yet to act, and so outlast a restart within the process. */
+  get pendingFlags(): { readonly isRestored: boolean; readonly acceptLoss: readonly string[] } {
+    const groups = [...this.#groups.all()];
+    return {
+      isRestored: groups.some(({ isRestoring }) => isRestoring),
+      acceptLoss: groups.filter(({ isAcceptingLoss }) => isAcceptingLoss).map(({ keyspace }) =>
+        keyspace.name
+      ),
+    };
   }
 
   /** Handles one event and returns its effects. */

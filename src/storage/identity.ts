@@ -21,6 +21,8 @@ export const IDENTITY_FILES = ["identity", "identity.copy"] as const;
 /** Format 2 has the same content as format 1. It only keeps version 0.1.0 out; see `closeWayBack`. */
 export const IDENTITY_FORMAT = 2;
 
+const FORMER_EPOCHS_MAX = 32;
+
 const EPOCH = /^[0-9a-f]{8}$/;
 
 /** The directory is locked, belongs to another replica, or conflicts with the configuration. */
@@ -44,12 +46,16 @@ export interface IdentityOptions {
 export interface Identity {
   /** The epoch of the directory: eight hex digits. */
   readonly epoch: string;
+  /** Its epochs before it was restored, by which peers may know it. */
+  readonly formerEpochs: readonly string[];
   /** Whether the directory has no store yet, or has lost it. */
   readonly isNew: boolean;
 }
 
 /** The content of an identity file. */
 export interface Owner {
+  /** See `Identity.formerEpochs`. */
+  readonly former?: readonly string[];
   readonly cluster: string;
   readonly id: string;
   readonly epoch: string;
@@ -90,9 +96,17 @@ export async function openIdentity(
   if (found === undefined || isNew || isRestored) {
     if (found !== undefined) await keepFirstCopy(disk, found, copies.get(IDENTITY_FILES[0])?.ok === true);
     const number = entropy.uint32();
-    const owner = { cluster, id, epoch: number.toString(16).padStart(8, "0") };
+    const former = found === undefined || isNew
+      ? []
+      : [...found.former ?? [], found.epoch].slice(-FORMER_EPOCHS_MAX);
+    const owner = {
+      cluster,
+      id,
+      epoch: number.toString(16).padStart(8, "0"),
+      ...(former.length > 0 && { former }),
+    };
     for (const file of IDENTITY_FILES) await writeSealed(disk, file, "identity", { ...owner });
-    return { epoch: owner.epoch, isNew };
+    return { epoch: owner.epoch, formerEpochs: former, isNew };
   }
   for (const file of IDENTITY_FILES) {
     if (copies.get(file)?.ok) continue;
@@ -100,7 +114,7 @@ export async function openIdentity(
     mark("identity: copy repaired from the other one");
     log?.write("warn", "repaired one of the two copies of the identity from the other", { file });
   }
-  return { epoch: found.epoch, isNew };
+  return { epoch: found.epoch, formerEpochs: found.former ?? [], isNew };
 }
 
 /** After a power failure between the writes of a new identity, an old and a new copy would contradict each other. */
@@ -137,6 +151,11 @@ export function checkOwner(
   return ownerOf(copies, names, who);
 }
 
+export function foreignText(owner: Owner, { cluster, id }: Pick<Owner, "cluster" | "id">): string {
+  return `this data directory belongs to replica ${owner.id} of cluster ${owner.cluster}, not to ${id} of ${cluster}; ` +
+    "give each replica its own directory with --data DIR";
+}
+
 function ownerOf(
   copies: ReadonlyMap<string, Result<Owner, Damage>>,
   names: readonly string[],
@@ -148,10 +167,7 @@ function ownerOf(
   }
   const owner = ownerInCopies(copies);
   if (owner.cluster !== cluster || owner.id !== id) {
-    throw new DirectoryError(
-      `this data directory belongs to replica ${owner.id} of cluster ${owner.cluster}, not to ${id} of ${cluster}; ` +
-        "give each replica its own directory with --data DIR",
-    );
+    throw new DirectoryError(foreignText(owner, { cluster, id }));
   }
   return owner;
 }
@@ -185,10 +201,10 @@ export function parseOwner(
   sealed: Result<Readonly<Record<string, unknown>>, Damage>,
 ): Result<Owner, Damage> {
   if (!sealed.ok) return sealed;
-  const { cluster, id, epoch } = sealed.value;
+  const { cluster, id, epoch, former } = sealed.value;
   if (
     typeof cluster === "string" && typeof id === "string" && typeof epoch === "string" && EPOCH.test(epoch)
-  ) return { ok: true, value: { cluster, id, epoch } };
+  ) return { ok: true, value: { cluster, id, epoch, ...(Array.isArray(former) && { former }) } };
   const found = JSON.stringify(sealed.value);
   return { ok: false, failure: { file, offset: 0, expected: "cluster, id and epoch", found } };
 }

@@ -12,6 +12,7 @@ import { runClient } from "../../scripts/operator/terminal.ts";
 import { withMember } from "../../src/cli/cluster/edits.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import type { Health } from "../../src/view/health.ts";
+import { CONFIGURATION_FILE } from "../../src/replica/configuration/stored.ts";
 
 type Machines = readonly [Machine, Machine, Machine, Machine];
 
@@ -365,3 +366,110 @@ story("a replica that only lags is not said to have another file", {
   assertEquals(problems.filter((text) => /reject|cluster\.toml/.test(text)), []);
   assertStringIncludes(problems.join(), "cannot reach");
 });
+
+/** What the error for a damaged file advises. */
+async function restartWithoutConfiguration(lab: Lab, machine: Machine): Promise<void> {
+  machine.stop();
+  machine.directory.forgottenNumber = machine.replica.config.agreement!.number;
+  await machine.replica.disk.mount().remove(CONFIGURATION_FILE);
+  machine.start();
+  await lab.pause(6000);
+}
+
+async function assertHealthy(lab: Lab): Promise<void> {
+  const { health } = await runClient(lab, "status") as { readonly health: Health };
+  assertEquals(health.state, "healthy", health.problems.join("\n"));
+}
+
+story(
+  "a directory that has lost its configuration repeats no purge",
+  { founderCount: 3, keyspaces: { items: 3, shelf: 1 } },
+  async (lab, [r1]) => {
+    const { file } = r1;
+    await must(lab, "keyspace drop shelf --purge --yes");
+    await must(lab, "keyspace create shelf replication=1 keys=text");
+    await must(lab, "setting items.replication 2");
+    await lab.pause(6000);
+    r1.file = file;
+    await restartWithoutConfiguration(lab, r1);
+  },
+);
+
+story(
+  "a directory that has lost its configuration knows its cluster, although it is no founder's",
+  { founderCount: 2, keyspaces: { items: 2 } },
+  async (lab, [r1, , r3]) => {
+    r3.start();
+    await must(lab, "member add r3 10.0.0.3:7411 --yes");
+    replaceDirectory(lab, r1, "is wiped");
+    r1.file = fileOf(lab.newest.value.content)!;
+    r1.start();
+    await lab.pause(6000);
+    await restartWithoutConfiguration(lab, r1);
+    await assertHealthy(lab);
+  },
+);
+
+story(
+  "a copy from before the first member was added is restored into its cluster",
+  { founderCount: 1, keyspaces: { items: 1 } },
+  async (lab, [r1, r2]) => {
+    const [early, { file }] = [copiesOf(r1), r1];
+    r2.start();
+    await must(lab, "member add r2 10.0.0.2:7411 --yes");
+    await lab.pause(2000);
+    r1.file = file;
+    restoreAll(lab, new Map([...early, ...copiesOf(r2)]));
+    await lab.pause(10_000);
+    await assertHealthy(lab);
+  },
+);
+
+story(
+  "--accept-loss outlasts a restart for a setting that the replica has missed",
+  { founderCount: 3, keyspaces: { items: 3, ledger: 3 } },
+  async (lab, [r1, r2, r3]) => {
+    r1.stop();
+    await lab.pause(2000);
+    await runClient(lab, "setting election_timeout_ms 700");
+    await lab.pause(3000);
+    for (const machine of [r2, r3]) {
+      replaceDirectory(lab, machine, "is wiped");
+      machine.start();
+      await lab.pause(2000);
+    }
+    startWith(lab, r1, { acceptLoss: ["ledger"] });
+    await lab.pause(20_000);
+    assert(r1.replica.groups[0]?.leader !== undefined);
+  },
+);
+
+story(
+  "--rebuild on the directory of another replica keeps its last copy",
+  { founderCount: 2, keyspaces: { items: 2 } },
+  async (lab, [r1, r2]) => {
+    await lab.pause(1000);
+    const own = r1.exchange(r2.exchange());
+    r2.exchange(own);
+    r2.start();
+    startWith(lab, r1, { isRebuilt: true });
+    await lab.pause(4000);
+    assertStringIncludes(r1.refusal?.message ?? "", "belongs to replica r2");
+  },
+);
+
+story(
+  "a move can be cancelled after a member has got a new address",
+  { founderCount: 3, keyspaces: { items: 3 } },
+  async (lab, [, , r3]) => {
+    await runClient(lab, "member add r4 10.0.0.4:7411 --yes");
+    replaceDirectory(lab, r3, "is wiped");
+    await lab.pause(2000);
+    await runClient(lab, "member replace r3 r3 10.1.0.3:7411 --yes");
+    r3.host = "10.1.0.3";
+    lab.file = r3.file = fileOf(lab.newest.value.content)!;
+    r3.start();
+    await lab.pause(4000);
+    await must(lab, "apply --cancel --yes");
+  },
+);

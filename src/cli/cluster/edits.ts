@@ -22,6 +22,15 @@ export function withMember(
   return ok({ ...content, replica: [...members, { id, address, ...(http !== undefined && { http }) }] });
 }
 
+/** Gives the replicas of `content` the addresses that they have in `present`. */
+export function withAddresses(content: ClusterTable, present: readonly Partial<NewMember>[]): ClusterTable {
+  const replica = tablesIn(content, "replica").map((member) => {
+    const { address = member.address, http = member.http } = present.find(({ id }) => id === member.id) ?? {};
+    return { ...member, address, ...(http !== undefined && { http }) };
+  });
+  return { ...content, replica };
+}
+
 /** Removes a replica. */
 export function withoutMember(content: ClusterTable, id: string): Result<ClusterTable, string> {
   const members = tablesIn(content, "replica");

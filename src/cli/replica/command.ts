@@ -10,9 +10,9 @@ import { TooFewFilesError } from "../../host/open_files.ts";
 import { describeHalt, type ProcessOptions, reopenOnHangup, runProcess } from "../../host/process.ts";
 import { DiskFullError } from "../../ports.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
-import { runningConfig, startOf } from "../../replica/configuration/stored.ts";
+import { runningConfig, spentText, startOf } from "../../replica/configuration/stored.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
-import { checkOwner, DirectoryError, IDENTITY_FILES } from "../../storage/identity.ts";
+import { DirectoryError } from "../../storage/identity.ts";
 import { isNoFile, readConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
 import { Certificates } from "../../host/certificates.ts";
@@ -26,7 +26,7 @@ import { Output, OutputLostError, writeAll, writeNote } from "../text/output.ts"
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
-import { type Consents, siftConsents, type Sifted, withConsents } from "./consent.ts";
+import { type Consents, keepOnly, siftConsents, type Sifted, withConsents } from "./consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
@@ -37,6 +37,7 @@ import { finishEmptying, setAside } from "./set_aside.ts";
 import { siteAt } from "./site.ts";
 import { openView } from "./view.ts";
 import { hasView, type ViewStart } from "./view_start.ts";
+import { foreignProblem } from "./owner.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
@@ -171,34 +172,10 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   });
   if (start.ok) return await runReplica({ id, dataDirectory, start: start.value }, { flags, consents, path });
   // Another replica's directory may hold a configuration that does not list this replica.
-  const foreign = await foreignProblem(dataDirectory, { cluster: file.cluster, id });
+  const foreign = (await foreignProblem(site, { cluster: file.cluster, id }))?.message;
   if (foreign !== undefined || !start.failure.mayPass) throw new UsageError(foreign ?? start.failure.message);
   writeNote(`error: ${start.failure.message}`);
   return EXIT_UNAVAILABLE;
-}
-
-/**
- * The error message if the data directory belongs to another replica. Undefined if the directory belongs to
- * this replica or its owner is unknown.
- */
-async function foreignProblem(
-  directory: string,
-  who: { readonly cluster: string; readonly id: string },
-): Promise<string | undefined> {
-  const files = new Map<string, Uint8Array>();
-  for (const name of IDENTITY_FILES) {
-    // A missing or unreadable file says nothing about the owner.
-    const bytes = await Deno.readFile(join(directory, name)).catch(() => undefined);
-    if (bytes !== undefined) files.set(name, bytes);
-  }
-  try {
-    checkOwner(files, [], who);
-    return undefined;
-  } catch (cause) {
-    if (cause instanceof DirectoryError) return `${directory}: ${cause.message}`;
-    if (cause instanceof CorruptionError) return undefined;
-    throw cause;
-  }
 }
 
 /** Whether environment variables replace the cluster file. */
@@ -263,6 +240,7 @@ async function runReplica(
     if (warning !== undefined) {
       log.write("warn", `${warning}: anyone who can connect can read and write; set QUARTET_SECRET`);
     }
+    await forgetAbsentFlags(dataDirectory, consents);
     if (isRebuilt) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
     return await runProcess({
       ...{
@@ -283,6 +261,7 @@ async function runReplica(
       },
     });
   } catch (cause) {
+    if (consents.spent.length > 0) writeNote(spentText(consents.spent, id));
     if (cause instanceof UsageError) throw cause;
     const { text, exitCode } = startFailure(cause, {
       config,
@@ -297,6 +276,12 @@ async function runReplica(
   } finally {
     log.close();
   }
+}
+
+async function forgetAbsentFlags(directory: string, { given, earlier }: Sifted): Promise<void> {
+  if (earlier.every((flag) => given.includes(flag))) return;
+  const disk = await openLockedDisk(directory);
+  await keepOnly(given, disk).finally(() => disk.close());
 }
 
 function consentsIn(flags: Arguments["flags"]): Consents {

@@ -5,10 +5,12 @@
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { configOf, isWithout } from "../../config/agreed.ts";
-import type { ConfigurationStart } from "../../replica/configuration/stored.ts";
+import { type ConfigurationStart, encodeStored } from "../../replica/configuration/stored.ts";
 import { readStored, type StartProblem } from "./find_cluster.ts";
 import { isIntact } from "./last_copy.ts";
 import type { Site } from "./site.ts";
+import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
+import type { Disk } from "../../ports.ts";
 
 export interface Consents {
   readonly isRebuilt: boolean;
@@ -19,6 +21,8 @@ export interface Consents {
 export interface Sifted extends Consents {
   readonly given: readonly string[];
   readonly spent: readonly string[];
+  /** The flags of the last start. */
+  readonly earlier: readonly string[];
   /** The keyspaces of the directory. */
   readonly known: readonly string[];
 }
@@ -33,7 +37,7 @@ export async function siftConsents(
   const flagOf = (keyspace: string): string => `--accept-loss ${keyspace}`;
   const given = [...isRebuilt ? [REBUILD] : [], ...acceptLoss.map(flagOf)];
   // A damaged file is reported later, unless the directory is set aside.
-  const stored = given.length === 0 ? undefined : await readStored(site).catch(() => undefined);
+  const stored = await readStored(site).catch(() => undefined);
   const config = stored && configOf(stored.vote.chosen.value);
   const known = config?.ok ? [...config.value.keyspaces.keys()] : [];
   const spent = given.filter((flag) => stored?.consents?.includes(flag));
@@ -42,10 +46,17 @@ export async function siftConsents(
     (isWithout(stored!.vote.chosen.value, id) || !await isIntact(site));
   const ignored = isUseless ? spent.filter((flag) => flag !== REBUILD) : spent;
   return {
-    ...{ given, known, spent: ignored },
+    ...{ given, known, spent: ignored, earlier: stored?.consents ?? [] },
     isRebuilt: isRebuilt && !ignored.includes(REBUILD),
     acceptLoss: acceptLoss.filter((name) => !ignored.includes(flagOf(name))),
   };
+}
+
+/** Forgets the other flags before the store is opened, so that a start that fails renews them too. */
+export async function keepOnly(given: readonly string[], locked: Disk): Promise<void> {
+  const stored = await readConfiguration(locked);
+  const consents = stored.consents?.filter((flag) => given.includes(flag));
+  await keepConfiguration(locked, encodeStored({ ...stored, consents }));
 }
 
 /** Checks the keyspaces of `--accept-loss`, and makes the replica store the flags. */

@@ -13,6 +13,7 @@ import { statusesIn } from "../../view/statuses.ts";
 import { askStatuses } from "../view/cluster.ts";
 import { readStored, type StartProblem } from "./find_cluster.ts";
 import type { Site } from "./site.ts";
+import { foreignProblem, ownerAt } from "./owner.ts";
 
 const ANSWER_MS = 2000;
 
@@ -21,9 +22,16 @@ const ANSWER_MS = 2000;
  * complete. The keyspaces in `acceptLoss` are not checked.
  */
 export async function lastCopyProblem(
-  { config: found, id, site }: { readonly config: ClusterConfig; readonly id: string; readonly site: Site },
+  { config: found, id: starting, site }: {
+    readonly config: ClusterConfig;
+    readonly id: string;
+    readonly site: Site;
+  },
   acceptLoss: readonly string[],
 ): Promise<StartProblem | undefined> {
+  // What counts is whose keys these are, also if --data names the wrong directory.
+  const owner = await ownerAt(site);
+  const id = owner?.cluster === found.cluster ? owner.id : starting;
   // The cluster does without the copies of a replica that it has removed.
   const stored = await readStored(site).catch(() => undefined);
   if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
@@ -40,6 +48,7 @@ export async function lastCopyProblem(
     .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
   const names = bare.length === 0 ? [] : await withData(site, bare.map(({ name }) => name));
   if (names.length === 0) return undefined;
+  if (id !== starting) return await foreignProblem(site, { cluster: found.cluster, id: starting });
   const needed = peers.map((peer) => peer.id).filter((peer) =>
     bare.some((keyspace) =>
       keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
@@ -103,8 +112,10 @@ async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<r
   }
 }
 
-/** Whether the store can be read. */
-export async function isIntact({ disk }: Site): Promise<boolean> {
+/** Whether the identity and the store can be read. */
+export async function isIntact(site: Site): Promise<boolean> {
+  const { disk } = site;
+  if (await ownerAt(site) === undefined) return false;
   try {
     for (const table of (await readStore(disk, mergeOf({ keyspaces: new Map() }))).levels.all) table.close();
     return true;

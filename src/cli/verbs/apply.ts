@@ -4,6 +4,8 @@ import { configOf } from "../cluster/access.ts";
 import { CHANGE_FLAGS, changeConfiguration, type ChangeOptions, changeOptions } from "../cluster/change.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
+import { withAddresses } from "../cluster/edits.ts";
+import { memberTables } from "../../config/agreed.ts";
 
 /** The `apply` verb. */
 export const APPLY: Verb = {
@@ -47,8 +49,10 @@ EXAMPLES
     return (call) =>
       changeConfiguration(
         call,
-        ({ step, former }) =>
-          step === "copy" ? ok(former!) : fail("no keys are being copied, so there is nothing to cancel"),
+        ({ step, former, content }) =>
+          step === "copy"
+            ? ok(withAddresses(former!, memberTables(content)))
+            : fail("no keys are being copied, so there is nothing to cancel"),
         options,
       );
   },

@@ -2,7 +2,7 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Agreed, ClusterTable } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
-import { withMember, withoutMember } from "../cluster/edits.ts";
+import { withAddresses, withMember, withoutMember } from "../cluster/edits.ts";
 import { parseAddress, parseCommand, wordCountError } from "../text/arguments.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
@@ -56,6 +56,9 @@ EXAMPLES
       const rest = leaving === undefined || command === "forget"
         ? ok(content)
         : withoutMember(content, leaving);
+      if (rest.ok && joining !== undefined && joining.id === leaving) {
+        return ok(withAddresses(content, [joining]));
+      }
       return joining === undefined || !rest.ok ? rest : withMember(rest.value, joining);
     };
     const isGone = command === "forget" || flags.has("gone");

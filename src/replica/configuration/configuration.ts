@@ -44,7 +44,7 @@ import {
 } from "../../placement/changes.ts";
 import { changeProblem } from "../../placement/guards.ts";
 import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
-import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
+import { FILLED_KEY, KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { rebuild, type Remedy, startWith, useAgreedFile } from "../../protocol/remedy.ts";
@@ -55,8 +55,9 @@ import type { RequestId } from "../core/event.ts";
 import type { Known, VotedMessage, VoteMessage } from "../messages/configuration.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
 import { changedMeanwhile, Proposals } from "./proposals.ts";
-import { type ConfigurationStart, openEdits, runningConfig, startProblem } from "./stored.ts";
+import { type ConfigurationStart, openEdits, runningConfig, spentText, startProblem } from "./stored.ts";
 import { Voter } from "./voter.ts";
+import { decodeLayout, highestRun } from "../../placement/layout.ts";
 
 /** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
 const REPORT_MS = 250;
@@ -80,6 +81,8 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
   readonly start: ConfigurationStart;
   readonly entropy: Entropy;
   readonly log: Log;
+  /** See `ReplicaOptions`. */
+  readonly formerEpochs: readonly string[];
   /** See `Lineage.life`. */
   readonly life: () => string;
   /** What the directory has turned out to be; a `founder` has had no predecessor. */
@@ -144,12 +147,7 @@ export class Configuration {
   recover(): void {
     this.#voter.change({ older: [], voter: this.#voter.latest.voter ?? this.#options.life() });
     const { spent = [] } = this.#options.start;
-    if (spent.length > 0) {
-      const text = `${
-        spent.join(" ")
-      } is ignored, because the last start had it too; start ${this.#core.selfId} without it`;
-      this.#core.warnings.set("consent", text);
-    }
+    if (spent.length > 0) this.#core.warnings.set("consent", spentText(spent, this.#core.selfId));
     this.#begin();
   }
 
@@ -372,19 +370,26 @@ export class Configuration {
     this.#voter.answer(question, (answer) => this.#core.queue.send([to], { type: "voted", round, answer }));
   }
 
+  /** A wiped peer with another file may have founded a cluster of its own, which must not remove this replica. */
+  #mayStemFrom({ founders }: Agreed): boolean {
+    if (founders === undefined || founders.join() === membersOf(this.#voter.chosen.value).join()) return true;
+    // A directory that has lost its configuration runs by its file, which need not list the founders.
+    const layout = this.#options.core.store.get(FILLED_KEY);
+    return layout !== undefined && highestRun(decodeLayout(layout)) > 0;
+  }
+
   /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
   #learn(from: ReplicaId, chosen: Known): boolean {
-    const { core: { selfId, epoch, config, peers, warnings }, standing, beginAgain } = this.#options;
+    const { core: { selfId, epoch, config, peers, warnings }, standing, beginAgain, formerEpochs } =
+      this.#options;
     const own = this.#voter.chosen;
     const isNamed = !isWithout(chosen.value, selfId);
     const isUnjoined = own.number === 0 && standing() === "undecided";
     const firstEpoch = this.#heard.get(from)?.firstEpoch;
-    // A wiped peer with another file may have founded a cluster of its own, which must not remove this replica.
-    const isSameOrigin =
-      (chosen.value.founders ?? membersOf(own.value)).join() === membersOf(own.value).join();
     // A stranger that knows this directory has joined in a time that the directory has forgotten.
+    const isKnown = firstEpoch !== undefined && [epoch, ...formerEpochs].includes(firstEpoch);
     const isOwn = own.value.identity === undefined
-      ? isUnjoined || peers.has(from) && isSameOrigin || isNamed && firstEpoch === epoch
+      ? isUnjoined || peers.has(from) && this.#mayStemFrom(chosen.value) || isNamed && isKnown
       : !this.#isForeign(chosen.value);
     if (isOwn) {
       const isRemoval = !isNamed && !isUnjoined && chosen.number > own.number &&
@@ -395,7 +400,7 @@ export class Configuration {
       return true;
     }
     if (!isNamed || chosen.value.identity === undefined) return false;
-    const knewEarlier = firstEpoch !== undefined && firstEpoch !== epoch;
+    const knewEarlier = firstEpoch !== undefined && !isKnown;
     const isJoining = own.value.identity === undefined && !votersOf(chosen.value).includes(selfId);
     if ((knewEarlier || isJoining || peers.ids().length === 0) && beginAgain()) {
       mark("configuration: an empty cluster joins another one");

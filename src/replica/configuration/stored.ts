@@ -129,6 +129,11 @@ export function startProblem(agreed: Agreed, id: ReplicaId): string | undefined 
     "add it again with quartet client member add, and start it with --rebuild";
 }
 
+/** For flags that accept a loss, and have acted before. */
+export function spentText(flags: readonly string[], id: ReplicaId): string {
+  return `${flags.join(" ")} is ignored, because the last start had it too; start ${id} without it`;
+}
+
 /** Whether a directory has never been part of a cluster, so that its file counts in full. */
 export function isUnjoined(stored: StoredConfiguration | undefined): boolean {
   return stored === undefined || stored.mayFound === true && stored.vote.chosen.number === 0;

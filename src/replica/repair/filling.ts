@@ -41,6 +41,7 @@ import {
   decodeLayout,
   encodeLayout,
   followed,
+  highestRun,
   isLaidOutSo,
   type Layout,
   layoutOf,
@@ -651,7 +652,9 @@ export class Filling {
     });
   }
 
-  get #numbered(): Pick<Layout, "number"> {
-    return this.#agreement?.identity === undefined ? {} : { number: this.#agreement.number };
+  get #numbered(): Pick<Layout, "number" | "highest"> {
+    const now = this.#agreement?.identity === undefined ? {} : { number: this.#agreement.number };
+    const highest = highestRun(this.#durable);
+    return { ...now, highest: highest > highestRun(now) ? highest : undefined };
   }
 }

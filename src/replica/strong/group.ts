@@ -207,6 +207,12 @@ export class Group {
     return isSettled ? this.#raft!.deadlineMs : 0;
   }
 
+  /** Whether `--accept-loss` has yet to act. */
+  get isAcceptingLoss(): boolean {
+    return this.#options.acceptsLoss &&
+      (this.#consentMs !== undefined || this.#isRecoveryDue || this.#raft === undefined);
+  }
+
   /** The group of this member; undefined if it has none. */
   get name(): GroupName | undefined {
     return this.#raft && this.#identity.name;

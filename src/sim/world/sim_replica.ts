@@ -518,7 +518,7 @@ export class SimReplica implements SimEndpoint {
     const config = runningConfig(start);
     const leaves = leavesOf(config, log);
     const { cluster } = config;
-    const { epoch } = await openIdentity(disk, {
+    const { epoch, formerEpochs } = await openIdentity(disk, {
       cluster,
       id: this.id,
       entropy,
@@ -569,6 +569,7 @@ export class SimReplica implements SimEndpoint {
       start,
       id: this.id,
       epoch,
+      formerEpochs,
       entropy,
       log,
       leaves,
@@ -640,10 +641,10 @@ export class SimReplica implements SimEndpoint {
   #onNews(news: HostNews): void {
     if (news === "configured") return this.#options.network.onConfigured(this.id);
     this.#world.trace(`${this.id} ${news === "leave" ? "leaves" : "restarts for a new configuration"}`);
-    const { isRestoring } = this.#machine!;
+    const { pendingFlags } = this.#machine!;
     this.#end("kill");
     if (this.#options.supervisor === undefined) this.start();
-    else this.#options.supervisor.onExit(news, { isRestored: isRestoring });
+    else this.#options.supervisor.onExit(news, pendingFlags);
   }
 
   #feed(event: Event): void {
