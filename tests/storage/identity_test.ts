@@ -1,7 +1,13 @@
 /** Tests of `src/storage/identity.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { CorruptionError } from "../../src/storage/corruption.ts";
-import { closeWayBack, DirectoryError, IDENTITY_FILES, openIdentity } from "../../src/storage/identity.ts";
+import {
+  closeWayBack,
+  DirectoryError,
+  type Identity,
+  IDENTITY_FILES,
+  openIdentity,
+} from "../../src/storage/identity.ts";
 import { readSealed } from "../../src/storage/sealed_file.ts";
 import { deriveOneEntry, StoreUnderTest } from "./store_under_test.ts";
 
@@ -12,7 +18,7 @@ const R1 = { cluster: "lab", id: "r1", entropy: { uint32: (): number => ++drawn 
 async function restart(
   store: StoreUnderTest,
   who: typeof R1 = R1,
-): Promise<{ readonly epoch: string; readonly isNew: boolean; readonly said: string[] }> {
+): Promise<Identity & { readonly said: string[] }> {
   store.disk.kill();
   const said: string[] = [];
   const log = { write: (_level: string, text: string): void => void said.push(text) };
@@ -54,10 +60,16 @@ Deno.test("a directory that closes the way back keeps its epoch, even after a cr
     to === IDENTITY_FILES[1] ? Promise.reject(new Error("crash")) : rename(from, to);
   assert(await failure(store.time.finish(closeWayBack(disk))));
   store.disk.powerCut();
-  assertEquals([await restart(store), await tooNew()], [{ epoch, isNew: false, said: [] }, [true, false]]);
+  assertEquals([await restart(store), await tooNew()], [{ epoch, formerEpochs: [], isNew: false, said: [] }, [
+    true,
+    false,
+  ]]);
   await store.time.finish(closeWayBack(store.disk.mount()));
   store.disk.powerCut();
-  assertEquals([await restart(store), await tooNew()], [{ epoch, isNew: false, said: [] }, [true, true]]);
+  assertEquals([await restart(store), await tooNew()], [{ epoch, formerEpochs: [], isNew: false, said: [] }, [
+    true,
+    true,
+  ]]);
 });
 
 Deno.test("a directory names its owner when another replica opens it", async () => {

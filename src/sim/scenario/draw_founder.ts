@@ -14,6 +14,9 @@ export const FOUNDER = { mode: "strong", faults: ["slow_disk", "short_writes"] }
 
 const GROWTH_MS = 2500;
 
+/** A cluster of one refuses to grow beyond this in one change. */
+const FIRST_GROWTH_MAX = 3;
+
 /** The time at which the cluster has its drawn members, and the rest of the scenario begins. */
 const GROWN_MS = 6000;
 
@@ -21,23 +24,34 @@ const GROWN_MS = 6000;
 export function withFounder(scenario: Scenario): Scenario {
   const { seed, cluster, cluster: { replicas, spares, keyspace }, phases: { faultsMs } } = scenario;
   const random = Random.of(seed, "founder");
-  const single = Object.entries(keyspace).map((
-    [name, table],
-  ) => [name, { ...table as object, replication: 1 }]);
+  const withCopies = (most: number): typeof keyspace =>
+    Object.fromEntries(
+      Object.entries(keyspace).map(([name, table]) => {
+        const { replication = most } = table as { readonly replication?: number };
+        return [name, { ...table as object, replication: Math.min(replication, most) }];
+      }),
+    );
   const members = Array.from({ length: replicas }, (_, index) => replicaName(index));
   const wipe = {
     kind: "wipe",
     atMs: random.between(GROWN_MS, faultsMs),
     forMs: random.between(1, 500),
   } as const;
+  const first = { members: members.slice(0, FIRST_GROWTH_MAX), keyspace: withCopies(FIRST_GROWTH_MAX) };
+  const growth = [...replicas > FIRST_GROWTH_MAX ? [first] : [], { members, keyspace }];
   const later = scenario.faults.filter(({ atMs }) => atMs >= GROWN_MS);
   return {
     ...scenario,
-    cluster: { ...cluster, replicas: 1, spares: spares + replicas - 1, keyspace: Object.fromEntries(single) },
-    changes: [{ members, keyspace }, ...scenario.changes],
+    cluster: { ...cluster, replicas: 1, spares: spares + replicas - 1, keyspace: withCopies(1) },
+    changes: [...growth, ...scenario.changes],
     faults: [
-      { ...NO_FAULT, kind: "move", atMs: GROWTH_MS, change: 1 },
-      ...later.map((fault) => fault.change === 0 ? fault : { ...fault, change: fault.change + 1 }),
+      ...growth.map((
+        _,
+        index,
+      ) => ({ ...NO_FAULT, kind: "move", atMs: GROWTH_MS * (index + 1), change: index + 1 } as const)),
+      ...later.map((fault) =>
+        fault.change === 0 ? fault : { ...fault, change: fault.change + growth.length }
+      ),
       { ...NO_FAULT, ...wipe, replicas: [members[0]!] },
     ],
     steps: scenario.steps.filter(({ atMs }) => atMs >= GROWN_MS),
