@@ -86,3 +86,28 @@ Deno.test("A move goes on if a keyspace is created meanwhile", () => {
   assertMatch(changing.ask("r4", { op: "get", keyspace: "orders", key: "k" }), /^value a /);
   assert(!changing.cluster.isUp("r1"));
 });
+
+Deno.test("The hand over waits until the hints for the replicas that stay are delivered", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3", RING));
+  assertEquals(changing.begin(table("r1 r2 r3 r4", { ...RING, replication: 4 })), undefined);
+  changing.advance("hand over");
+  changing.isCarried = ({ from, to, message }) => `${from} ${to}` !== "r1 r3" || "configuration" in message;
+  assertMatch(changing.ask("r1", { op: "put", key: "k", value: "a", level: "ONE" }), /^written/);
+  changing.cluster.tick(5000);
+  assertEquals(awaited(changing, "r1"), "hand over: r1 has hints for r3");
+  changing.isCarried = () => true;
+  changing.end();
+});
+
+Deno.test("A replica takes no writes from a member that has missed a move", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3", { ...RING, replication: 2 }));
+  changing.change(table("r1 r2 r3", RING));
+  const put = (): string => changing.ask("r2", { op: "put", key: "k", value: "a", level: "ALL" });
+  assertMatch(put(), /^written/);
+  changing.isCarried = ({ from, message }) => {
+    if (from === "r2" && "configuration" in message) Object.assign(message.configuration!, { running: 0 });
+    return true;
+  };
+  changing.cluster.tick(2000);
+  assertMatch(put(), /^timeout .*acked=r2$/);
+});

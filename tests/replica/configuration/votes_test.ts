@@ -5,7 +5,8 @@ import type { Answer } from "../../../src/consensus/register.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
 import { isKnown, type VoteMessage } from "../../../src/replica/messages/configuration.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
-import { configOf, type ReplicaStage } from "../../harness/replica_stage.ts";
+import { configOf, type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
+import type { Message } from "../../../src/replica/core/envelope.ts";
 
 function table(hints = 5000, memberCount = 3): ClusterTable {
   return configOf({ memberCount, settings: { hints_per_second: hints } }).content;
@@ -174,4 +175,20 @@ Deno.test("The configuration names the members of the previous release, and they
   assertEquals([stage.stored!.vote.chosen.number, stage.stored!.older, older()], [1, [], ["r3"]]);
   stage.linkUp("r3");
   assertEquals(older(), undefined);
+});
+
+Deno.test("A change that is based on an earlier configuration is refused", () => {
+  const changing = new ChangingCluster(table());
+  changing.change(table(7));
+  const outcome = changing.ask("r3", { op: "configure", number: 0, content: table(9) });
+  assertEquals([outcome, changing.agreed.content], ["conflict definite", table(7)]);
+});
+
+Deno.test("H32: a directory that has just found out that it went back answers no vote", () => {
+  const r1 = new ChangingCluster(table()).cluster.stage("r1");
+  r1.deliver("r2", {
+    ...{ type: "heartbeat_ack", epoch: "e2", known_epochs: [r1.epoch], wall_ms: STAGE_WALL_MS },
+    ...{ recovering: false, known_start: { epoch: r1.epoch, number: 9, token: 1, ceiling: 0 } },
+  } as Message, { type: "vote", round: 9, chosen: r1.stored!.vote.chosen, question: prepare(5000) });
+  assertEquals(answersOf(r1).filter(({ isGranted }) => isGranted), []);
 });

@@ -1,0 +1,53 @@
+/** Tests of `src/replica/repair/lineage.ts`: what a replica does when a peer has started again. @module */
+import { assertEquals } from "@std/assert";
+import { decodeText } from "../../src/base/bytes.ts";
+import type { Heartbeat, Start } from "../../src/membership/messages.ts";
+import type { StoreWrite } from "../../src/ports.ts";
+import { Lineage, type LineageRecord } from "../../src/replica/repair/lineage.ts";
+
+const FIRST: Start = { epoch: "e2", number: 1, token: 11, ceiling: 0 };
+const SECOND: Start = { ...FIRST, number: 2, token: 22 };
+
+/** The lineage of r1, which knows the first start of r2, and the records that it has stored. No time passes. */
+function knowingR2(): { readonly lineage: Lineage; readonly records: LineageRecord[] } {
+  const records: LineageRecord[] = [];
+  const apply = (writes: StoreWrite[]): void =>
+    void records.push(JSON.parse(decodeText(writes.at(-1)!.value)));
+  const lineage = new Lineage({
+    core: {
+      epoch: "e1",
+      store: { get: () => undefined },
+      queue: { now: { monotonicMs: 0 }, apply },
+    } as never,
+    entropy: { uint32: () => 7 },
+    ...{ onForgotten: () => {}, onWentBack: () => [], onSuperseded: () => [] },
+  });
+  lineage.recover();
+  hear(lineage, { start: FIRST });
+  return { lineage, records };
+}
+
+function hear(lineage: Lineage, fields: Pick<Heartbeat, "start" | "checked">): void {
+  lineage.onHeartbeat("r2", {
+    type: "heartbeat",
+    epoch: "e2",
+    known_epochs: [],
+    wall_ms: 0,
+    recovering: false,
+    ...fields,
+  });
+}
+
+Deno.test("H32: a peer that has started again is ignored in Raft until it has checked its past", () => {
+  const { lineage } = knowingR2();
+  hear(lineage, { start: SECOND });
+  assertEquals([lineage.accepts("r2", "group"), lineage.accepts("r2", "written")], [false, true]);
+  hear(lineage, { start: SECOND, checked: FIRST.token });
+  assertEquals([lineage.accepts("r2", "group"), lineage.accepts("r2", "written")], [true, true]);
+});
+
+Deno.test("H32: the new start of a peer is stored at once", () => {
+  const { lineage, records } = knowingR2();
+  hear(lineage, { start: SECOND, checked: FIRST.token });
+  assertEquals(records.at(-1)!.peers.r2, SECOND);
+});
