@@ -84,6 +84,11 @@ async function serversOf(
   }));
 }
 
+/** Whether a server has yet to be dialled or, if it is valid, accepted. */
+function isWaiting({ set, accepted }: Server): boolean {
+  return set.refusal === undefined ? !accepted.some(Boolean) : accepted.length === 0;
+}
+
 function optionsOf({ address, credentials }: Server): Parameters<typeof connect>[0] {
   return { addresses: address, ...credentials, timeout_ms: 5000 };
 }
@@ -113,8 +118,6 @@ Deno.test(
       t.step(who, async () => {
         for (const { accepted } of dialled) accepted.length = 0;
         await dial();
-        const isWaiting = ({ set, accepted }: Server): boolean =>
-          set.refusal === undefined ? !accepted.some(Boolean) : accepted.length === 0;
         await eventually(() => {
           assertEquals(dialled.filter(isWaiting).map(({ set }) => set.name), []);
           return true;
@@ -137,13 +140,18 @@ Deno.test(
     await Deno.writeTextFile(
       program,
       `import { connect } from "./esm/client.js";
-      await Promise.allSettled(${JSON.stringify(servers.map(optionsOf))}.map(connect));`,
+      await Promise.allSettled(JSON.parse(process.env.OPTIONS).map(connect));`,
     );
     const env = { NODE_TLS_REJECT_UNAUTHORIZED: "0" };
     for (const [command, ...words] of [["node"], [Deno.execPath(), "run", "-A", "--no-config"]]) {
       await judge(`the library on ${words.length > 0 ? "Deno" : "Node"}`, servers, async () => {
-        const { code, stderr } = await runCommand(command!, [...words, program], "", env);
-        assertEquals(code, 0, stderr);
+        // On a slow machine some of so many handshakes time out, and those servers are dialled again.
+        await eventually(async () => {
+          const OPTIONS = JSON.stringify(servers.filter(isWaiting).map(optionsOf));
+          const { code, stderr } = await runCommand(command!, [...words, program], "", { ...env, OPTIONS });
+          assertEquals(code, 0, stderr);
+          return !servers.some(isWaiting);
+        }, { withinMs: PATIENCE_MS, what: "the library has dialled all" });
       });
     }
 
