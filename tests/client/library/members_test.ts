@@ -54,7 +54,12 @@ Deno.test("While one replica refuses and the other is down, a call keeps trying,
   await first[Symbol.asyncDispose]();
   const error = await assertRejects(() => kv.get("k", { timeout_ms: 1500 }), QuartetError);
   assertEquals(error.code, "unauthorized");
+  const refused = odd.connectionCount;
   const getting = kv.get("k", { timeout_ms: 20_000 });
-  setTimeout(() => odd.needsSecret = false, 200);
+  await eventually(() => odd.connectionCount > refused, {
+    withinMs: 10_000,
+    what: "the call is refused once",
+  });
+  odd.needsSecret = false;
   assertEquals(await getting, "r2");
 });

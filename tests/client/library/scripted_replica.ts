@@ -47,6 +47,8 @@ export class ScriptedReplica implements AsyncDisposable {
   /** The addresses that `status` reports, by id. */
   peers: Readonly<Record<string, string>> = {};
   statusCount = 0;
+  /** The connections that were accepted so far. */
+  connectionCount = 0;
   /** The identity in the hello and the status. Replicas of 0.2.0 send none. */
   identity: string | undefined;
   /** Whether new connections are told that they need a secret. */
@@ -82,7 +84,7 @@ export class ScriptedReplica implements AsyncDisposable {
 
   async #accept(): Promise<void> {
     const connections: Promise<void>[] = [];
-    for await (const socket of this.#listener) connections.push(this.#serve(socket));
+    for await (const socket of this.#listener) this.connectionCount = connections.push(this.#serve(socket));
     await Promise.all(connections);
   }
 
