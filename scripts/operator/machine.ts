@@ -1,13 +1,12 @@
 /** One machine: its disk, its cluster file and its command line, and a supervisor that starts it as `quartet replica` does. @module */
-import { fail } from "../../src/base/failure.ts";
-import { siftConsents, withConsents } from "../../src/cli/replica/consent.ts";
-import { findStart, hasStore, readStored, type StartProblem } from "../../src/cli/replica/find_cluster.ts";
-import { lastCopyProblem } from "../../src/cli/replica/last_copy.ts";
+import { fail, ok } from "../../src/base/failure.ts";
+import { readStored, type StartProblem } from "../../src/cli/replica/find_cluster.ts";
 import { LiveMembers } from "../../src/cli/replica/live_members.ts";
 import type { Site } from "../../src/cli/replica/site.ts";
+import { prepareStart } from "../../src/cli/replica/start.ts";
 import { ViewRequests } from "../../src/cli/replica/view_requests.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
-import { type ConfigurationStart, runningConfig, startOf } from "../../src/replica/configuration/stored.ts";
+import { runningConfig, startOf } from "../../src/replica/configuration/stored.ts";
 import { SimClock } from "../../src/sim/world/sim_clock.ts";
 import type { SimDisk } from "../../src/sim/world/sim_disk.ts";
 import { SimReplica, type StartFlags, type Supervisor } from "../../src/sim/world/sim_replica.ts";
@@ -15,7 +14,7 @@ import { writeAll } from "../../src/storage/transfer.ts";
 import { Directory } from "./directory.ts";
 import type { Lab } from "./lab.ts";
 import type { Consent } from "./loss_judge.ts";
-import { foreignProblem, ownerAt } from "../../src/cli/replica/owner.ts";
+import { ownerAt } from "../../src/cli/replica/owner.ts";
 
 /** The flags of `quartet replica` that an operator gives in trouble. */
 export interface CommandLine extends StartFlags {
@@ -150,31 +149,40 @@ export class Machine implements Supervisor {
     const { id, file, line } = this;
     await this.#writeFiles();
     const site = this.#site;
-    const consents = await siftConsents({ isRebuilt: false, acceptLoss: [], ...line }, id, site);
-    const { isRebuilt, acceptLoss } = consents;
-    const foreign = isRebuilt ? undefined : await foreignProblem(site, { cluster: file.cluster, id });
+    const prepared = await prepareStart({
+      id,
+      file,
+      site,
+      onWait: IGNORE,
+      isRebuilt: false,
+      acceptLoss: [],
+      ...line,
+    }, {
+      whileLocked: (action) => {
+        if (turn !== this.#turn) return Promise.resolve(undefined);
+        // A flag that is left out now is a new consent next time, even if this start fails.
+        const { isRebuilt, acceptLoss } = this.#lastLine;
+        this.#lastLine = {
+          isRebuilt: isRebuilt && line.isRebuilt,
+          acceptLoss: acceptLoss?.filter((name) => line.acceptLoss?.includes(name)),
+        };
+        return action(site.disk);
+      },
+      tryAddresses: (config) => this.#listenProblem(config),
+      setAside: () => {
+        if (turn === this.#turn) {
+          this.#onRebuilt(line);
+          // The exchange of the directory has begun a new turn.
+          turn = this.#turn;
+        }
+        return Promise.resolve();
+      },
+    });
     if (turn !== this.#turn) return;
-    if (foreign !== undefined) return this.#fail(foreign);
-    const found = file.isFromEnvironment
-      ? startOf({
-        id,
-        file,
-        stored: isRebuilt ? undefined : await readStored(site),
-        isNew: isRebuilt || !await hasStore(site),
-      })
-      : await findStart({ id, file, site, isRebuilt, onWait: IGNORE });
-    if (turn !== this.#turn) return;
-    const start = found.ok ? withConsents(found.value, consents) : found;
-    if (!start.ok) return this.#fail(start.failure);
-    const config = runningConfig(start.value);
-    if (isRebuilt && this.#listens(start.value)) {
-      const problem = await lastCopyProblem({ config, id, site }, acceptLoss);
-      if (turn !== this.#turn) return;
-      if (problem !== undefined) return this.#fail(problem);
-      this.#onRebuilt(line);
-    }
+    if (!prepared.ok) return this.#fail(prepared.failure);
+    const { start, acceptLoss } = prepared.value;
     this.#noteConsents(line);
-    this.#run(start, { isRestored: line.isRestored, acceptLoss });
+    this.#run(ok(start), { isRestored: line.isRestored, acceptLoss });
   }
 
   async #restart(turn: number, flags: StartFlags): Promise<void> {
@@ -186,14 +194,16 @@ export class Machine implements Supervisor {
 
   #run(start: ReturnType<typeof startOf>, { isRestored, acceptLoss }: StartFlags): void {
     if (!start.ok) return this.#fail(start.failure);
-    if (!this.#listens(start.value)) return this.#fail(`${this.id} cannot listen on its address`);
+    const problem = this.#listenProblem(runningConfig(start.value));
+    if (problem !== undefined) return this.#fail(problem);
     this.#launch = { start: start.value, flags: { isRestored, acceptLoss } };
     if (this.file.isFromEnvironment) this.#serveMembers();
     this.replica.start();
   }
 
-  #listens(start: ConfigurationStart): boolean {
-    return runningConfig(start).members.some(({ id, host }) => id === this.id && host === this.host);
+  #listenProblem({ members }: ClusterConfig): StartProblem | undefined {
+    if (members.some(({ id, host }) => id === this.id && host === this.host)) return undefined;
+    return { message: `${this.id} cannot listen on its address` };
   }
 
   /** The supervisor starts the replica again only if a restart may help. */

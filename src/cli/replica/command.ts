@@ -7,10 +7,15 @@ import { DiskError, isWriteRefused, reasonOf, writeRefusedMend } from "../../hos
 import { HttpAddressError } from "../../host/host_options.ts";
 import { HostLog, LOG_FORMATS } from "../../host/log.ts";
 import { TooFewFilesError } from "../../host/open_files.ts";
-import { describeHalt, type ProcessOptions, reopenOnHangup, runProcess } from "../../host/process.ts";
+import { describeHalt, reopenOnHangup, runProcess } from "../../host/process.ts";
 import { DiskFullError } from "../../ports.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
-import { runningConfig, spentText, startOf } from "../../replica/configuration/stored.ts";
+import {
+  type ConfigurationStart,
+  runningConfig,
+  spentText,
+  startOf,
+} from "../../replica/configuration/stored.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { DirectoryError } from "../../storage/identity.ts";
 import { isNoFile, readConfigFile } from "../../config/file/config_file.ts";
@@ -26,18 +31,17 @@ import { Output, OutputLostError, writeAll, writeNote } from "../text/output.ts"
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
-import { type Consents, keepOnly, siftConsents, type Sifted, withConsents } from "./consent.ts";
+import type { Consents } from "./consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
 import { listenFailure, tryListen } from "./listen_check.ts";
-import { findStart, readStored } from "./find_cluster.ts";
-import { lastCopyProblem } from "./last_copy.ts";
+import { readStored } from "./find_cluster.ts";
 import { finishEmptying, setAside } from "./set_aside.ts";
 import { siteAt } from "./site.ts";
-import { openView } from "./view.ts";
-import { hasView, type ViewStart } from "./view_start.ts";
-import { foreignProblem } from "./owner.ts";
+import { prepareStart, type StartPorts } from "./start.ts";
+import { type Launch, openView } from "./view.ts";
+import { hasView } from "./view_start.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
@@ -159,23 +163,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
-  const onWait = (forMs: number): void =>
-    writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
-  const [file, site] = [config.value, siteAt(dataDirectory)];
-  const consents = await siftConsents(consentsIn(flags), id, site);
-  const start = await findStart({
-    id,
-    file,
-    site,
-    isRebuilt: consents.isRebuilt,
-    onWait,
-  });
-  if (start.ok) return await runReplica({ id, dataDirectory, start: start.value }, { flags, consents, path });
-  // Another replica's directory may hold a configuration that does not list this replica.
-  const foreign = (await foreignProblem(site, { cluster: file.cluster, id }))?.message;
-  if (foreign !== undefined || !start.failure.mayPass) throw new UsageError(foreign ?? start.failure.message);
-  writeNote(`error: ${start.failure.message}`);
-  return EXIT_UNAVAILABLE;
+  return await runReplica({ id, dataDirectory, file: config.value }, { flags, path });
 }
 
 /** Whether environment variables replace the cluster file. */
@@ -197,51 +185,54 @@ async function runView(flags: Arguments["flags"]): Promise<number> {
     data: flags.get("data"),
     secret: secret.value?.value,
     oldSecret: secret.value && old.value?.value,
-    consents: consentsIn(flags),
     onLeft: (aside) =>
       log?.write("warn", "this replica goes on alone and empty; its data is set aside", { to: aside }),
   });
   if (!opened.ok) throw new UsageError(opened.failure);
-  const warning = openAddressProblem(opened.value.start.file);
+  const warning = openAddressProblem(opened.value.file);
   const source = ["VIEW", "IPPORT", "PORT"].find((name) => environment().has(name))!;
-  return await runReplica(opened.value, {
-    flags,
-    consents: opened.value.consents,
-    path: source,
-    warning,
-    onLog: (each) => log = each,
-  });
+  return await runReplica(opened.value, { flags, path: source, warning, onLog: (each) => log = each });
 }
 
 async function runReplica(
-  process: Pick<ProcessOptions, "id" | "dataDirectory" | "start" | "view" | "afterLeaving">,
-  { flags, consents, path, warning, onLog }: {
+  { file, oldView, ...process }: Launch,
+  { flags, path, warning, onLog }: {
     readonly flags: Arguments["flags"];
-    readonly consents: Sifted;
     /** Source of the addresses, for messages: the cluster file, or an environment variable. */
     readonly path: string;
     readonly warning?: string | undefined;
     readonly onLog?: (log: HostLog) => void;
   },
 ): Promise<number> {
-  const [{ id, dataDirectory }, { isRebuilt, acceptLoss }] = [process, consents];
-  const consented = withConsents(process.start, consents);
-  if (!consented.ok) throw new UsageError(consented.failure.message);
-  const start = consented.value;
-  const config = runningConfig(start);
-  const { problem } = config.settings.tls === "off"
-    ? { problem: undefined }
-    : await Certificates.open(config, id);
-  if (problem !== undefined) throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem}`);
+  const { id, dataDirectory } = process;
   const log = openLog(flags);
   reopenOnHangup(log);
   onLog?.(log);
+  let found: ConfigurationStart | undefined;
+  const onFound = (start: ConfigurationStart): Promise<void> => {
+    found = start;
+    return checkCertificate(runningConfig(start), id, path);
+  };
+  const onWait = (forMs: number): void =>
+    writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
+  const refuse = (text: string, exitCode: number): number => {
+    if (found?.spent?.length) writeNote(spentText(found.spent, id));
+    if (log.isFile) log.write("error", text, { exit: exitCode });
+    writeNote(`error: ${text}`);
+    return exitCode;
+  };
   try {
     if (warning !== undefined) {
       log.write("warn", `${warning}: anyone who can connect can read and write; set QUARTET_SECRET`);
     }
-    await forgetAbsentFlags(dataDirectory, consents);
-    if (isRebuilt) await rebuild({ config, id, dataDirectory }, acceptLoss, log);
+    const prepared = await prepareStart(
+      { id, file, oldView, onWait, site: siteAt(dataDirectory), ...consentsIn(flags) },
+      { onFound, ...startPorts(process, log) },
+    );
+    if (!prepared.ok) {
+      return refuse(prepared.failure.message, prepared.failure.mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE);
+    }
+    const { start, acceptLoss } = prepared.value;
     return await runProcess({
       ...{
         ...process,
@@ -261,27 +252,26 @@ async function runReplica(
       },
     });
   } catch (cause) {
-    if (consents.spent.length > 0) writeNote(spentText(consents.spent, id));
-    if (cause instanceof UsageError) throw cause;
+    if (cause instanceof UsageError) return refuse(cause.message, EXIT_MISUSE);
+    if (found === undefined) throw cause;
     const { text, exitCode } = startFailure(cause, {
-      config,
+      config: runningConfig(found),
       id,
       path,
       dataDirectory,
       hasDirectory: await isDirectory(dataDirectory),
     });
-    if (log.isFile) log.write("error", text, { exit: exitCode });
-    writeNote(`error: ${text}`);
-    return exitCode;
+    return refuse(text, exitCode);
   } finally {
     log.close();
   }
 }
 
-async function forgetAbsentFlags(directory: string, { given, earlier }: Sifted): Promise<void> {
-  if (earlier.every((flag) => given.includes(flag))) return;
-  const disk = await openLockedDisk(directory);
-  await keepOnly(given, disk).finally(() => disk.close());
+/** Throws `UsageError` if the replica needs a certificate and has none. */
+async function checkCertificate(config: ClusterConfig, id: string, path: string): Promise<void> {
+  if (config.settings.tls === "off") return;
+  const { problem } = await Certificates.open(config, id);
+  if (problem !== undefined) throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem}`);
 }
 
 function consentsIn(flags: Arguments["flags"]): Consents {
@@ -312,23 +302,19 @@ function tryAddresses(config: ClusterConfig, id: string): void {
   }
 }
 
-/** Sets the data directory aside, so that the replica starts empty and is refilled. Throws `UsageError`. */
-async function rebuild(start: ViewStart, acceptLoss: readonly string[], log: HostLog): Promise<void> {
-  const { config, id, dataDirectory: directory } = start;
-  if (!(await isDirectory(directory))) return;
-  // The directory of a running replica must not be renamed.
-  const disk = await openLockedDisk(directory);
-  try {
-    // If the port is in use, the start fails, and the data must stay in place.
-    tryAddresses(config, id);
-    const problem = await lastCopyProblem({ config, id, site: siteAt(directory) }, acceptLoss);
-    if (problem !== undefined) throw new UsageError(problem.message);
-    const aside = await setAside(directory);
-    log.write("warn", "data directory set aside", { from: directory, to: aside });
-    writeNote(`rebuild: the old data is in ${aside}; remove it when the replica is refilled`);
-  } finally {
-    disk.close();
-  }
+function startPorts({ id, dataDirectory }: Pick<Launch, "id" | "dataDirectory">, log: HostLog): StartPorts {
+  return {
+    whileLocked: async (action) => {
+      const disk = await openLockedDisk(dataDirectory);
+      return await action(disk).finally(() => disk.close());
+    },
+    tryAddresses: (config) => void tryAddresses(config, id),
+    setAside: async () => {
+      const aside = await setAside(dataDirectory);
+      log.write("warn", "data directory set aside", { from: dataDirectory, to: aside });
+      writeNote(`rebuild: the old data is in ${aside}; remove it when the replica is refilled`);
+    },
+  };
 }
 
 async function isDirectory(path: string): Promise<boolean> {

@@ -1,4 +1,4 @@
-/** Finds out what a replica with a cluster file starts with. @module */
+/** Finds out what a replica starts with. @module */
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Caller } from "../../client/caller.ts";
@@ -40,6 +40,19 @@ export interface StartProblem {
   readonly remedy?: Remedy | undefined;
 }
 
+/** A replica that is about to start. */
+export interface Starting {
+  readonly id: ReplicaId;
+  readonly file: ClusterConfig;
+  readonly site: Site;
+  /** Whether the directory will be new. */
+  readonly isRebuilt: boolean;
+  /** Called when the replica begins to wait for `member add`. */
+  readonly onWait: (forMs: number) => void;
+  /** Without a cluster file: the members that version 0.1.0 has stored, or why they cannot be used. */
+  readonly oldView?: Result<Known, string> | undefined;
+}
+
 /** The stored configuration; undefined if the file is missing or unreadable. Throws `UsageError`. */
 export async function readStored({ directory, disk }: Site): Promise<StoredConfiguration | undefined> {
   try {
@@ -56,26 +69,26 @@ export async function readStored({ directory, disk }: Site): Promise<StoredConfi
 }
 
 /** Whether a directory has a store. What else lies in it means nothing. */
-export function hasStore({ disk }: Site): Promise<boolean> {
+function hasStore({ disk }: Site): Promise<boolean> {
   return disk.list().then((names) => names.includes(MANIFEST), () => false);
 }
 
 /**
  * Reads the stored configuration. A new directory asks the members in the file first, because the cluster may have
- * changed since the file was written. `isRebuilt` means that the directory will be new.
+ * changed since the file was written.
  */
 export async function findStart(
-  { id, file, site, isRebuilt, onWait }: {
-    readonly id: ReplicaId;
-    readonly file: ClusterConfig;
-    readonly site: Site;
-    readonly isRebuilt: boolean;
-    /** Called when the replica begins to wait for `member add`. */
-    readonly onWait: (forMs: number) => void;
-  },
+  { id, file, site, isRebuilt, onWait, oldView }: Starting,
 ): Promise<Result<ConfigurationStart, StartProblem>> {
   const stored = isRebuilt ? undefined : await readStored(site);
   const isNew = isRebuilt || !await hasStore(site);
+  if (file.isFromEnvironment) {
+    // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
+    const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
+    if (view?.ok === false) return fail({ message: view.failure });
+    const start = startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
+    return start.ok ? start : fail({ message: start.failure });
+  }
   const isListed = file.members.some((member) => member.id === id);
   const joined = isUnjoined(stored) && (isNew || stored !== undefined || !isListed)
     ? await findCluster(id, file, site, onWait)

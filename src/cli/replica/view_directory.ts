@@ -6,7 +6,8 @@
  */
 import { basename, dirname, join, resolve } from "@std/path";
 import { ok, type Result } from "../../base/failure.ts";
-import { checkOwner, DirectoryError, IDENTITY_FILES } from "../../storage/identity.ts";
+import { foreignProblem } from "./owner.ts";
+import { siteAt } from "./site.ts";
 import { parseView, SPELLINGS, type ViewStart } from "./view_start.ts";
 
 /**
@@ -39,17 +40,7 @@ export async function directoryLike(path: string): Promise<string> {
 
 /** Whether no other replica is known to own the directory. All other problems are reported at startup. */
 async function mayBelongTo(directory: string, { config, id }: ViewStart): Promise<boolean> {
-  const names = await namesIn(directory);
-  try {
-    const files = new Map<string, Uint8Array>();
-    for (const name of IDENTITY_FILES) {
-      if (names.includes(name)) files.set(name, await Deno.readFile(join(directory, name)));
-    }
-    checkOwner(files, names, { cluster: config.cluster, id });
-    return true;
-  } catch (cause) {
-    return !(cause instanceof DirectoryError);
-  }
+  return await foreignProblem(siteAt(directory), { cluster: config.cluster, id }) === undefined;
 }
 
 async function namesIn(directory: string): Promise<string[]> {

@@ -1,6 +1,8 @@
 /** Tests of `src/cli/replica/view.ts`. @module */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { join } from "@std/path";
+import { findStart } from "../../../src/cli/replica/find_cluster.ts";
+import { siteAt } from "../../../src/cli/replica/site.ts";
 import { openView, VIEW_FILE } from "../../../src/cli/replica/view.ts";
 import { openLockedDisk } from "../../../src/host/data_directory.ts";
 import { runningConfig } from "../../../src/replica/configuration/stored.ts";
@@ -18,9 +20,15 @@ Deno.test("The members that an earlier release has stored count until VIEW chang
   const data = await Deno.makeTempDir({ prefix: "quartet-view-" });
   const ports = async (env = {}): Promise<unknown> => {
     const opened = await open(data, env);
-    return opened.ok
-      ? runningConfig(opened.value.start!).members.map(({ http }) => http!.port)
-      : opened.failure;
+    if (!opened.ok) return opened.failure;
+    const start = await findStart({
+      ...opened.value,
+      site: siteAt(data),
+      isRebuilt: false,
+      onWait: () => {},
+    });
+    assert(start.ok);
+    return runningConfig(start.value).members.map(({ http }) => http!.port);
   };
   const path = join(data, VIEW_FILE);
   const store = (members: readonly unknown[]): Promise<void> => {
@@ -52,9 +60,9 @@ Deno.test("A replica starts though its process ended while it moved its old data
     const start = async (): Promise<() => Promise<unknown>> => {
       const opened = await open(data);
       assert(opened.ok, JSON.stringify(opened));
-      const { id, start, afterLeaving } = opened.value;
+      const { id, file, afterLeaving } = opened.value;
       const disk = await openLockedDisk(data);
-      const who = { cluster: start!.file.cluster, id, entropy: { uint32: () => 7 } };
+      const who = { cluster: file.cluster, id, entropy: { uint32: () => 7 } };
       await openIdentity(disk, who).finally(() => disk.close());
       return afterLeaving!;
     };

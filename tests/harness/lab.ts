@@ -1,0 +1,19 @@
+/** Runs the steps of a test on the machines r1 to r4 of the simulated operator. @module */
+import { assertEquals } from "@std/assert";
+import type { Lab, Plan } from "../../scripts/operator/lab.ts";
+import type { Machine } from "../../scripts/operator/machine.ts";
+import { runOperator } from "../../scripts/operator/run.ts";
+
+type Machines = readonly [Machine, Machine, Machine, Machine];
+
+/** Afterwards the cluster must become healthy by advice alone, and must have lost nothing. */
+export async function inLab(
+  plan: Omit<Plan, "ids">,
+  steps: (lab: Lab, machines: Machines) => Promise<void>,
+): Promise<void> {
+  const { violation } = await runOperator(1, {
+    plan: { ids: [1, 2, 3, 4], ...plan },
+    story: (lab) => steps(lab, lab.machines as unknown as Machines),
+  });
+  assertEquals(violation?.sentence, undefined);
+}
