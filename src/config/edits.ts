@@ -24,7 +24,7 @@ const PLACING = ["partitioner", "replication", "mode", "keys", "siblings"];
 export function editsBetween(before: ClusterTable, after: ClusterTable): Edit[] {
   const [olds, news] = [flatten(before), flatten(after)];
   return [...new Set([...olds.keys(), ...news.keys()])]
-    .filter((name) => olds.get(name) !== news.get(name))
+    .filter((name) => JSON.stringify(olds.get(name)) !== JSON.stringify(news.get(name)))
     .map((name) => ({ path: JSON.parse(name), value: news.get(name) }));
 }
 

@@ -16,7 +16,7 @@ import {
   votersOf,
 } from "../../config/agreed.ts";
 import { type ClusterConfig, TLS_MODES } from "../../config/cluster.ts";
-import { editsBetween, editsText, withEdits } from "../../config/edits.ts";
+import { type Edit, editsBetween, editsText, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
@@ -73,6 +73,9 @@ export interface ChangeOptions {
 
 type ConfigureRequest = Extract<Request, { readonly op: "configure" }>;
 
+/** The newest configuration after a change, and the members that are down. */
+type InEffect = ConfigStatus & { readonly down: readonly string[] };
+
 /** Reads `CHANGE_FLAGS`. */
 export function changeOptions(flags: ReadonlyMap<string, string>): ChangeOptions {
   return { isDryRun: flags.has("dry-run"), isAgreed: flags.has("yes") };
@@ -94,11 +97,8 @@ export async function changeConfiguration(
   const planned = await planChange(call, { current, content: content.value, views }, options);
   if (!planned.ok) return refuse(planned.failure);
   const { plan, request, replicas, refusal } = planned.value;
-  if (plan.changes.length === 0) {
-    if (output.isJson) output.json({ ok: true, number: current.number, changes: [], replicas: [] });
-    else output.note(`${output.paintErr.green("ok")}  nothing to change`);
-    return 0;
-  }
+  const wereDown = views.filter(isDown).map(({ replica }) => replica.id);
+  if (plan.changes.length === 0) return await awaitEarlier(call, current, wereDown, options);
   if (!output.isJson) {
     for (const line of [...plan.changes, ...plannedCopyLines(plan.copies ?? [])]) output.line(line);
   }
@@ -118,17 +118,37 @@ export async function changeConfiguration(
     }
   }
   const beganMs = call.caller.clock.nowMs();
-  const changed = await carryOut(
-    call,
-    current,
-    request,
-    views.filter(isDown).map(({ replica }) => replica.id),
-  );
+  const changed = await carryOut(call, current, request, wereDown);
   if (!changed.ok) return reportFailure(withForce(changed.failure, options), output);
-  const { number, down } = changed.value;
+  return reportEffect(call, changed.value, { ...plan, replicas }, beganMs);
+}
+
+/** Ends a command whose change is agreed already. If its keys are still moving, the change is not in effect yet. */
+async function awaitEarlier(
+  call: Call,
+  { number, step, former, content }: ConfigStatus,
+  wereDown: readonly string[],
+  { isDryRun, isUpgrade }: ChangeOptions,
+): Promise<number> {
+  const { output } = call;
+  const plan = { changes: [], replicas: [] };
+  const isMoving = step !== undefined && !isUpgrade;
+  const notice = isMoving ? "this is agreed already, but a move of keys is still under way" : undefined;
+  if (!output.isJson) output.note(notice ?? `${output.paintErr.green("ok")}  nothing to change`);
+  if (!isMoving || isDryRun) {
+    if (output.isJson) output.json({ ok: true, number, ...plan, notice });
+    return 0;
+  }
+  const beganMs = call.caller.clock.nowMs();
+  const moved = await awaitEffect(call, { number, edits: editsBetween(former!, content), beganMs, wereDown });
+  return moved.ok ? reportEffect(call, moved.value, plan, beganMs) : reportFailure(moved.failure, output);
+}
+
+function reportEffect(call: Call, { number, down }: InEffect, plan: object, beganMs: number): number {
+  const { output } = call;
   const tookMs = Math.round(call.caller.clock.nowMs() - beganMs);
   const later = down.map((id) => `; ${id} is down, and follows when it is back`).join("");
-  if (output.isJson) output.json({ ok: true, number, ...plan, replicas, took_ms: tookMs });
+  if (output.isJson) output.json({ ok: true, number, ...plan, took_ms: tookMs });
   else {output.note(
       `${output.paintErr.green("ok")}  configuration ${number} is in effect after ${tookMs} ms${later}`,
     );}
@@ -282,27 +302,35 @@ export async function findMove(
   return { step: newest!.step!, ...waiting, copies: copyProgress(newest!, statuses) };
 }
 
-/**
- * Proposes the change, and waits until it is in effect. Returns the newest configuration, and the members that are
- * down. Only a change that moves keys waits for those.
- */
+/** Proposes the change, and waits until it is in effect. */
 async function carryOut(
   call: Call,
   base: ConfigStatus,
   request: ConfigureRequest,
   wereDown: readonly string[],
-): Promise<Result<ConfigStatus & { readonly down: readonly string[] }, Failure>> {
-  const { timeoutMs = TIMEOUT_DEFAULT_MS, output } = call;
+): Promise<Result<InEffect, Failure>> {
+  const { timeoutMs = TIMEOUT_DEFAULT_MS } = call;
   const beganMs = call.caller.clock.nowMs();
   const proposed = await propose(call, base, request, beganMs + timeoutMs);
   if (!proposed.ok) return proposed;
   const edits = editsBetween(base.content, request.content);
+  return await awaitEffect(call, { number: proposed.value, edits, beganMs, wereDown });
+}
+
+/** Waits until the edits of configuration `number` are in effect. Only a move waits for members that are down. */
+async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
+  readonly number: number;
+  readonly edits: readonly Edit[];
+  readonly beganMs: number;
+  readonly wereDown: readonly string[];
+}): Promise<Result<InEffect, Failure>> {
+  const { timeoutMs = TIMEOUT_DEFAULT_MS, output } = call;
   const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
   let shown = "";
   let progressMs = call.caller.clock.nowMs() + PROGRESS_INTERVAL_MS;
   for (;;) {
     const known = answered(await askConfigurations(call));
-    const newest = newestOf(known.filter(({ number }) => number >= proposed.value));
+    const newest = newestOf(known.filter((each) => each.number >= number));
     const undone = newest && editsText(editsBetween(newest.content, withEdits(newest.content, edits)));
     if (undone) {
       const message =

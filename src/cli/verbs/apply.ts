@@ -18,7 +18,8 @@ them without downtime. More than half of the replicas must be up to agree on the
 
 Most settings take effect at once. If keys move to other replicas, these copy them first; meanwhile the former replicas count
 towards levels. A new replica can be started before or after apply. A removed replica stops by itself when the others have
-all of its writes. apply shows what the change waits for; if you interrupt apply, the change continues.
+all of its writes. apply shows what the change waits for; if you interrupt apply, the change continues, and another
+apply waits for it again.
 
 The address of a replica can change while that replica is stopped. To change the secret, edit the files of all replicas and
 restart them.
