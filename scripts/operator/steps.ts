@@ -27,22 +27,34 @@ function spare({ machines, founderCount }: Lab, random: Random): Machine {
   return random.pick(random.chance(850) ? machines.slice(founderCount) : machines);
 }
 
+function founders({ machines, founderCount }: Lab): Machine[] {
+  return machines.slice(0, founderCount);
+}
+
 function some(lab: Lab, random: Random): Machine[] {
   return random.chance(600) ? [any(lab, random)] : lab.machines.filter(() => random.chance(500));
 }
 
-/** Mostly one that the operator's file has. */
+/** Mostly one that the operator's file has, and often its last, so that steps meet in one keyspace. */
 function keyspace({ file }: Lab, random: Random): string {
-  return random.pick(random.chance(700) ? [...file.keyspaces.keys()] : Object.keys(KINDS));
+  const names = [...file.keyspaces.keys()];
+  return random.pick(random.pick([names.slice(-1), names.slice(-1), names, Object.keys(KINDS)]));
+}
+
+/** One keyspace, or all that the operator's file has. */
+function keyspaces(lab: Lab, random: Random): string[] {
+  return random.chance(400) ? [keyspace(lab, random)] : [...lab.file.keyspaces.keys()];
 }
 
 function aWhile(lab: Lab, random: Random): Promise<void> {
   return lab.pause(random.pick([0, 300, 2000, 5000, 10_000]) + random.below(300));
 }
 
-/** Waits, and half of the time first changes the cluster, so that changes often fall between the two halves of a step. */
+/** Waits, and mostly first changes the cluster, so that changes often fall between the two halves of a step. */
 async function meanwhile(lab: Lab, random: Random): Promise<void> {
-  while (random.chance(500)) await random.pick(lab.changes)(lab, random.fork());
+  for (let count = random.pick([0, 1, 1, 2]); count > 0; count--) {
+    await random.pick(lab.changes)(lab, random.fork());
+  }
   await aWhile(lab, random);
 }
 
@@ -51,13 +63,13 @@ async function whileDown(
   lab: Lab,
   random: Random,
   machines: readonly Machine[],
-  work = (_: Machine): void => {},
+  { work = (_: Machine): void => {}, wait = meanwhile } = {},
 ): Promise<void> {
   await Promise.all(machines.map(async (machine) => {
     const wasUp = !machine.replica.isDown;
     machine.stop(random.pick(["kill", "power"] as const));
     work(machine);
-    await (machine === machines[0] ? meanwhile : aWhile)(lab, random);
+    await (machine === machines[0] ? wait : aWhile)(lab, random);
     if (wasUp && machine.replica.isDown) machine.start();
   }));
 }
@@ -127,9 +139,8 @@ function startNewcomer(lab: Lab, random: Random, machine: Machine): void {
     address: addressOf(machine),
     http: undefined,
   });
-  const founders = lab.machines.slice(0, lab.founderCount);
   machine.file = lab.copies !== undefined
-    ? lab.viewOf(machine, random.chance(500) ? [machine] : [...founders, machine])
+    ? lab.viewOf(machine, random.chance(750) ? [machine] : [...founders(lab), machine])
     : listed.ok && random.chance(600)
     ? edited(lab.file, () => listed.value)
     : lab.file;
@@ -164,8 +175,25 @@ export async function changePeers(
   );
 }
 
+function create(lab: Lab, random: Random, name: string): Promise<unknown> {
+  const options = Object.entries({ ...KINDS[name], replication: random.between(1, 3) });
+  return runClient(lab, `keyspace create ${name} ${options.map((option) => option.join("=")).join(" ")}`);
+}
+
 const MACHINE_STEPS: Readonly<Record<string, Step>> = {
   stop: (lab, random) => whileDown(lab, random, some(lab, random)),
+  async "rolling restart"(lab, random): Promise<void> {
+    for (const machine of random.shuffle(founders(lab)).slice(0, 3)) await whileDown(lab, random, [machine]);
+  },
+  /** All machines stop, and return in any order. One of them has lost its disk. */
+  async outage(lab, random): Promise<void> {
+    await meanwhile(lab, random);
+    const wiped = any(lab, random);
+    await whileDown(lab, random, lab.machines, {
+      work: (machine) => machine === wiped && replaceDirectory(lab, machine, "is wiped"),
+      wait: aWhile,
+    });
+  },
   async cut(lab, random): Promise<void> {
     const side = some(lab, random);
     const pairs = side.flatMap((one) =>
@@ -186,17 +214,30 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
     for (const { replica } of machines) replica.clock.set(queue.nowMs, 0);
   },
   wipe: (lab, random) =>
-    whileDown(lab, random, some(lab, random), (machine) => replaceDirectory(lab, machine, "is wiped")),
+    whileDown(lab, random, some(lab, random), {
+      work: (machine) => replaceDirectory(lab, machine, "is wiped"),
+    }),
   lose(lab, random): void {
     const machine = any(lab, random);
     replaceDirectory(lab, machine, "is lost for good");
     machine.isLost = true;
   },
-  fill(lab, random): void {
+  /** Rebuilds one replica after the other, and trusts the guard. */
+  async rebuild(lab, random): Promise<void> {
+    await meanwhile(lab, random);
+    const acceptLoss = random.chance(500) ? keyspaces(lab, random) : [];
+    for (const machine of random.chance(500) ? founders(lab) : some(lab, random)) {
+      startWith(lab, machine, { isRebuilt: true, acceptLoss });
+      await lab.pause(random.below(2000));
+    }
+  },
+  async fill(lab, random): Promise<void> {
     const { id, replica: { disk } } = any(lab, random);
     lab.world.trace(`$ the disk of ${id} is full for good`);
     // Less than the reserve is left, so that the replica refuses values and can still store its own state.
     disk.bytesMax = disk.usedBytes() + 100_000;
+    await aWhile(lab, random);
+    await meanwhile(lab, random);
   },
   async unmount(lab, random): Promise<void> {
     const machine = any(lab, random);
@@ -214,15 +255,17 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
       lab,
       random,
       machines,
-      (machine) => replaceDirectory(lab, machine, "gets an old copy", copies.get(machine)),
+      {
+        work: (machine) => replaceDirectory(lab, machine, "gets an old copy", copies.get(machine)),
+        wait: random.pick([aWhile, aWhile, meanwhile]),
+      },
     );
   },
   async restore(lab, random): Promise<void> {
     const copies = new Map<Machine, Stowed>();
-    for (const machine of random.shuffle(lab.machines)) {
-      copies.set(machine, machine.snapshot());
-      if (random.chance(200)) await meanwhile(lab, random);
-    }
+    for (const machine of some(lab, random)) copies.set(machine, machine.snapshot());
+    if (random.chance(800)) await meanwhile(lab, random);
+    for (const machine of lab.machines) if (!copies.has(machine)) copies.set(machine, machine.snapshot());
     await aWhile(lab, random);
     restoreAll(lab, copies, { isLeft: random.chance(300) });
   },
@@ -234,13 +277,16 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
       await lab.pause(random.below(200));
     }
   },
-  flag(lab, random): void {
+  async flag(lab, random): Promise<void> {
     const acceptLoss = [keyspace(lab, random)];
     const line = random.pick<CommandLine>([{ acceptLoss }, { acceptLoss }, { isRebuilt: true }, {
       isRebuilt: true,
       acceptLoss,
     }, { isRestored: true }]);
-    startWith(lab, any(lab, random), line, { isLeft: random.chance(600) });
+    const machine = any(lab, random);
+    startWith(lab, machine, line, { isLeft: random.chance(600) });
+    await aWhile(lab, random);
+    if (random.chance(500)) await whileDown(lab, random, [machine]);
   },
 };
 
@@ -268,22 +314,31 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
         any(lab, random).id
       } --yes`,
     ),
-  async keyspace(lab, random): Promise<void> {
-    const name = keyspace(lab, random);
-    const options = Object.entries({ ...KINDS[name], replication: random.between(1, 3) }).map((option) =>
-      option.join("=")
-    );
-    if (random.chance(600)) {
-      await runClient(lab, `keyspace drop ${name} --yes${random.pick(["", " --purge"])}`);
+  /** Switches machines off, and only then removes them, one by one. */
+  async retire(lab, random): Promise<void> {
+    const machines = new Set([any(lab, random), any(lab, random)]);
+    for (const machine of machines) machine.stop();
+    await aWhile(lab, random);
+    for (const { id } of machines) {
+      await runClient(lab, `member remove ${id} --yes${random.pick(["", " --gone", " --gone", " --gone"])}`);
     }
-    if (random.chance(800)) await runClient(lab, `keyspace create ${name} ${options.join(" ")}`);
+  },
+  create: (lab, random) => create(lab, random, random.pick(Object.keys(KINDS))),
+  async drop(lab, random): Promise<void> {
+    for (const name of keyspaces(lab, random)) {
+      await runClient(lab, `keyspace drop ${name} --yes${random.chance(700) ? " --purge" : ""}`);
+      if (random.chance(850)) await create(lab, random, name);
+    }
+  },
+  async replication(lab, random): Promise<void> {
+    for (const name of keyspaces(lab, random)) {
+      await runClient(lab, `setting ${name}.replication ${random.between(1, 3)}`);
+    }
   },
   setting: (lab, random) =>
     runClient(
       lab,
       random.pick([
-        `setting ${keyspace(lab, random)}.replication ${random.between(1, 3)}`,
-        `setting ${keyspace(lab, random)}.replication ${random.between(1, 3)}`,
         `setting request_timeout_ms ${random.between(1500, 2500)}`,
         `setting election_timeout_ms ${random.between(500, 700)}`,
         "upgrade finish",
@@ -313,19 +368,37 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
   edit(lab, random): Promise<void> {
     const [edit, machines] = [drawEdit(lab, random), random.chance(500) ? lab.machines : some(lab, random)];
     lab.world.trace(`$ the files of ${machines.map(({ id }) => id).join(" ")} are edited`);
-    return whileDown(lab, random, machines, (machine) => machine.file = edited(machine.file, edit));
+    // An edit is a change itself, so with `meanwhile` there might be no end of edits.
+    return whileDown(lab, random, machines, {
+      work: (machine) => machine.file = edited(machine.file, edit),
+      wait: aWhile,
+    });
   },
 };
 
+/** The kinds that have many variants are drawn more often than the others, which have the weight 1. */
+const WEIGHTS: Readonly<Record<string, number>> = {
+  add: 3,
+  drop: 2,
+  replication: 2,
+  flag: 2,
+  outage: 2,
+  "put back": 2,
+  restore: 3,
+};
+
+function oneOrTwo(steps: Readonly<Record<string, Step>>, random: Random): Step[] {
+  const lots = Object.entries(steps).flatMap(([name, step]) => Array<Step>(WEIGHTS[name] ?? 1).fill(step));
+  return random.shuffle(lots).slice(0, random.between(1, 2));
+}
+
 /** A few kinds of step for one run, so that each meets itself and the others often. */
 export function drawKinds(lab: Lab, random: Random): Step[] {
-  lab.changes = random.shuffle(Object.values(lab.copies === undefined ? FILE_STEPS : VIEW_STEPS)).slice(
-    0,
-    random.between(1, 2),
-  );
+  lab.changes = oneOrTwo(lab.copies === undefined ? FILE_STEPS : VIEW_STEPS, random);
   return [
-    ...random.chance(600) ? [MACHINE_STEPS.stop!] : [],
-    ...random.shuffle(Object.values(MACHINE_STEPS)).slice(0, random.between(1, 2)),
+    ...random.chance(300) ? [MACHINE_STEPS.stop!] : [],
+    ...random.chance(200) ? [MACHINE_STEPS.skew!] : [],
+    ...oneOrTwo(MACHINE_STEPS, random),
     ...lab.changes,
   ];
 }
