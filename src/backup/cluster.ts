@@ -46,11 +46,6 @@ export async function persist<T>(
   }
 }
 
-/** The message of a failure without its last clause, which is advice for a single request. */
-export function causeOf({ message }: Failure): string {
-  return message.replace(/; [^;]*$/, "");
-}
-
 /** Whether an error is a failure that may pass. */
 export function isPassing(error: unknown): error is QuartetError {
   return error instanceof QuartetError && isTemporary(error.failure);

@@ -5,12 +5,13 @@
  * of a strong keyspace could see one account before a transfer and another after it, so it reads a snapshot (HAZARD H22).
  * @module
  */
+import { causeOf } from "../base/problem.ts";
 import { QuartetError } from "../client/library/quartet_error.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount } from "../protocol/level.ts";
 import type { Page } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
-import { causeOf, type Cluster, isPassing, persist } from "./cluster.ts";
+import { type Cluster, isPassing, persist } from "./cluster.ts";
 import { type Entry, entryOf } from "./entry.ts";
 import { remainsOf } from "./remains.ts";
 

@@ -3,6 +3,7 @@
  * selects the encoding and is removed; invalid text is rejected with the number of the first invalid line.
  * @module
  */
+import { advised, type Problem } from "./problem.ts";
 import { decodeText } from "./bytes.ts";
 import { fail, ok, type Result } from "./failure.ts";
 
@@ -35,8 +36,8 @@ export function parseTextInput(bytes: Uint8Array): Result<string, TextProblem> {
 }
 
 /** The error message for a file, without the file name: `is not UTF-8 (line 2); save it as UTF-8`. */
-export function fileTextProblem({ reason, line }: TextProblem): string {
-  return `${reason} (line ${line}); save it as UTF-8`;
+export function fileTextProblem({ reason, line }: TextProblem): Problem {
+  return advised(`${reason} (line ${line})`, "save it as UTF-8");
 }
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";

@@ -8,6 +8,7 @@
  * these cases the request had no effect. All other failures are returned without another attempt.
  * @module
  */
+import { advised } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
 import { PassingMap } from "../base/passing_map.ts";
@@ -285,15 +286,14 @@ function unreachable({ request, candidates, at, misses, isSticky }: Pending, way
   );
   const untried = candidates.slice(at + 1);
   const rest = untried.length === 0 ? "" : `; no time was left for ${untried.join(" ")}`;
+  // With --connect, the id of a replica is its address.
+  const running = reasons.includes(candidates[at]!) ? "a replica running there" : `${candidates[at]} running`;
+  const unsent = isWrite(request) ? " Nothing was sent." : "";
   return {
     code: "unavailable",
-    message: (isSticky
-      ? `no replica can be reached (${reasons}${rest}); is the cluster running?${wayOut}`
-      // With --connect, the id of a replica is its address.
-      : `${reasons}; is ${
-        reasons.includes(candidates[at]!) ? "a replica running there" : `${candidates[at]} running`
-      }?`) +
-      (isWrite(request) ? " Nothing was sent." : ""),
+    ...isSticky
+      ? advised(`no replica can be reached (${reasons}${rest})`, `is the cluster running?${wayOut}${unsent}`)
+      : advised(reasons, `is ${running}?${unsent}`),
     definite: true,
   };
 }

@@ -3,6 +3,7 @@
  * deadlines. A connection never retries a request.
  * @module
  */
+import { advised, prefixed, type Problem, ProblemError } from "../base/problem.ts";
 import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
@@ -48,19 +49,19 @@ export interface RequestOptions {
 }
 
 /** Thrown if no connection could be made. No request was sent. */
-export class ConnectError extends Error {
+export class ConnectError extends ProblemError {
   override readonly name = "ConnectError";
   /** `rejected`: the handshake failed, for instance because of a wrong secret or protocol. */
   readonly kind: "refused" | "timeout" | "aborted" | "rejected";
   /** The failure of the handshake; present only if `kind` is `rejected`. */
   readonly failure?: Failure;
 
-  constructor(kind: "refused" | "timeout" | "aborted", message: string);
+  constructor(kind: "refused" | "timeout" | "aborted", problem: Problem);
   constructor(kind: "rejected", failure: Failure);
-  constructor(kind: ConnectError["kind"], reason: string | Failure) {
-    super(typeof reason === "string" ? reason : reason.message);
+  constructor(kind: ConnectError["kind"], reason: Problem | Failure) {
+    super(reason);
     this.kind = kind;
-    if (typeof reason !== "string") this.failure = reason;
+    if ("code" in reason) this.failure = reason;
   }
 }
 
@@ -349,7 +350,7 @@ export class Connection {
       if (nowMs - this.#heardMs >= Math.max(entry.timeoutMs, SILENT_MS)) this.#isReplaced = true;
       const message =
         `no answer from replica ${this.hello.id} at ${this.#address} within ${entry.timeoutMs} ms`;
-      entry.done(fail({ code: "timeout", message: message + advice(entry), ...certainty(entry) }));
+      entry.done(fail({ code: "timeout", ...advised(message, advice(entry)), ...certainty(entry) }));
     }
     if (this.#inFlight.size === 0) {
       // Closing also drops the requests that wait to be written.
@@ -364,7 +365,7 @@ export class Connection {
     if (refusal !== undefined) return fail(refusal);
     const reason = this.#closeReason?.message ?? this.#channel.lossReason;
     const message = `the connection to replica ${this.hello.id} at ${this.#address} was lost (${reason})`;
-    return fail({ code: "connection_lost", message: message + advice(entry), ...certainty(entry) });
+    return fail({ code: "connection_lost", ...advised(message, advice(entry)), ...certainty(entry) });
   }
 }
 
@@ -374,9 +375,9 @@ function certainty({ isWrite }: InFlight): { readonly definite?: true } {
 }
 
 function advice({ op, isWrite }: InFlight): string {
-  if (!isWrite) return "; try again, or use another replica";
+  if (!isWrite) return "try again, or use another replica";
   const look = op === "configure" ? "check the configuration" : "read the key";
-  return `; the ${op} may have happened and may still happen: ${look} before trying again`;
+  return `the ${op} may have happened and may still happen: ${look} before trying again`;
 }
 
 function channelOver(socket: Socket): LineChannel {
@@ -400,18 +401,21 @@ async function dial(options: ConnectOptions, address: string, signal: AbortSigna
   } catch (error) {
     if (signal.aborted) throw ended(signal, address, options.timeoutMs);
     const reason = String(error).replace(/^Error: /, "");
-    const message = `cannot connect to ${address} (${reason}); is a replica running there?`;
-    throw new ConnectError("refused", message);
+    throw new ConnectError(
+      "refused",
+      advised(`cannot connect to ${address} (${reason})`, "is a replica running there?"),
+    );
   }
 }
 
 /** The error of an attempt that was cancelled or timed out. */
 function ended(signal: AbortSignal, address: string, timeoutMs: number): ConnectError {
-  const isTimeout = signal.reason === "timeout";
-  const message = isTimeout
-    ? `no answer from ${address} within ${timeoutMs} ms; is a quartet replica running there?`
-    : `the attempt to connect to ${address} was cancelled`;
-  return new ConnectError(isTimeout ? "timeout" : "aborted", message);
+  return signal.reason === "timeout"
+    ? new ConnectError(
+      "timeout",
+      advised(`no answer from ${address} within ${timeoutMs} ms`, "is a quartet replica running there?"),
+    )
+    : new ConnectError("aborted", { message: `the attempt to connect to ${address} was cancelled` });
 }
 
 /** Checks the replica's hello. With a secret, both sides prove that they know it. A token is shown. */
@@ -430,9 +434,7 @@ async function shakeHands(
     const isVersion = failure.code === "unsupported_version";
     throw new ConnectError("rejected", {
       code: "unsupported_version",
-      message: isVersion
-        ? `${address}: ${failure.message}`
-        : `${address} is not a quartet replica: ${failure.message}`,
+      ...prefixed(isVersion ? `${address}: ` : `${address} is not a quartet replica: `, failure),
     });
   }
   const problem = serverProblem?.(hello.value) ?? secretProblem(secret !== undefined, hello.value);
@@ -444,7 +446,7 @@ async function shakeHands(
   if (isToken && parseToken(secret) === undefined) {
     throw new ConnectError("rejected", {
       code: "unauthorized",
-      message: "the token is incomplete; copy all of it",
+      ...advised("the token is incomplete", "copy all of it"),
     });
   }
   channel.outbox.pushLine(
@@ -472,6 +474,6 @@ function arrived(line: unknown, { lossReason }: LineChannel, address: string): u
   if (line !== undefined) return line;
   throw new ConnectError(
     "refused",
-    `${address} closed the connection during the handshake (${lossReason || "end of input"})`,
+    { message: `${address} closed the connection during the handshake (${lossReason || "end of input"})` },
   );
 }

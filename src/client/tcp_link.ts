@@ -3,6 +3,7 @@
  * on demand, and reconnects if the connection is lost.
  * @module
  */
+import { advised, causeOf } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
@@ -164,7 +165,7 @@ export class TcpLink implements Link {
   }
 
   async #openTo(replica: string, timeoutMs: number): Promise<Connection> {
-    if (this.#isClosed) throw new ConnectError("aborted", "this client is closed");
+    if (this.#isClosed) throw new ConnectError("aborted", { message: "this client is closed" });
     const place = this.#addresses.get(replica)!;
     const { cluster } = this.#options;
     const attempt = new AbortController();
@@ -228,7 +229,7 @@ function optionsOf({ timeoutMs, deadlineMs }: Attempt): RequestOptions {
 function within(opening: Promise<Connection>, timeoutMs: number): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const message = `no connection within ${Math.round(timeoutMs)} ms`;
-    const timer = setTimeout(() => reject(new ConnectError("timeout", message)), timeoutMs);
+    const timer = setTimeout(() => reject(new ConnectError("timeout", { message })), timeoutMs);
     opening.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
@@ -267,19 +268,19 @@ function endOf(
   { secret, cluster, secretAdvice = "add --config FILE, or set QUARTET_SECRET" }: TcpLinkOptions,
 ): AttemptEnd {
   if (error.failure !== undefined) {
-    const { code, message } = error.failure;
+    const { code } = error.failure;
     const isBare = code === "unauthorized" && secret === undefined && cluster === undefined;
-    const way = `; this cluster has a secret: ${secretAdvice}`;
-    const failure = isBare ? { ...error.failure, message: message.split("; ")[0] + way } : error.failure;
+    const way = `this cluster has a secret: ${secretAdvice}`;
+    const failure = isBare ? { ...error.failure, ...advised(causeOf(error), way) } : error.failure;
     // A replica at its connection limit has nothing against this client, and sets `elsewhere` itself.
     const isRefusal = ERRORS[code].exit === ERRORS.unauthorized.exit;
     return isRefusal ? { kind: "refused", failure } : { kind: "answered", result: fail(failure) };
   }
   return {
     kind: "unreachable",
-    // Only the text before the semicolon is kept. Why: the client adds its own advice.
+    // The client adds its own advice.
     reason: error.message.includes("ConnectionRefused")
       ? `connection refused by ${placeText(place)}`
-      : `${error.message.split(";")[0]!}${error.kind === "timeout" ? " (paused?)" : ""}`,
+      : `${causeOf(error)}${error.kind === "timeout" ? " (paused?)" : ""}`,
   };
 }

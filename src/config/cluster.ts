@@ -3,6 +3,7 @@
  * file.
  * @module
  */
+import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import {
@@ -274,7 +275,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   }
   if (keyspaces.size === 0) top.problem("keyspace", "missing: declare at least one [keyspace.NAME]");
   if (keyspaces.size > KEYSPACES_MAX) {
-    top.problem("keyspace", `${keyspaces.size} keyspaces; at most ${KEYSPACES_MAX} are allowed`);
+    top.problem("keyspace", advised(`${keyspaces.size} keyspaces`, `at most ${KEYSPACES_MAX} are allowed`));
   }
   const defaultKeyspace = top.has("default_keyspace") || keyspaces.size !== 1
     ? top.word("default_keyspace", /./, "the name of a keyspace")
@@ -282,7 +283,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   if (keyspaces.size > 0 && defaultKeyspace !== "" && !keyspaces.has(defaultKeyspace)) {
     top.problem(
       "default_keyspace",
-      `"${defaultKeyspace}" is not declared; declared: ${[...keyspaces.keys()].join(", ")}`,
+      advised(`"${defaultKeyspace}" is not declared`, `declared: ${[...keyspaces.keys()].join(", ")}`),
     );
   }
   const httpKeyspace = parseHttpKeyspace(top, keyspaces);
@@ -333,7 +334,7 @@ function parseLocal(
   const [[secret, secretFile], [oldSecret, oldSecretFile]] = (["secret", "old_secret"] as const).map(
     (name) => {
       if (top.has(name) && top.has(`${name}_file`)) {
-        top.problem(`${name}_file`, `${name} is also set; keep only one of them`);
+        top.problem(`${name}_file`, advised(`${name} is also set`, "keep only one of them"));
       }
       return [top.has(name) ? top.secret(name) : undefined, pathOf(`${name}_file`, "the secret")];
     },
@@ -373,7 +374,7 @@ function parsePlace(table: Table, name: string, example: string): Place {
   const text = table.word(name, ADDRESS, `HOST:PORT, such as "${example}"`);
   const [, host = "", port = "0"] = ADDRESS.exec(text) ?? [];
   if (text !== "" && (Number(port) < 1 || Number(port) > 65_535)) {
-    table.problem(name, `port ${port} is out of range; allowed: 1 to 65535`);
+    table.problem(name, advised(`port ${port} is out of range`, "allowed: 1 to 65535"));
   }
   return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
 }
@@ -389,13 +390,13 @@ function parseHttpKeyspace(top: Table, keyspaces: ReadonlyMap<string, KeyspaceCo
   const name = top.word("http_keyspace", /./, "the name of a keyspace");
   if (name !== "" && !keyspaces.has(name)) {
     const declared = [...keyspaces.keys()].join(", ");
-    top.problem("http_keyspace", `"${name}" is not declared; declared: ${declared}`);
+    top.problem("http_keyspace", advised(`"${name}" is not declared`, `declared: ${declared}`));
   }
   if (keyspaces.get(name)?.siblings === true) {
     // A keyspace with siblings is refused. Why: writes without a context never replace a version.
     top.problem(
       "http_keyspace",
-      `"${name}" has siblings, which /kv-store does not support; use another keyspace`,
+      advised(`"${name}" has siblings, which /kv-store does not support`, "use another keyspace"),
     );
   }
   return name;
@@ -404,12 +405,12 @@ function parseHttpKeyspace(top: Table, keyspaces: ReadonlyMap<string, KeyspaceCo
 function checkMembers(members: readonly Member[], top: Table): void {
   if (members.length === 0) top.problem("replica", "missing: declare at least one [[replica]]");
   if (members.length > MEMBERS_MAX) {
-    top.problem("replica", `${members.length} replicas; at most ${MEMBERS_MAX} are allowed`);
+    top.problem("replica", advised(`${members.length} replicas`, `at most ${MEMBERS_MAX} are allowed`));
   }
   for (let i = 1; i < members.length; i++) {
     const { id } = members[i]!;
     if (id === "" || id !== members[i - 1]!.id) continue;
-    top.problem("replica.id", `"${id}" is declared twice; each replica needs its own id`);
+    top.problem("replica.id", advised(`"${id}" is declared twice`, "each replica needs its own id"));
   }
   const byPlace = new Map<string, string>();
   for (const { id, host, port, http } of members) {
@@ -448,33 +449,39 @@ function parseSettings(table: Table): Settings {
   if (lineBytesMax < lineMin) {
     table.problem(
       "line_bytes_max",
-      `${lineBytesMax} is too small for value_bytes_max = ${valueBytesMax}; at least ${lineMin}`,
+      advised(`${lineBytesMax} is too small for value_bytes_max = ${valueBytesMax}`, `at least ${lineMin}`),
     );
   }
   const segmentMin = segmentBytesFor(valueBytesMax);
   if (segmentBytes < segmentMin) {
     table.problem(
       "segment_bytes",
-      `${segmentBytes} is too small for value_bytes_max = ${valueBytesMax}; at least ${segmentMin}`,
+      advised(
+        `${segmentBytes} is too small for value_bytes_max = ${valueBytesMax}`,
+        `at least ${segmentMin}`,
+      ),
     );
   }
   if ((merkleBuckets & merkleBuckets - 1) !== 0) {
     table.problem(
       "merkle_buckets",
-      `${merkleBuckets} is not allowed; allowed: a power of two, such as 256 or 65536`,
+      advised(`${merkleBuckets} is not allowed`, "allowed: a power of two, such as 256 or 65536"),
     );
   }
   if (memoryBytesMax !== 0 && memoryBytesMax < MEMORY_BYTES_MIN) {
     table.problem(
       "memory_bytes_max",
-      `${memoryBytesMax} is too small; at least ${MEMORY_BYTES_MIN}, or 0 to use the memory of the machine`,
+      advised(
+        `${memoryBytesMax} is too small`,
+        `at least ${MEMORY_BYTES_MIN}, or 0 to use the memory of the machine`,
+      ),
     );
   }
   const failureMin = 2 * settings.heartbeatIntervalMs;
   if (failureTimeoutMs < failureMin) {
     table.problem(
       "failure_timeout_ms",
-      `${failureTimeoutMs} is less than two heartbeat intervals; at least ${failureMin}`,
+      advised(`${failureTimeoutMs} is less than two heartbeat intervals`, `at least ${failureMin}`),
     );
   }
   return { ...settings, lineBytesMax };
@@ -493,8 +500,10 @@ function checkClockEntries(
     if (!siblings || clockEntriesMax > replication) continue;
     top.problem(
       "settings.clock_entries_max",
-      `${clockEntriesMax} is too small for the ${replication} copies of keyspace ${name}, which has siblings; ` +
+      advised(
+        `${clockEntriesMax} is too small for the ${replication} copies of keyspace ${name}, which has siblings`,
         `at least ${replication + 1}`,
+      ),
     );
   }
 }

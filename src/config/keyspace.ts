@@ -1,4 +1,5 @@
 /** The configuration of one keyspace: how its keys are placed and replicated. @module */
+import { advised } from "../base/problem.ts";
 import { type Partitioner, PARTITIONERS } from "../membership/partitioner.ts";
 import { EVENTUAL_LEVELS, type Level, parseLevel, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
 import { SIBLINGS_CEILING } from "../protocol/limits.ts";
@@ -77,7 +78,10 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
   if (!NAME.test(name)) {
     table.problem(
       "",
-      `"${name}" is not a keyspace name; allowed: 1 to 32 of a–z, 0–9, - and _, not starting with - or _`,
+      advised(
+        `"${name}" is not a keyspace name`,
+        "allowed: 1 to 32 of a–z, 0–9, - and _, not starting with - or _",
+      ),
     );
   }
   const mode = table.choice("mode", MODES, "eventual");
@@ -87,7 +91,7 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
   if (partitioner === "byte-ordered" && keys !== "byte") {
     table.problem(
       "partitioner",
-      'byte-ordered needs byte keys; set keys = "byte", or use consistent-hash or all',
+      advised("byte-ordered needs byte keys", 'set keys = "byte", or use consistent-hash or all'),
     );
   }
   // The maximum is at least 1. Why: a file without replicas should get only one problem, which is reported
@@ -104,7 +108,10 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
   if (!isAllowed && levelText !== "") {
     table.problem(
       "default_level",
-      `"${levelText.toUpperCase()}" is not a level of this keyspace; allowed: ${levels.join(", ")}`,
+      advised(
+        `"${levelText.toUpperCase()}" is not a level of this keyspace`,
+        `allowed: ${levels.join(", ")}`,
+      ),
     );
   }
   const defaultLevel = isAllowed ? level : fallback;
@@ -121,7 +128,10 @@ export function parseKeyspace(name: string, table: Table, memberCount: number): 
   const coordination = table.choice("coordination", COORDINATIONS, "asked");
   const siblings = table.boolean("siblings", { fallback: false });
   if (table.has("siblings_max") && !siblings && !isStrong) {
-    table.problem("siblings_max", "has no effect without siblings; set siblings = true, or remove it");
+    table.problem(
+      "siblings_max",
+      advised("has no effect without siblings", "set siblings = true, or remove it"),
+    );
   }
   const siblingsMax = table.integer("siblings_max", SIBLINGS);
   table.refuseUnknown([
@@ -152,13 +162,13 @@ function checkStrong(table: Table, partitioner: Partitioner): void {
   if (partitioner !== "all") {
     table.problem(
       "partitioner",
-      'a strong keyspace has one log for all its keys; use "all", or remove it',
+      advised("a strong keyspace has one log for all its keys", 'use "all", or remove it'),
     );
   }
   for (const field of EVENTUAL_FIELDS.filter((name) => table.has(name))) {
     table.problem(
       field,
-      'has no effect with mode = "strong", where replicas agree on each write; remove it',
+      advised('has no effect with mode = "strong", where replicas agree on each write', "remove it"),
     );
   }
 }

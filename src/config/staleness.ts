@@ -3,6 +3,7 @@
  * write all copies must become equal, if at most 20,000 keys differ.
  * @module
  */
+import { advised } from "../base/problem.ts";
 import type { KeyspaceConfig } from "./keyspace.ts";
 import type { ConfigProblem } from "./table.ts";
 
@@ -79,10 +80,11 @@ export function stalenessProblem(
   const sum = parts.map((part) => `${part.name} ${part.partMs} ms`).join(", ");
   return {
     path: `settings.${name}`,
-    message:
+    ...advised(
       `staleness_bound_ms = ${settings.stalenessBoundMs} cannot be met: it may take ${worstMs} ms until ` +
-      `copies are equal (${sum}, a lost message ${ANSWER_TIMEOUT_MS} ms); ` +
+        `copies are equal (${sum}, a lost message ${ANSWER_TIMEOUT_MS} ms)`,
       (isBoundLow ? "" : `${worst.remedy} ${worst.name}, or `) +
-      `raise staleness_bound_ms to at least ${worstMs}`,
+        `raise staleness_bound_ms to at least ${worstMs}`,
+    ),
   };
 }

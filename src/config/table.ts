@@ -1,13 +1,15 @@
 /** Reads the fields of a TOML table and collects all problems, instead of stopping at the first. @module */
+import { advised, type Problem } from "../base/problem.ts";
 import { fail } from "../base/failure.ts";
 import { plainWord, ungrouped } from "../base/typed_text.ts";
-import { parseSecret, withoutSecrets } from "../protocol/secret_text.ts";
+import { parseSecret, problemWithoutSecrets } from "../protocol/secret_text.ts";
 
 /** A problem in a configuration. */
-export interface ConfigProblem {
+export interface ConfigProblem extends Problem {
   /** The path of the key, such as `keyspace.main.replication`. */
   readonly path: string;
-  readonly message: string;
+  /** For an unknown key: the keys that its table may have. */
+  readonly known?: readonly string[];
 }
 
 /** The allowed range of a number, and its default. */
@@ -35,16 +37,19 @@ export class Table {
     return Object.hasOwn(this.#fields, name);
   }
 
-  problem(name: string, message: string): void {
+  problem(name: string, given: string | Omit<ConfigProblem, "path">): void {
     const path = [this.#path, name].filter((part) => part !== "").join(".");
-    this.#problems.push({ path, message: withoutSecrets(message) });
+    this.#problems.push({
+      path,
+      ...problemWithoutSecrets(typeof given === "string" ? { message: given } : given),
+    });
   }
 
   text(name: string, form: RegExp, allowed: string): string {
     const value = this.#get(name);
-    if (value === undefined) this.problem(name, `missing; allowed: ${allowed}`);
+    if (value === undefined) this.problem(name, advised("missing", `allowed: ${allowed}`));
     else if (typeof value !== "string" || !form.test(value)) {
-      this.problem(name, `${show(value)} is not allowed; allowed: ${allowed}`);
+      this.problem(name, advised(`${show(value)} is not allowed`, `allowed: ${allowed}`));
     } else return value;
     return "";
   }
@@ -65,7 +70,7 @@ export class Table {
     const words = items.map((item) => typeof item === "string" ? plainWord(item) : "");
     const wrong = words.findIndex((word) => !form.test(word));
     if (words.length > 0 && wrong < 0) return words;
-    this.problem(name, `${show(items[wrong] ?? value)} is not allowed; allowed: ${allowed}`);
+    this.problem(name, advised(`${show(items[wrong] ?? value)} is not allowed`, `allowed: ${allowed}`));
     return [];
   }
 
@@ -74,7 +79,7 @@ export class Table {
     const value = this.#get(name);
     const secret = typeof value === "string"
       ? parseSecret(value)
-      : fail("is not a string; write it in quotes");
+      : fail(advised("is not a string", "write it in quotes"));
     if (secret.ok) return secret.value;
     this.problem(name, secret.failure);
     return "";
@@ -86,7 +91,7 @@ export class Table {
     if (typeof value === "string" && /^[^\0]{1,4096}$/s.test(value) && !value.includes("-----BEGIN")) {
       return value;
     }
-    this.problem(name, `is not a path; allowed: the path of a file with ${what}`);
+    this.problem(name, advised("is not a path", `allowed: the path of a file with ${what}`));
     return "";
   }
 
@@ -97,7 +102,7 @@ export class Table {
       candidate === (typeof value === "string" ? plainWord(value) : value)
     );
     if (choice === undefined) {
-      this.problem(name, `${show(value)} is not allowed; allowed: ${allowed.join(", ")}`);
+      this.problem(name, advised(`${show(value)} is not allowed`, `allowed: ${allowed.join(", ")}`));
     }
     return choice ?? fallback;
   }
@@ -107,7 +112,7 @@ export class Table {
     if (value === undefined) return fallback;
     const word = typeof value === "string" ? plainWord(value) : String(value);
     if (word === "true" || word === "false") return word === "true";
-    this.problem(name, `${show(value)} is not allowed; allowed: true, false`);
+    this.problem(name, advised(`${show(value)} is not allowed`, "allowed: true, false"));
     return fallback;
   }
 
@@ -121,8 +126,8 @@ export class Table {
     this.problem(
       name,
       meant === undefined
-        ? `${show(value)} is not allowed; allowed: an integer from ${min} to ${max}`
-        : `${show(value)} is a fraction; write ${meant}`,
+        ? advised(`${show(value)} is not allowed`, `allowed: an integer from ${min} to ${max}`)
+        : advised(`${show(value)} is a fraction`, `write ${meant}`),
     );
     return fallback;
   }
@@ -157,7 +162,9 @@ export class Table {
 
   refuseUnknown(known: readonly string[]): void {
     for (const name of Object.keys(this.#fields)) {
-      if (!known.includes(name)) this.problem(name, `unknown key; known here: ${known.join(", ")}`);
+      if (!known.includes(name)) {
+        this.problem(name, { ...advised("unknown key", `known here: ${known.join(", ")}`), known });
+      }
     }
   }
 

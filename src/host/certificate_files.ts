@@ -1,4 +1,5 @@
 /** Reads the operator's certificate files, and tries them as clients will. @module */
+import { advised, prefixed, type Problem, ProblemError } from "../base/problem.ts";
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import type { TlsFiles } from "../config/cluster.ts";
@@ -47,9 +48,10 @@ export async function checkFiles(files: Files, host: string): Promise<Papers> {
   const [given, authorities] = [parse("certificate", parseAll), parse("authority", parseAll)];
   const privateKey = parse("key", parseKey);
   const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
-  const problem = (text: string): Error => new Error(`the certificate ${files.certificate.path} ${text}`);
+  const problem = (found: Problem): Error =>
+    new ProblemError(prefixed(`the certificate ${files.certificate.path} `, found));
   if (!createPublicKey(privateKey).export({ type: "spki", format: "der" }).equals(given[0]!.publicKey)) {
-    throw problem(`belongs to another key than ${files.key.path}`);
+    throw problem({ message: `belongs to another key than ${files.key.path}` });
   }
   const verified = verifyChain(given.map(({ der }) => der), { authorities, pinned: [], host }, Date.now());
   if (!verified.ok) throw problem(verified.failure);
@@ -61,8 +63,8 @@ export async function checkFiles(files: Files, host: string): Promise<Papers> {
     await shakeHands(pemsOf(chain), key, { ...trust, host }).catch((error) => {
       throw problem(
         error instanceof CertificateError
-          ? error.message
-          : `fails in a handshake (${error.code ?? error}); ${FIT}`,
+          ? error
+          : advised(`fails in a handshake (${error.code ?? error})`, FIT),
       );
     });
   }
@@ -124,7 +126,9 @@ function parseAll(text: string): Certificate[] {
 function parseKey(text: string): ReturnType<typeof createPrivateKey> {
   const [block] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----[^]+?-----END \1-----/.exec(text) ?? [];
   if (block === undefined) throw new Error("it has no private key");
-  if (block.includes("ENCRYPTED")) throw new Error("the key has a passphrase; remove it with openssl pkey");
+  if (block.includes("ENCRYPTED")) {
+    throw new ProblemError(advised("the key has a passphrase", "remove it with openssl pkey"));
+  }
   return createPrivateKey(block);
 }
 
@@ -132,6 +136,7 @@ function reading<T>(name: keyof TlsFiles, path: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new Error(`tls_${name}: ${path} cannot be read as PEM: ${reasonOf(cause)}`);
+    const problem = cause instanceof ProblemError ? cause : { message: reasonOf(cause) };
+    throw new ProblemError(prefixed(`tls_${name}: ${path} cannot be read as PEM: `, problem));
   }
 }

@@ -1,4 +1,5 @@
 /** Keeps the certificate of a replica current: issues it from the secret, or reads it from the operator's files. @module */
+import { advised, type Problem, ProblemError } from "../base/problem.ts";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type ClusterConfig, isLoopback, type TlsFiles } from "../config/cluster.ts";
 import { isGenerated } from "../protocol/secret_text.ts";
@@ -18,7 +19,7 @@ const WARN_MS = 7 * 86_400_000;
 
 export class Certificates {
   /** Why this replica has no certificate, or has not taken a newer one. */
-  problem: string | undefined;
+  problem: Problem | undefined;
   readonly #config: ClusterConfig;
   readonly #id: string;
   #current: Papers & { readonly context: SecureContext } | undefined;
@@ -76,7 +77,7 @@ export class Certificates {
       return "the secret is not from quartet client secret, so tokens and saved certificates end with old_secret";
     }
     const { untilMs = Infinity } = this;
-    if (this.problem !== undefined || untilMs - Date.now() >= WARN_MS) return this.problem;
+    if (this.problem !== undefined || untilMs - Date.now() >= WARN_MS) return this.problem?.message;
     const date = new Date(untilMs).toISOString();
     return `the certificate of ${this.#id} expires on ${date}, or one of its authorities does; renew it`;
   }
@@ -91,20 +92,20 @@ export class Certificates {
   refresh(): Promise<void> {
     return this.#refreshing = this.#refreshing.then(() => this.#take()).then(
       () => void (this.problem = undefined),
-      (cause) => void (this.problem = cause instanceof Error ? cause.message : String(cause)),
+      (cause) => void (this.problem = cause instanceof Error ? cause : { message: String(cause) }),
     );
   }
 
   async #take(): Promise<void> {
     const { secret, tlsFiles, isFromEnvironment, settings } = this.#config;
     const problem = runtimeProblem() ??
-      (isFromEnvironment ? "a cluster without a cluster file has no TLS" : undefined);
-    if (problem !== undefined) throw new Error(problem);
+      (isFromEnvironment ? { message: "a cluster without a cluster file has no TLS" } : undefined);
+    if (problem !== undefined) throw new ProblemError(problem);
     if (secret === undefined || tlsFiles === undefined && !isGenerated(secret)) {
-      throw new Error(
-        "TLS needs a generated secret, because a certificate would let anybody test guesses of another one; " +
-          "quartet client secret makes one. With tls_certificate, any secret will do",
-      );
+      throw new ProblemError(advised(
+        "TLS needs a generated secret, because a certificate would let anybody test guesses of another one",
+        "quartet client secret makes one. With tls_certificate, any secret will do",
+      ));
     }
     const papers = tlsFiles
       ? await this.#read(tlsFiles)

@@ -393,7 +393,7 @@ export class Host {
     return {
       tls,
       plain: this.#transport.plainCount + (this.#http?.plain.length ?? 0),
-      ...(problem !== undefined && { problem }),
+      ...(problem !== undefined && { problem: problem.message }),
       ...(roots !== undefined && { authorities: roots }),
       ...(untilMs !== undefined && { until_ms: untilMs }),
       ...(oldSecret !== undefined && { old_secret: this.#oldSecretUsers.list(performance.now()) }),

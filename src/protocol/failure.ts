@@ -9,6 +9,8 @@ export interface Failure {
   readonly code: ErrorCode;
   /** A human-readable description of the problem and, usually, the remedy. */
   readonly message: string;
+  /** The end of `message` that says what to do, if the sender has set it apart. */
+  readonly advice?: string | undefined;
   /** The way out, where it takes an operator. */
   readonly remedy?: Remedy | undefined;
   /**

@@ -3,6 +3,7 @@
  * operator can inspect the data.
  * @module
  */
+import { advised, ProblemError } from "../base/problem.ts";
 
 /** A problem in a file: its position, and the expected and the actual content. */
 export interface Damage {
@@ -17,7 +18,7 @@ export interface Damage {
 }
 
 /** Stored data is missing, damaged or in an unknown format. Recovery never guesses the lost content. */
-export class CorruptionError extends Error implements Damage {
+export class CorruptionError extends ProblemError implements Damage {
   override readonly name = "CorruptionError";
   readonly file: string;
   readonly offset: number;
@@ -28,13 +29,20 @@ export class CorruptionError extends Error implements Damage {
   constructor({ file, offset, expected, found, isNewer, isUnread }: Damage) {
     super(
       isNewer
-        ? `${file} was written by a newer version of quartet: expected ${expected}, found ${found}. ` +
-          "Start that version again; nothing was changed"
+        ? advised(
+          `${file} was written by a newer version of quartet: expected ${expected}, found ${found}. Nothing was changed`,
+          "start that version again",
+        )
         : isUnread
-        ? `${file} cannot be read at byte ${offset}: ${found}. Check the system log (dmesg), and start again. ` +
-          "If the disk works but this part stays unreadable, start with --rebuild to refill the directory from the other replicas"
-        : `${file} is damaged at byte ${offset}: expected ${expected}, found ${found}. ` +
-          "The damage was not repaired. Copy the directory, check the disk, then start with --rebuild to refill it from the other replicas",
+        ? advised(
+          `${file} cannot be read at byte ${offset}: ${found}`,
+          "check the system log (dmesg), and start again. " +
+            "If the disk works but this part stays unreadable, start with --rebuild to refill the directory from the other replicas",
+        )
+        : advised(
+          `${file} is damaged at byte ${offset}: expected ${expected}, found ${found}. The damage was not repaired`,
+          "copy the directory, check the disk, then start with --rebuild to refill it from the other replicas",
+        ),
     );
     this.file = file;
     this.offset = offset;

@@ -2,6 +2,7 @@
  * The identity of a data directory: cluster, replica id, and a random epoch for each new store (HAZARD H7).
  * @module
  */
+import { advised, type Problem, ProblemError } from "../base/problem.ts";
 import { assert } from "../base/assert.ts";
 import type { Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
@@ -26,7 +27,7 @@ const FORMER_EPOCHS_MAX = 32;
 const EPOCH = /^[0-9a-f]{8}$/;
 
 /** The directory is locked, belongs to another replica, or conflicts with the configuration. */
-export class DirectoryError extends Error {
+export class DirectoryError extends ProblemError {
   override readonly name = "DirectoryError";
 }
 
@@ -72,7 +73,10 @@ export async function openIdentity(
 ): Promise<Identity> {
   if (!await disk.lock(LOCK_FILE)) {
     throw new DirectoryError(
-      `the data directory of ${id} is in use by another process; stop that process, or use another directory with --data DIR`,
+      advised(
+        `the data directory of ${id} is in use by another process`,
+        "stop that process, or use another directory with --data DIR",
+      ),
     );
   }
   const names = await disk.list();
@@ -151,9 +155,11 @@ export function checkOwner(
   return ownerOf(copies, names, who);
 }
 
-export function foreignText(owner: Owner, { cluster, id }: Pick<Owner, "cluster" | "id">): string {
-  return `this data directory belongs to replica ${owner.id} of cluster ${owner.cluster}, not to ${id} of ${cluster}; ` +
-    "give each replica its own directory with --data DIR";
+export function wrongOwner(owner: Owner, { cluster, id }: Pick<Owner, "cluster" | "id">): Problem {
+  return advised(
+    `this data directory belongs to replica ${owner.id} of cluster ${owner.cluster}, not to ${id} of ${cluster}`,
+    "give each replica its own directory with --data DIR",
+  );
 }
 
 function ownerOf(
@@ -167,7 +173,7 @@ function ownerOf(
   }
   const owner = ownerInCopies(copies);
   if (owner.cluster !== cluster || owner.id !== id) {
-    throw new DirectoryError(foreignText(owner, { cluster, id }));
+    throw new DirectoryError(wrongOwner(owner, { cluster, id }));
   }
   return owner;
 }

@@ -8,6 +8,7 @@
  * use of a proof between other replicas or in another cluster.
  * @module
  */
+import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { isLoopback } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -230,8 +231,11 @@ export function versionProblem(
   const older = isOlder ? id : selfId;
   return {
     code: "unsupported_version",
-    message: `${selfId} and ${id} run incompatible versions of quartet ` +
-      `(replica protocol ${REPLICA_PROTOCOL_VERSION} and ${replicas}); stop ${older} and start it with the newer version`,
+    ...advised(
+      `${selfId} and ${id} run incompatible versions of quartet ` +
+        `(replica protocol ${REPLICA_PROTOCOL_VERSION} and ${replicas})`,
+      `stop ${older} and start it with the newer version`,
+    ),
   };
 }
 
@@ -271,7 +275,7 @@ export function secretProblem(hasSecret: boolean, server: ServerHello): Failure 
   const problem = server.auth
     ? `replica ${server.id} requires the cluster's secret, but none is set here`
     : `a secret is set here, but replica ${server.id} has none`;
-  return { code: "unauthorized", message: `${problem}; set the same \`secret\` in every configuration` };
+  return { code: "unauthorized", ...advised(problem, `set the same \`secret\` in every configuration`) };
 }
 
 function peerEncounter(server: ServerHello, diallerId: ReplicaId, diallerNonce: string): Encounter {
@@ -320,7 +324,7 @@ function proofProblem(
   const problem = proofs.proof === undefined
     ? "the proof of the cluster's secret is missing"
     : "the proof of the cluster's secret is wrong";
-  return { code: "unauthorized", message: `${problem}; use the same \`secret\` on both sides` };
+  return { code: "unauthorized", ...advised(problem, `use the same \`secret\` on both sides`) };
 }
 
 /**
@@ -342,9 +346,11 @@ export function digestProblem(
     const source = !isFromEnvironment ? "file" : name === "members" ? "VIEW" : "K";
     return {
       code: "wrong_cluster",
-      message:
+      ...advised(
         `the configurations differ in ${show(name)}: here ${show(here ?? "absent", DIGEST_SHOWN_MAX)}, ` +
-        `on ${otherId} ${show(there ?? "absent", DIGEST_SHOWN_MAX)}; use the same ${source} everywhere`,
+          `on ${otherId} ${show(there ?? "absent", DIGEST_SHOWN_MAX)}`,
+        `use the same ${source} everywhere`,
+      ),
     };
   }
   return undefined;
@@ -353,8 +359,9 @@ export function digestProblem(
 function otherCluster(self: Self, cluster: string): Failure {
   return {
     code: "wrong_cluster",
-    message:
-      `replica ${self.id} belongs to cluster ${show(self.cluster)}, not to cluster ${show(cluster)}; ` +
+    ...advised(
+      `replica ${self.id} belongs to cluster ${show(self.cluster)}, not to cluster ${show(cluster)}`,
       "check the address and the name of the cluster",
+    ),
   };
 }

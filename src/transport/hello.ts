@@ -5,6 +5,7 @@
  * Wire format: only append.
  * @module
  */
+import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Digest, Standing } from "../config/digest.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -173,7 +174,7 @@ export function parseDiallerHello(input: unknown): Result<PeerHello | ClientHell
   if (!isNonce(nonce)) return refuseField("nonce", nonce, NONCE_ALLOWED);
   // The message omits the value. Why: the proof may be the secret itself, sent by mistake.
   if (!isOptional(proof, isProof) || !isOptional(next_proof, isProof)) {
-    return fail({ code: "unauthorized", message: '"proof" is malformed; allowed: 64 hex digits' });
+    return fail({ code: "unauthorized", ...advised('"proof" is malformed', "allowed: 64 hex digits") });
   }
   const proven = present({ proof, next_proof });
   if (role === "client") return ok({ role, nonce, ...proven, ...(typeof token === "string" && { token }) });
@@ -242,15 +243,17 @@ function helloFields(input: unknown): Result<Fields, Failure> {
     const what = typeof input === "object" ? "not a hello" : show(input);
     return fail({
       code: "malformed_request",
-      message: `the first line is ${what}; allowed: {"hello":{"protocol":${PROTOCOL_VERSION},…}}`,
+      ...advised(`the first line is ${what}`, `allowed: {"hello":{"protocol":${PROTOCOL_VERSION},…}}`),
     });
   }
   const { protocol } = input.hello;
   if (protocol === PROTOCOL_VERSION) return ok(input.hello);
   return fail({
     code: "unsupported_version",
-    message: `the hello has protocol ${show(protocol)}, expected ${PROTOCOL_VERSION}; ` +
+    ...advised(
+      `the hello has protocol ${show(protocol)}, expected ${PROTOCOL_VERSION}`,
       "use the same version of quartet on both sides",
+    ),
   });
 }
 

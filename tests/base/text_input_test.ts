@@ -41,7 +41,7 @@ Deno.test("UTF-16 without a byte-order mark is recognised and rejected", () => {
 
 function problemOf(bytes: Uint8Array): string | undefined {
   const text = parseTextInput(bytes);
-  return text.ok ? undefined : fileTextProblem(text.failure);
+  return text.ok ? undefined : fileTextProblem(text.failure).message;
 }
 
 function utf16(text: string): Uint8Array {

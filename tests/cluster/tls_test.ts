@@ -175,7 +175,7 @@ Deno.test(
       );
     const config = await readConfigFile(cluster.config);
     assert(config.ok);
-    const problem = async () => (await Certificates.open(config.value, "r1")).problem ?? "none";
+    const problem = async () => (await Certificates.open(config.value, "r1")).problem?.message ?? "none";
 
     const own = await replicaCertificate(SECRET, { id: "r1", hosts: [host], nowMs: Date.now() });
     const old = await replicaCertificate(SECRET, {

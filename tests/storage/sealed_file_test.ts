@@ -42,6 +42,6 @@ Deno.test("A file in a newer format is not called damaged, and no rebuild is adv
   assertEquals(
     new CorruptionError(result.failure).message,
     "MANIFEST was written by a newer version of quartet: expected format 3 or an earlier one, found format 4. " +
-      "Start that version again; nothing was changed",
+      "Nothing was changed; start that version again",
   );
 });

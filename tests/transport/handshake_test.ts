@@ -70,7 +70,8 @@ Deno.test("A replica whose version exchanges other messages is refused by the ne
   const old = { ...serverHello("r1", NONCE_A), ...versions };
   const expected = "r2 and r1 run incompatible versions of quartet " +
     `(replica protocol ${REPLICA_PROTOCOL_VERSION} and 4); stop r1 and start it with the newer version`;
-  const failure = { code: "unsupported_version" as const, message: expected };
+  const advice = "stop r1 and start it with the newer version";
+  const failure = { code: "unsupported_version" as const, message: expected, advice };
   assertEquals(serverProblem(self("r2"), old, "r1"), failure);
   const server = serverHello("r2", NONCE_A);
   const hello = { ...peerHello(self("r1"), server, NONCE_B), ...versions };

@@ -169,7 +169,7 @@ Deno.test("tls: a handshake that is garbage, or is given up at once, ends only i
 });
 
 Deno.test("tls: a runtime that trusts any authority is refused", () => {
-  assertStringIncludes(runtimeProblem("2.7.11")!, "Deno 2.8.3 or later");
+  assertStringIncludes(runtimeProblem("2.7.11")!.message, "Deno 2.8.3 or later");
   assertEquals(["2.8.3", "2.10.0", "3.0.0"].map((version) => runtimeProblem(version)), [
     undefined,
     undefined,

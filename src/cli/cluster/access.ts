@@ -204,7 +204,7 @@ async function credentialsIn(
 
 async function secretOfEnvironment(): Promise<string | undefined> {
   const secret = await findSecret();
-  if (!secret.ok) throw new UsageError(secret.failure);
+  if (!secret.ok) throw new UsageError(secret.failure.message);
   return secret.value?.value;
 }
 

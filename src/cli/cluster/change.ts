@@ -3,6 +3,7 @@
  * takes effect.
  * @module
  */
+import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { pause } from "../../client/clock.ts";
 import {
@@ -161,7 +162,7 @@ function withForce(failure: Failure, { command }: ChangeOptions): Failure {
   if (command === undefined || remedy?.command !== FORCE.command) return failure;
   return {
     ...failure,
-    message: `${message}; start the others, or if they are lost for good, add --force`,
+    ...advised(message, "start the others, or if they are lost for good, add --force"),
     remedy: { ...remedy, command: `${command} --force` },
   };
 }

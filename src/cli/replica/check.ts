@@ -3,6 +3,7 @@
  * check does not disturb a running replica, writes only temporary files, and removes them.
  * @module
  */
+import { advised, type Problem } from "../../base/problem.ts";
 import { dirname } from "@std/path";
 import { fail } from "../../base/failure.ts";
 import type { ClusterConfig, Member } from "../../config/cluster.ts";
@@ -19,7 +20,7 @@ import { UsageError } from "../text/arguments.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { findStart } from "./find_cluster.ts";
-import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
+import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
 import { checkListen } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
 import { siteAt } from "./site.ts";
@@ -40,13 +41,13 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const loaded = await loadConfigFile(path);
   if (!loaded.ok) {
     return loaded.failure.map((problem) =>
-      failing("config", ...splitWayOut(problem, mendOf(problem)), FAIL_EXIT.change)
+      failing("config", ...causeAndFix(problem, mendOf(problem.message)), FAIL_EXIT.change)
     );
   }
   const { config: file, secretFrom } = loaded.value;
   const findings = [fine("config", `${path}: ${configText(file)}`)];
   findings.push(...await secretFindings(options, file, secretFrom));
-  const unknown = failing("id", ...splitWayOut(idProblem(id, file, path), ""), FAIL_EXIT.change);
+  const unknown = failing("id", ...causeAndFix(idProblem(id, file, path), ""), FAIL_EXIT.change);
   if (id === undefined) return [...findings, unknown];
   const dataDirectory = options.dataDirectory(id);
   const start = await findStart({ id, file, site: siteAt(dataDirectory), isRebuilt: false, onWait: () => {} })
@@ -62,7 +63,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
     const { problem } = await Certificates.open(config, id);
     findings.push(
       problem
-        ? failing("tls", ...splitWayOut(problem, "renew or replace the files"), FAIL_EXIT.change)
+        ? failing("tls", ...causeAndFix(problem, "renew or replace the files"), FAIL_EXIT.change)
         : fine("tls", config.settings.tls),
     );
   }
@@ -112,9 +113,11 @@ function agreementFindings({ stored, file }: ConfigurationStart, config: Cluster
 }
 
 /** The error for an id that is missing or not in the file. */
-export function idProblem(id: string | undefined, { members }: ClusterConfig, path: string): string {
-  return `${id === undefined ? "--id is missing" : `--id ${id}: no such replica`}; ` +
-    `replicas in ${path}: ${members.map((member) => member.id).join(" ")}`;
+export function idProblem(id: string | undefined, { members }: ClusterConfig, path: string): Problem {
+  return advised(
+    id === undefined ? "--id is missing" : `--id ${id}: no such replica`,
+    `replicas in ${path}: ${members.map((member) => member.id).join(" ")}`,
+  );
 }
 
 /** The fix to suggest for a problem in the cluster file, if the error message suggests none. */

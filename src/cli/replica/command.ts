@@ -158,7 +158,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
     throw new UsageError(config.failure.join("\n       ") + advice);
   }
   const id = flags.get("id");
-  if (id === undefined) throw new UsageError(idProblem(id, config.value, path));
+  if (id === undefined) throw new UsageError(idProblem(id, config.value, path).message);
   const problem = secretProblem(config.value, { isInsecure: flags.has("insecure") });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
@@ -177,9 +177,9 @@ function environment(): ReadonlyMap<string, string> {
 
 async function runView(flags: Arguments["flags"]): Promise<number> {
   const secret = await findSecret();
-  if (!secret.ok) throw new UsageError(secret.failure);
+  if (!secret.ok) throw new UsageError(secret.failure.message);
   const old = await findSecret(undefined, "", "old_secret");
-  if (!old.ok) throw new UsageError(old.failure);
+  if (!old.ok) throw new UsageError(old.failure.message);
   let log: HostLog | undefined;
   const opened = await openView(environment(), {
     data: flags.get("data"),
@@ -271,7 +271,9 @@ async function runReplica(
 async function checkCertificate(config: ClusterConfig, id: string, path: string): Promise<void> {
   if (config.settings.tls === "off") return;
   const { problem } = await Certificates.open(config, id);
-  if (problem !== undefined) throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem}`);
+  if (problem !== undefined) {
+    throw new UsageError(`${path}: tls is "${config.settings.tls}", but ${problem.message}`);
+  }
 }
 
 function consentsIn(flags: Arguments["flags"]): Consents {

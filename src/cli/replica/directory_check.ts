@@ -16,7 +16,16 @@ import { checkOwner, DirectoryError, IDENTITY_FILES, LOCK_FILE } from "../../sto
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { isOpenToOthers, modeText } from "../../config/file/secret.ts";
 import { bytesText } from "../../view/machines.ts";
-import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, type Topic, warning } from "./finding.ts";
+import {
+  causeAndFix,
+  FAIL_EXIT,
+  failing,
+  type Finding,
+  fine,
+  splitWayOut,
+  type Topic,
+  warning,
+} from "./finding.ts";
 
 /** The number of log segments that a replica needs space for: the current one and the next. */
 const SEGMENTS_NEEDED = 2;
@@ -156,7 +165,7 @@ async function ownerFinding(
     );
   } catch (cause) {
     if (!(cause instanceof CorruptionError || cause instanceof DirectoryError)) throw cause;
-    const [text, mend] = splitWayOut(cause.message, OTHER_DIRECTORY);
+    const [text, mend] = causeAndFix(cause, OTHER_DIRECTORY);
     const exit = cause instanceof CorruptionError ? FAIL_EXIT.damaged : FAIL_EXIT.change;
     return failing("data", `${directory}: ${text}`, mend, exit);
   }
@@ -181,7 +190,7 @@ async function contentFindings(
     return [failing("data", `${directory}: ${text}`, mend, FAIL_EXIT.change)];
   } catch (cause) {
     if (!(cause instanceof CorruptionError)) throw cause;
-    const [text, mend] = splitWayOut(cause.message, OTHER_DIRECTORY);
+    const [text, mend] = causeAndFix(cause, OTHER_DIRECTORY);
     return [failing("data", `${directory}: ${text}`, mend, FAIL_EXIT.damaged)];
   }
 }

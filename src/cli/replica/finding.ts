@@ -1,4 +1,5 @@
 /** Results of `quartet replica --check` and `verify`: one line each, with the fix for a problem. @module */
+import { causeOf, type Problem } from "../../base/problem.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import type { Paint } from "../text/output.ts";
@@ -44,6 +45,11 @@ export function warning(topic: Topic, text: string, mend: string): Finding {
 /** Creates the finding for a check that failed. */
 export function failing(topic: Topic, text: string, mend: string, exit: number): Finding {
   return { level: "fail", topic, text, mend, exit };
+}
+
+/** `otherwise` is the fix for a problem without advice. */
+export function causeAndFix(problem: Problem, otherwise: string): [text: string, mend: string] {
+  return [causeOf(problem), problem.advice ?? otherwise];
 }
 
 /** Splits an error message at the last `; ` or `. ` into problem and fix. `otherwise` is the default fix. */

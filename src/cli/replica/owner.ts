@@ -1,11 +1,12 @@
 /** To which replica a data directory belongs, before it is opened. @module */
+import { prefixed } from "../../base/problem.ts";
 import { startWith } from "../../protocol/remedy.ts";
 import {
-  foreignText,
   IDENTITY_FILES,
   IDENTITY_FORMAT,
   type Owner,
   parseOwner,
+  wrongOwner,
 } from "../../storage/identity.ts";
 import { readSealed } from "../../storage/sealed_file.ts";
 import type { StartProblem } from "./find_cluster.ts";
@@ -28,7 +29,7 @@ export async function foreignProblem(
   const owner = await ownerAt(site);
   if (owner === undefined || owner.cluster === who.cluster && owner.id === who.id) return undefined;
   return {
-    message: `${site.directory}: ${foreignText(owner, who)}`,
+    ...prefixed(`${site.directory}: `, wrongOwner(owner, who)),
     remedy: startWith(
       [who.id],
       "--data DIR",

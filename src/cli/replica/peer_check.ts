@@ -1,4 +1,5 @@
 /** Connects to a peer, and compares its identity and configuration with the local cluster file. @module */
+import { causeOf } from "../../base/problem.ts";
 import { QUARTET_VERSION } from "../../base/quartet_version.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import { type ClusterConfig, credentialsOf, type Member, placeText } from "../../config/cluster.ts";
@@ -7,7 +8,7 @@ import { REPLICA_PROTOCOL_VERSION_MIN } from "../../protocol/limits.ts";
 import type { Status } from "../../protocol/status.ts";
 import { digestProblem, versionProblem } from "../../transport/handshake.ts";
 import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";
-import { FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
+import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
 
 /** Timeout for connecting, and for the request. */
 const WAIT_MS = 2000;
@@ -50,7 +51,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
   } catch (cause) {
     if (!(cause instanceof ConnectError)) throw cause;
     if (cause.kind === "rejected") {
-      return fails(...splitWayOut(cause.message, `check the log of ${id}`), FAIL_EXIT.change);
+      return fails(...causeAndFix(cause, `check the log of ${id}`), FAIL_EXIT.change);
     }
     return fails(
       connectProblem(cause),
@@ -77,7 +78,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
       return fails(text, STOP_ONCE, FAIL_EXIT.change);
     }
     const newer = versionProblem("this program", hello);
-    if (newer !== undefined) return fails(...splitWayOut(newer.message, ""), FAIL_EXIT.change);
+    if (newer !== undefined) return fails(...causeAndFix(newer, ""), FAIL_EXIT.change);
     const sentMs = Date.now();
     const { value } = await statusOf(connection);
     const midpointMs = (sentMs + Date.now()) / 2;
@@ -89,7 +90,7 @@ export async function checkPeer(member: Member, config: ClusterConfig): Promise<
     const problem = !isReconcilable(standingOf(config), standing) && value.digest &&
       digestProblem({ ...config, digest: digestOf(config) }, value.digest, id);
     if (problem) {
-      return fails(...splitWayOut(problem.message, "use the same file on all replicas"), FAIL_EXIT.change);
+      return fails(...causeAndFix(problem, "use the same file on all replicas"), FAIL_EXIT.change);
     }
     const answer = {
       id,
@@ -114,8 +115,9 @@ async function statusOf(connection: Connection): Promise<{ readonly value: Statu
   return { value: `unexpected answer to a status request: ${result.value.kind}` };
 }
 
-function connectProblem({ kind, message }: ConnectError): string {
+function connectProblem(error: ConnectError): string {
+  const { kind, message } = error;
   if (kind === "timeout") return `no answer within ${WAIT_MS} ms`;
   if (message.includes("ConnectionRefused")) return "connection refused";
-  return message.split("; ")[0]!;
+  return causeOf(error);
 }

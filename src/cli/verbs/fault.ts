@@ -1,4 +1,5 @@
 /** `fault`: injects faults into a running cluster, lists them, and ends them. @module */
+import { causeOf } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -139,7 +140,7 @@ function report(
     if (table.length === 0 && views.length > 0) output.note(`${paintErr.green("ok")}  ${none}`);
     for (const { id, failure } of failures) {
       const what = isDown(failure) ? `${id} is down and has no faults` : `${id} failed`;
-      const why = isDown(failure) ? failure.message.split(";")[0]! : `${failure.code}: ${failure.message}`;
+      const why = isDown(failure) ? causeOf(failure) : `${failure.code}: ${failure.message}`;
       output.note(`${paintErr.yellow(what)}: ${printable(why)}`);
     }
   }

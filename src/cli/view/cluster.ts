@@ -230,7 +230,7 @@ export async function explainSilence(caller: Caller, view: StatusView): Promise<
   const pause = result.value.faults.find(({ kind }) => kind === "pause");
   if (pause === undefined) return view;
   const message = `paused by a fault for another ${spanText(pause.left_ms)} ("fault heal" ends it)`;
-  return { replica: view.replica, result: fail({ ...view.result.failure, message }) };
+  return { replica: view.replica, result: fail({ ...view.result.failure, message, advice: undefined }) };
 }
 
 /** Timeout for the request that checks whether an unresponsive replica is paused. */

@@ -3,6 +3,7 @@
  * measures the difference between the clocks.
  * @module
  */
+import { causeOf } from "../../base/problem.ts";
 import { encodeDiskLoss, encodeFault } from "../../checker/history/encoder.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
@@ -151,8 +152,8 @@ export class ClusterWatch {
     watched.isHealthy = false;
     if (watched.down !== undefined || answer.ok) return;
     const { result } = await explainSilence(this.#caller, { replica, result: answer });
-    const text = result.ok ? "silent" : result.failure.message;
-    watched.down = { sinceMs: askedMs, text: `did not answer: ${text.split(";")[0]}` };
+    const text = result.ok ? "silent" : causeOf(result.failure);
+    watched.down = { sinceMs: askedMs, text: `did not answer: ${text}` };
   }
 
   #watchedOf(id: string, nowMs: number): Watched {

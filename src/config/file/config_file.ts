@@ -3,6 +3,7 @@
  * known.
  * @module
  */
+import { advised, causeOf, prefixed, type Problem } from "../../base/problem.ts";
 import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../cluster.ts";
 import type { ConfigProblem } from "../table.ts";
 import { nearestOf } from "../../base/nearest.ts";
-import { withoutSecrets } from "../../protocol/secret_text.ts";
+import { problemWithoutSecrets } from "../../protocol/secret_text.ts";
 import { findSecret } from "./secret.ts";
 import { textOf } from "./text_file.ts";
 import { parseToml, withPlainComments } from "./toml_text.ts";
@@ -34,13 +35,13 @@ export interface LoadedConfig {
 /** Reads the cluster file and the secret. A failure has one line for each problem. */
 export async function readConfigFile(path: string): Promise<Result<ClusterConfig, readonly string[]>> {
   const loaded = await loadConfigFile(path);
-  return loaded.ok ? ok(loaded.value.config) : loaded;
+  return loaded.ok ? ok(loaded.value.config) : fail(loaded.failure.map(({ message }) => message));
 }
 
 /** Reads the cluster file and the secret like `readConfigFile`, and also returns the source of the secret. */
-export async function loadConfigFile(path: string): Promise<Result<LoadedConfig, readonly string[]>> {
+export async function loadConfigFile(path: string): Promise<Result<LoadedConfig, readonly Problem[]>> {
   const config = await parseConfigFile(path);
-  if (!config.ok) return fail(config.failure.map(withoutSecrets));
+  if (!config.ok) return fail(config.failure.map(problemWithoutSecrets));
   const secret = await findSecret(config.value, path);
   if (!secret.ok) return fail([secret.failure]);
   const { oldSecret, oldSecretFile, tlsFiles } = config.value;
@@ -48,7 +49,7 @@ export async function loadConfigFile(path: string): Promise<Result<LoadedConfig,
   if (!old.ok) return fail([old.failure]);
   if (secret.value === undefined) {
     return old.value
-      ? fail([`${path}: there is an old secret, but no secret`])
+      ? fail([{ message: `${path}: there is an old secret, but no secret` }])
       : ok({ config: config.value });
   }
   const { value, from } = secret.value;
@@ -76,33 +77,42 @@ export function isNoFile(problem: string): boolean {
   return problem.endsWith(NO_FILE);
 }
 
-async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly string[]>> {
+async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly Problem[]>> {
   let text: string;
   try {
     const { isFile, size } = await Deno.stat(path);
     // Why: reading a device or a pipe may never end.
-    if (!isFile) return fail([`${path}: not a regular file; name a file such as cluster.toml`]);
+    if (!isFile) return fail([advised(`${path}: not a regular file`, "name a file such as cluster.toml")]);
     if (size > FILE_BYTES_MAX) {
       return fail([
-        `${path}: ${size} bytes are too many for a cluster file; at most ${FILE_BYTES_MAX} are allowed`,
+        advised(
+          `${path}: ${size} bytes are too many for a cluster file`,
+          `at most ${FILE_BYTES_MAX} are allowed`,
+        ),
       ]);
     }
     text = textOf(withPlainComments(await Deno.readFile(path)));
   } catch (cause) {
     if (cause instanceof Deno.errors.NotFound) {
-      return fail([`${path}: ${NO_FILE}`]);
+      return fail([{ message: `${path}: ${NO_FILE}` }]);
     }
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    return fail([`${path}: cannot be read: ${reason}`]);
+    return fail([
+      prefixed(`${path}: cannot be read: `, cause instanceof Error ? cause : { message: String(cause) }),
+    ]);
   }
-  return parseConfigText(text, path);
+  return configIn(text, path);
 }
 
 /** Parses the text of a cluster file. `name` is the file name to use in error messages. */
 export function parseConfigText(text: string, name: string): Result<ClusterConfig, readonly string[]> {
+  const config = configIn(text, name);
+  return config.ok ? config : fail(config.failure.map(({ message }) => message));
+}
+
+function configIn(text: string, name: string): Result<ClusterConfig, readonly Problem[]> {
   const document = parseToml(text);
   if (!document.ok) {
-    return fail(document.failure.map(({ line, column, message }) => `${name}:${line}:${column}: ${message}`));
+    return fail(document.failure.map((each) => prefixed(`${name}:${each.line}:${each.column}: `, each)));
   }
   const config = parseClusterConfig(document.value);
   const problems = config.ok ? addressProblems(config.value) : withoutNameless(config.failure);
@@ -110,7 +120,7 @@ export function parseConfigText(text: string, name: string): Result<ClusterConfi
   const lines = text.split("\n");
   return fail(problems.map((problem) => {
     const line = lineOf(problem, lines);
-    return `${name}${line === undefined ? "" : `:${line}`}: ${problem.path}: ${suggest(problem)}`;
+    return prefixed(`${name}${line === undefined ? "" : `:${line}`}: ${problem.path}: `, suggest(problem));
   }));
 }
 
@@ -120,9 +130,10 @@ function addressProblems({ members }: ClusterConfig): ConfigProblem[] {
     ([["address", { host, port }], ["http", http]] as const).flatMap(([name, place]) =>
       place === undefined || !/^(0(\.0){0,3}|[0:]*:[0:]*)$/.test(place.host) ? [] : [{
         path: `replica.${name}`,
-        message: `"${
-          placeText(place)
-        }" is not an address that other replicas can connect to; use the address of ${id}'s machine`,
+        ...advised(
+          `"${placeText(place)}" is not an address that other replicas can connect to`,
+          `use the address of ${id}'s machine`,
+        ),
       }]
     )
   );
@@ -133,21 +144,20 @@ function withoutNameless(problems: readonly ConfigProblem[]): readonly ConfigPro
   const isOfNameless = ({ path, message }: ConfigProblem): boolean =>
     /^keyspace\.[^.]+$/.test(path) && message.endsWith(" is not a table");
   if (!problems.some(isOfNameless)) return problems;
-  const message = "the name is missing; write [keyspace.NAME], such as [keyspace.main]";
   return [
-    { path: "keyspace", message },
+    { path: "keyspace", ...advised("the name is missing", "write [keyspace.NAME], such as [keyspace.main]") },
     ...problems.filter((problem) => !isOfNameless(problem) && problem.path !== "default_keyspace"),
   ];
 }
 
-/** Returns the message for a problem. For an unknown key, adds a suggestion if there is one. */
-function suggest({ path, message }: ConfigProblem): string {
-  const [, known] = /^unknown key; known here: (.*)$/.exec(message) ?? [];
-  if (known === undefined) return message;
+/** For an unknown key, adds a suggestion if there is one. */
+function suggest(problem: ConfigProblem): Problem {
+  const { path, known, advice } = problem;
+  if (known === undefined) return problem;
   const key = path.slice(path.lastIndexOf(".") + 1);
-  if (settingNames().includes(key)) return "unknown key here; move it to [settings]";
-  const nearest = nearestOf(key, known.split(", "));
-  return nearest === undefined ? message : message.replace(";", `; did you mean ${nearest}?`);
+  if (settingNames().includes(key)) return advised("unknown key here", "move it to [settings]");
+  const nearest = nearestOf(key, known);
+  return nearest === undefined ? problem : advised(causeOf(problem), `did you mean ${nearest}? ${advice}`);
 }
 
 /** The location of a table or key in the cluster file. */

@@ -2,6 +2,7 @@
  * Finds the cluster's secret, and checks the permissions of the secret file. No message contains the secret.
  * @module
  */
+import { advised, prefixed, type Problem } from "../../base/problem.ts";
 import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
@@ -24,7 +25,7 @@ export async function findSecret(
   config?: Pick<ClusterConfig, "secret" | "secretFile">,
   path = "",
   name: "secret" | "old_secret" = "secret",
-): Promise<Result<Secret | undefined, string>> {
+): Promise<Result<Secret | undefined, Problem>> {
   const valueName = `QUARTET_${name.toUpperCase()}`;
   const fileName = `${valueName}_FILE`;
   const value = variable(valueName);
@@ -32,7 +33,7 @@ export async function findSecret(
   const file = variable(fileName);
   if (!file.ok) return file;
   if (value.value !== undefined && file.value !== undefined) {
-    return fail(`both ${valueName} and ${fileName} are set; unset one of them`);
+    return fail(advised(`both ${valueName} and ${fileName} are set`, "unset one of them"));
   }
   if (value.value !== undefined) return secretIn(value.value, valueName);
   if (file.value !== undefined) return await readSecret(file.value, { by: fileName, given: file.value });
@@ -92,12 +93,12 @@ export function modeText({ mode }: Deno.FileInfo): string {
 /**
  * Reads an environment variable. Strips the trailing carriage return left by an env file saved on Windows.
  */
-function variable(name: string): Result<string | undefined, string> {
+function variable(name: string): Result<string | undefined, Problem> {
   try {
     return ok(Deno.env.get(name)?.replace(/\r$/, ""));
   } catch (cause) {
     // Do not report `cause.message`. Why: that message contains the secret.
-    if (cause instanceof Deno.errors.InvalidData) return fail(`${name} is not UTF-8`);
+    if (cause instanceof Deno.errors.InvalidData) return fail({ message: `${name} is not UTF-8` });
     throw cause;
   }
 }
@@ -106,14 +107,19 @@ function variable(name: string): Result<string | undefined, string> {
 async function readSecret(
   path: string,
   { by, given }: { readonly by: string; readonly given: string },
-): Promise<Result<Secret, string>> {
+): Promise<Result<Secret, Problem>> {
   let bytes: Uint8Array;
   try {
     const file = await Deno.stat(path);
-    if (file.isDirectory) return fail(`${by}: ${path} is a directory; name the file that holds the secret`);
+    if (file.isDirectory) {
+      return fail(advised(`${by}: ${path} is a directory`, "name the file that holds the secret"));
+    }
     if (isOpenToOthers(file)) {
       return fail(
-        `${by}: other users have access to ${path} (mode ${modeText(file)}); run chmod 600 ${path}`,
+        advised(
+          `${by}: other users have access to ${path} (mode ${modeText(file)})`,
+          `run chmod 600 ${path}`,
+        ),
       );
     }
     bytes = await Deno.readFile(path);
@@ -123,22 +129,27 @@ async function readSecret(
     if (cause instanceof Deno.errors.NotFound) {
       const hint = mayBeSecret(given) ? ", and give its path, not the secret" : "";
       return fail(
-        `${by}: ${shown} does not exist; create it with the secret on one line and mode 600${hint}`,
+        advised(
+          `${by}: ${shown} does not exist`,
+          `create it with the secret on one line and mode 600${hint}`,
+        ),
       );
     }
     // The runtime's message has the path after a colon.
     const reason = (cause instanceof Error ? cause.message : String(cause)).split(":")[0];
-    return fail(`${by}: ${shown} cannot be read: ${reason}; its owner must be the user who runs quartet`);
+    return fail(
+      advised(`${by}: ${shown} cannot be read: ${reason}`, "its owner must be the user who runs quartet"),
+    );
   }
   const text = parseTextInput(bytes);
-  if (!text.ok) return fail(`${by}: ${path} ${fileTextProblem(text.failure)}`);
+  if (!text.ok) return fail(prefixed(`${by}: ${path} `, fileTextProblem(text.failure)));
   if (/[\r\n]/.test(text.value.trim())) {
-    return fail(`${by}: ${path} has more than one line; it may hold only the secret`);
+    return fail(advised(`${by}: ${path} has more than one line`, "it may hold only the secret"));
   }
   return secretIn(text.value, path);
 }
 
-function secretIn(text: string, from: string): Result<Secret, string> {
+function secretIn(text: string, from: string): Result<Secret, Problem> {
   const secret = parseSecret(withoutQuotes(text));
-  return secret.ok ? ok({ value: secret.value, from }) : fail(`${from} ${secret.failure}`);
+  return secret.ok ? ok({ value: secret.value, from }) : fail(prefixed(`${from} `, secret.failure));
 }

@@ -1,4 +1,5 @@
 /** Parses TOML, with error messages for typical typing, copying and formatting mistakes. @module */
+import { advised, type Problem } from "../../base/problem.ts";
 import { parse, TomlError } from "smol-toml";
 import { bytesOf, type ByteString, byteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -6,10 +7,9 @@ import { parseTextInput } from "../../base/text_input.ts";
 import { invisibleName, ungrouped } from "../../base/typed_text.ts";
 
 /** A syntax error, or an ambiguous number such as 100.000. Lines and columns are numbered from 1. */
-export interface TomlProblem {
+export interface TomlProblem extends Problem {
   readonly line: number;
   readonly column: number;
-  readonly message: string;
 }
 
 /** Parses a TOML document. */
@@ -20,7 +20,7 @@ export function parseToml(text: string): Result<unknown, readonly TomlProblem[]>
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause;
     const { line, column } = cause;
-    return fail([{ line, column, message: syntaxProblem(cause, text) }]);
+    return fail([{ line, column, ...syntaxProblem(cause, text) }]);
   }
   const grouped = groupedNumbers(text);
   return grouped.length > 0 ? fail(grouped) : ok(document);
@@ -45,8 +45,8 @@ function groupedNumbers(text: string): TomlProblem[] {
     const whole = ungrouped(token);
     if (whole === undefined) continue;
     const before = text.slice(0, index).split("\n");
-    const message = `${token} is a fraction; write ${whole}`;
-    problems.push({ line: before.length, column: before.at(-1)!.length + 1, message });
+    const problem = advised(`${token} is a fraction`, `write ${whole}`);
+    problems.push({ line: before.length, column: before.at(-1)!.length + 1, ...problem });
   }
   return problems;
 }
@@ -65,7 +65,7 @@ export function withPlainComments(bytes: Uint8Array): Uint8Array {
   return bytesOf(plain as ByteString);
 }
 
-function syntaxProblem(error: TomlError, text: string): string {
+function syntaxProblem(error: TomlError, text: string): Problem {
   const reason = error.message.split("\n")[0]!.replace(/^Invalid TOML document: /, "")
     .replace(/^invalid value$/, "invalid value (strings need quotes)");
   const line = text.split("\n")[error.line - 1] ?? "";
@@ -73,7 +73,7 @@ function syntaxProblem(error: TomlError, text: string): string {
     (reason === "control characters are not allowed in strings" && error.column > line.trimEnd().length);
   const typed = typingProblem(line, { line: error.line, index: error.column - 1, reason });
   return withSource(
-    typed ?? (isCut ? "the closing quote is missing" : reason + bracketsHint(reason, line)),
+    typed ?? { message: isCut ? "the closing quote is missing" : reason + bracketsHint(reason, line) },
     line,
   );
 }
@@ -87,39 +87,41 @@ const CURLY = /[“”„‟«»‘’‚‛]/;
 function typingProblem(
   line: string,
   at: { readonly line: number; readonly index: number; readonly reason: string },
-): string | undefined {
-  if (line.trimStart().startsWith("```")) return `line ${at.line} is a Markdown fence; remove it`;
-  if (/=\s*[+-]?\d{1,3}([.,'’ \u00A0\u202F]\d{3})+\s*(#.*)?$/.test(line)) {
+): Problem | undefined {
+  if (line.trimStart().startsWith("```")) return advised(`line ${at.line} is a Markdown fence`, "remove it");
+  if (/=\s*[+-]?\d{1,3}([.,advised('’ \u00A0\u202F]\d{3})+\s*(#.*)?$/.test(line)) {
     // Show an example instead of the number. Why: the number may be a secret without quotes.
-    return "numbers have no thousands separators; write 100000, for example";
+    return advised("numbers have no thousands separators", "write 100000, for example");
   }
   const rest = line.slice(at.index);
   const character = String.fromCodePoint(rest.codePointAt(0) ?? 0x20);
   const isValue = at.reason.startsWith("invalid value");
   const curly = at.reason === "unfinished string" ? /[“”„‟‘’‚‛]/.exec(rest)?.[0] : character;
   if (curly !== undefined && CURLY.test(curly)) {
-    return `${curly} is a curly quote; write ${/[‘’‚‛]/.test(curly) ? "'" : '"'}`;
+    return advised(`${curly} is a curly quote`, `write ${/[‘’‚‛]/.test(curly) ? "'" : '"'}`);
   }
   const invisible = /[\t\r]/.test(character) ? undefined : invisibleName(character);
   if (invisible !== undefined) {
-    return `there is ${invisible} ${
-      isValue ? "before the value" : "here"
-    }; replace it with a space or remove it`;
+    return advised(
+      `there is ${invisible} ${isValue ? "before the value" : "here"}`,
+      "replace it with a space or remove it",
+    );
   }
   const [, word] = /^(true|false)\b/i.exec(rest) ?? [];
-  if (isValue && word !== undefined) return `write ${word.toLowerCase()}`;
+  if (isValue && word !== undefined) return { message: `write ${word.toLowerCase()}` };
   return undefined;
 }
 
-/** `[replica]` declares a single table; a list of replicas needs `[[replica]]`. */
+/** `[replica]` declares a single table', 'a list of replicas needs `[[replica]]`. */
 function bracketsHint(reason: string, line: string): string {
   const isReplica = /^\s*\[\[?\s*replica\s*\]/.test(line) && reason.includes("redefine");
   return isReplica ? " (each replica starts with [[replica]], in double brackets)" : "";
 }
 
-/** Appends the line's key or table header, if any, to the error message. */
-function withSource(reason: string, line: string): string {
+/** Appends the line')s key or table header, if any, to the error message. */
+function withSource({ message, advice }: Problem, line: string): Problem {
   // Never show the whole line. Why: a value, or a line without `=`, may be the secret.
   const [source = ""] = /^\s*(\[[^\]]*\]*|[A-Za-z0-9_.-]+\s*=)/.exec(line) ?? [];
-  return source === "" ? reason : `${reason}: ${source.trim()}${source.endsWith("=") ? " …" : ""}`;
+  const end = source === "" ? "" : `: ${source.trim()}${source.endsWith("=") ? " …" : ""}`;
+  return { message: message + end, advice: advice && advice + end };
 }

@@ -3,6 +3,7 @@
  * is cached briefly.
  * @module
  */
+import { causeOf } from "../../base/problem.ts";
 import { fail, ok } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
@@ -141,7 +142,7 @@ function cardOf(
   perSecond: number | undefined,
 ): Record<string, unknown> {
   const pause = faults.find(({ kind }) => kind === "pause");
-  const silence = pause ? `paused for another ${spanText(pause.left_ms)}` : error?.message.split(";")[0];
+  const silence = pause ? `paused for another ${spanText(pause.left_ms)}` : error && causeOf(error);
   const facts: Record<string, (status: Status) => string> = {
     "up for": ({ uptime_ms }) => durationText(uptime_ms),
     "requests/s": () => perSecond === undefined ? "" : countText(perSecond),

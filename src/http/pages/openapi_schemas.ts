@@ -168,6 +168,7 @@ const FAILURE: SchemasOf<Omit<Failure, "definite"> & { readonly definite: boolea
   code: { type: "string", enum: Object.keys(ERRORS) },
   message: text,
   definite: { ...boolean, description: "`true`: the request had no effect, and will have none" },
+  "advice?": { ...text, description: "the end of `message` that says what to do" },
   "remedy?": REMEDY.schema,
   "required?": { ...count, description: "the number of copies that the level requires" },
   "live?": { ...count, description: "the number of live replicas that count towards the level" },

@@ -1,10 +1,12 @@
 /** Failures for clients and peers, with messages that name the problem and usually the remedy. @module */
+import { advised } from "../../base/problem.ts";
 import { counted } from "../../base/counted.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
+import { rebuild } from "../../protocol/remedy.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
@@ -61,9 +63,11 @@ function tooFewLive(
   const areAllUp = live.length + uncounted.length >= copies;
   return {
     code: "unavailable",
-    message: `${need} ${live.length} ${live.length === 1 ? "is" : "are"} live${names}${others}; ` +
+    ...advised(
+      `${need} ${live.length} ${live.length === 1 ? "is" : "are"} live${names}${others}`,
       (areAllUp ? "try again later" : "start the missing replicas") +
-      (live.length === 0 ? "" : " or ask for a lower level"),
+        (live.length === 0 ? "" : " or ask for a lower level"),
+    ),
     required,
     live: live.length,
   };
@@ -100,9 +104,11 @@ export function nextUnavailable(
   const missing = replicas.filter((id) => !able.includes(id));
   return {
     code: "unavailable",
-    message:
+    ...advised(
       `keys of "${keyspace.name}" are moving, so ${level} also needs ${required} of their next replicas ` +
-      `(${replicas.join(" ")}); ${missing.join(" ")} cannot answer; try again in a moment`,
+        `(${replicas.join(" ")}); ${missing.join(" ")} cannot answer`,
+      "try again in a moment",
+    ),
     required,
     live: replicas.length - missing.length,
   };
@@ -112,13 +118,13 @@ export function nextUnavailable(
 export function lacksSiblings(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
-    message: `${selfId} is recovering and may lack siblings of this key; use another coordinator`,
+    ...advised(`${selfId} is recovering and may lack siblings of this key`, "use another coordinator"),
   };
 }
 
 /** The replica has just started and is still reading its state from disk. */
 export function starting(selfId: ReplicaId): Failure {
-  return { code: "unavailable", message: `${selfId} is starting; try again in a moment` };
+  return { code: "unavailable", ...advised(`${selfId} is starting`, "try again in a moment") };
 }
 
 /** A peer knows another process with this replica's id. `reason` begins with the peer's message. */
@@ -229,7 +235,7 @@ const RESOLVE =
 export function diskSlow(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
-    message: `the disk of ${selfId} is too slow for more writes; try again later`,
+    ...advised(`the disk of ${selfId} is too slow for more writes`, "try again later"),
   };
 }
 
@@ -237,8 +243,10 @@ export function diskSlow(selfId: ReplicaId): Failure {
 export function tooMuchRead(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
-    message:
-      `${selfId} serves at most ${READ_BYTES_IN_FLIGHT_MAX} bytes of large values at a time; try again later`,
+    ...advised(
+      `${selfId} serves at most ${READ_BYTES_IN_FLIGHT_MAX} bytes of large values at a time`,
+      "try again later",
+    ),
   };
 }
 
@@ -246,18 +254,24 @@ export function tooMuchRead(selfId: ReplicaId): Failure {
 export function clockSkew(selfId: ReplicaId, leadMs: number, maxMs: number): Failure {
   return {
     code: "clock_skew",
-    message: `the clock of ${selfId} is ${Math.round(leadMs)} ms ahead of the median of its live peers; ` +
-      `at most ${maxMs} ms are allowed; set the clock, or use another coordinator`,
+    ...advised(
+      `the clock of ${selfId} is ${Math.round(leadMs)} ms ahead of the median of its live peers; ` +
+        `at most ${maxMs} ms are allowed`,
+      "set the clock, or use another coordinator",
+    ),
   };
 }
 
 /** The coordinator has no valid stamps left; its peers would reject the write. */
 export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp"): Failure {
-  const remedy = cause === "clock" ? "set the clock" : "refill it from the others with --rebuild";
+  const fix = cause === "clock" ? "set the clock" : "refill it from the others with --rebuild";
   return {
     code: "clock_skew",
-    message: `the ${cause} of ${selfId} has reached the year 2105, the limit for timestamps; ` +
-      `${remedy}, or use another coordinator`,
+    ...advised(
+      `the ${cause} of ${selfId} has reached the year 2105, the limit for timestamps`,
+      `${fix}, or use another coordinator`,
+    ),
+    ...(cause !== "clock" && { remedy: rebuild(selfId) }),
   };
 }
 
@@ -265,8 +279,11 @@ export function noStampsLeft(selfId: ReplicaId, cause: "clock" | "last timestamp
 export function floorsUnknown(selfId: ReplicaId): Failure {
   return {
     code: "unavailable",
-    message: `${selfId} has a new data directory and does not yet know which writes are too old for it: ` +
-      "it must first learn this from the other replicas of the keyspace; start them, or use another coordinator",
+    ...advised(
+      `${selfId} has a new data directory and does not yet know which writes are too old for it: ` +
+        "it must first learn this from the other replicas of the keyspace",
+      "start them, or use another coordinator",
+    ),
   };
 }
 
@@ -274,10 +291,11 @@ export function floorsUnknown(selfId: ReplicaId): Failure {
 export function tooLate(selfId: ReplicaId, stamp: Stamp, limit: Stamp): Failure {
   return {
     code: "clock_skew",
-    message:
+    ...advised(
       `this write has the timestamp ${wallMsOf(stamp)}, and ${selfId} accepts only writes later than ` +
-      `${wallMsOf(limit)} (in ms): the write was delayed, or the clock of its coordinator is behind; ` +
+        `${wallMsOf(limit)} (in ms): the write was delayed, or the clock of its coordinator is behind`,
       "try again",
+    ),
   };
 }
 
@@ -296,7 +314,7 @@ export function leftOut(id: ReplicaId): Failure {
 export function overloaded(selfId: ReplicaId, what: string, limit: number): Failure {
   return {
     code: "overloaded",
-    message: `${selfId} has ${what} in flight; the limit is ${limit}; try again later`,
+    ...advised(`${selfId} has ${what} in flight; the limit is ${limit}`, "try again later"),
   };
 }
 
@@ -353,9 +371,10 @@ export function writeTimeout(selfId: ReplicaId, outcome: {
   const why = outcome.refusal === undefined ? `the timeout is ${outcome.timeoutMs} ms` : outcome.refusal;
   return {
     code: "timeout",
-    message:
-      `${level} needs ${counted(required, "acknowledgement")}; ${acked.length} arrived${names}; ${why}; ` +
+    ...advised(
+      `${level} needs ${counted(required, "acknowledgement")}; ${acked.length} arrived${names}; ${why}`,
       "the write may have happened and may still happen: read the key before trying again",
+    ),
     required,
     acked,
     coordinator: selfId,
@@ -379,11 +398,13 @@ export function readTimeout(selfId: ReplicaId, outcome: {
   const names = answered.length === 0 ? "" : ` (${answered.join(" ")})`;
   return {
     code: "timeout",
-    message: `${level} needs ${counted(required, "answer")}; ${answered.length} arrived${names}` +
-      (outcome.refusal === undefined ? ` within ${outcome.timeoutMs} ms` : "") +
-      (outcome.isRepairing ? ', but read repair did not succeed (read_repair = "blocking"); ' : "; ") +
-      (outcome.refusal === undefined ? "" : `${outcome.refusal}; `) +
-      (required === 1 ? "try again" : "try again, or ask for a lower level"),
+    ...advised(
+      `${level} needs ${counted(required, "answer")}; ${answered.length} arrived${names}` +
+        (outcome.refusal === undefined ? ` within ${outcome.timeoutMs} ms` : "") +
+        (outcome.isRepairing ? ', but read repair did not succeed (read_repair = "blocking")' : "") +
+        (outcome.refusal === undefined ? "" : `; ${outcome.refusal}`),
+      required === 1 ? "try again" : "try again, or ask for a lower level",
+    ),
     required,
     acked: answered,
     coordinator: selfId,
@@ -400,10 +421,12 @@ export function forwardTimeout(
   const coordinator = asked.at(-1)!;
   return {
     code: "timeout",
-    message: `the ${op} was forwarded to ${asked.join(", then to ")}, which ${why}; ` +
-      (op === "get"
+    ...advised(
+      `the ${op} was forwarded to ${asked.join(", then to ")}, which ${why}`,
+      op === "get"
         ? "try again"
-        : `the ${op} may have happened and may still happen: read the key before trying again`),
+        : `the ${op} may have happened and may still happen: read the key before trying again`,
+    ),
     coordinator,
     ...(op === "get" ? { definite: true } : {}),
   };
@@ -471,22 +494,30 @@ export function noLeader(
   const required = Math.floor(keyspace.copies / 2) + 1;
   const voting = live.filter((id) => !lost.includes(id));
   const names = voting.length === 0 ? "" : ` (${voting.join(" ")})`;
-  const advice = keyspace.copies - lost.length < required
-    ? `${lost.join(" ")} restarted without the data directories that had a vote: restore these ` +
-      `directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +
+  const isMajorityLost = keyspace.copies - lost.length < required;
+  const why = isMajorityLost
+    ? `; ${lost.join(" ")} restarted without the data directories that had a vote`
+    : "";
+  const advice = isMajorityLost
+    ? `restore these directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +
       "these directories had; a get at ONE may still work"
     : voting.length < required
     ? "start the other replicas"
     : "try again in a moment; status shows the state of its replicas";
   return {
     code: "no_leader",
-    message:
+    ...advised(
       `no leader of "${keyspace.name}" answered within ${timeoutMs} ms: a leader needs ${required} of its ` +
-      `${keyspace.copies} replicas; ${voting.length} ${
-        voting.length === 1 ? "is" : "are"
-      } live${names}; ${advice}${reasonsText(reasons)}`,
+        `${keyspace.copies} replicas; ${voting.length} ${
+          voting.length === 1 ? "is" : "are"
+        } live${names}${why}`,
+      `${advice}${reasonsText(reasons)}`,
+    ),
     required,
     live: voting.length,
+    // Only `status` compares the copies, and knows on which replica --accept-loss loses the least.
+    ...(isMajorityLost &&
+      { remedy: { text: "shows how the keyspace can go on", command: "quartet client status" } }),
   };
 }
 
@@ -498,10 +529,12 @@ export function strongTimeout(leader: ReplicaId, request: Request, why: string):
   const { op } = request;
   return {
     code: "timeout",
-    message: `${leader}, which was handling the ${op}, ${why}; ` +
-      (isWrite(request)
+    ...advised(
+      `${leader}, which was handling the ${op}, ${why}`,
+      isWrite(request)
         ? `the ${op} may have happened and may still happen: read the key before trying again`
-        : "try again"),
+        : "try again",
+    ),
     coordinator: leader,
     ...(isWrite(request) ? {} : { definite: true }),
   };
@@ -526,6 +559,6 @@ export function noSuccessor(keyspace: Keyspace, to: ReplicaId | undefined): Fail
 export function repairing(selfId: ReplicaId): Failure {
   return {
     code: "overloaded",
-    message: `${selfId} cannot be compared now; try again in a moment`,
+    ...advised(`${selfId} cannot be compared now`, "try again in a moment"),
   };
 }

@@ -3,6 +3,7 @@
  * before any data is served. Why: recovery may have read data that was only in the page cache (HAZARD H5).
  * @module
  */
+import { advised } from "../../base/problem.ts";
 import { mark } from "../../base/mark.ts";
 import {
   type Derivation,
@@ -229,10 +230,11 @@ function refuseSmallSegments(entries: Entries, segmentBytes: number): void {
   const entryBytes = Math.max(0, ...entries.levels.all.map(({ footer }) => footer.entryBytesMax));
   const needed = segmentBytesMin(entryBytes + REWRITE_BYTES_MAX);
   if (entryBytes === 0 || needed <= segmentBytes) return;
-  throw new DirectoryError(
+  throw new DirectoryError(advised(
     `segment_bytes = ${segmentBytes} is too small for this data directory: its largest entry has ` +
-      `${entryBytes} bytes; set segment_bytes back to its old value, or to at least ${needed}`,
-  );
+      `${entryBytes} bytes`,
+    `set segment_bytes back to its old value, or to at least ${needed}`,
+  ));
 }
 
 /**

@@ -218,6 +218,7 @@ function failureFields(id: WireId | null | undefined, failure: Failure): Fields 
     context: failure.context,
     session: failure.session,
     maybe_stale: failure.maybe_stale,
+    advice: failure.advice,
     remedy: failure.remedy,
     next: failure.next,
   };
@@ -274,6 +275,7 @@ function decodeFailure(input: Fields): Result<Reply, Failure> | undefined {
     trace,
     ...causal,
     next: input.next,
+    advice: isString(input.advice) ? input.advice : undefined,
     remedy: REMEDY.is(input.remedy) ? input.remedy : undefined,
   }));
 }

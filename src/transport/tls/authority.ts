@@ -5,6 +5,7 @@
  * client can take that certificate from a replica that it does not trust yet.
  * @module
  */
+import { advised, type Problem } from "../../base/problem.ts";
 import { Buffer } from "node:buffer";
 import { createECDH, createPublicKey, hkdfSync, X509Certificate } from "node:crypto";
 import { fingerprintOfKey } from "./certificate.ts";
@@ -58,7 +59,10 @@ export function ancestorsOf(authority: string, certificates: readonly string[]):
 /** Why TLS cannot be used in this program; undefined if it can. Earlier versions of Deno trust any authority. */
 export function runtimeProblem(
   version = (globalThis as { Deno?: { version: { deno: string } } }).Deno?.version.deno,
-): string | undefined {
+): Problem | undefined {
   if (version === undefined || !/^(1\.|2\.[0-7]\.)/.test(version)) return undefined;
-  return `this program runs on Deno ${version}, whose TLS is unfit; use one that runs on Deno 2.8.3 or later`;
+  return advised(
+    `this program runs on Deno ${version}, whose TLS is unfit`,
+    "use one that runs on Deno 2.8.3 or later",
+  );
 }

@@ -6,6 +6,7 @@
  * whether the server has the key. It also checks nothing about a root, so that it would accept what Node rejects.
  * @module
  */
+import { advised, prefixed, type Problem } from "../../base/problem.ts";
 import { Buffer } from "node:buffer";
 import { isIP } from "node:net";
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -44,12 +45,18 @@ export function verifyChain(
   shown: readonly Uint8Array[],
   trust: Trust,
   nowMs: number,
-): Result<Verified, string> {
-  if (shown.length > SHOWN_MAX) return fail(`comes with more than ${SHOWN_MAX - 1} others; remove some`);
+): Result<Verified, Problem> {
+  if (shown.length > SHOWN_MAX) {
+    return fail(advised(`comes with more than ${SHOWN_MAX - 1} others`, "remove some"));
+  }
   const parsed = shown.flatMap((der) => parseCertificate(der) ?? []);
   const [own, ...others] = parsed;
-  if (own === undefined || parsed.length < shown.length) return fail("is malformed; issue it again");
-  if (own.version !== 3) return fail(`has version ${own.version}; issue it again with a subjectAltName`);
+  if (own === undefined || parsed.length < shown.length) {
+    return fail(advised("is malformed", "issue it again"));
+  }
+  if (own.version !== 3) {
+    return fail(advised(`has version ${own.version}`, "issue it again with a subjectAltName"));
+  }
   const paths = pathsOf(
     own,
     [...trust.authorities, ...trust.pinned],
@@ -65,7 +72,10 @@ export function verifyChain(
   });
   return results.find((result) => result.ok) ?? results[0] ??
     fail(
-      "is not signed by its authority; check that all intermediate certificates are there, and that none uses SHA-1, or RSA with less than 2048 or more than 4096 bits",
+      advised(
+        "is not signed by its authority",
+        "check that all intermediate certificates are there, and that none uses SHA-1, or RSA with less than 2048 or more than 4096 bits",
+      ),
     );
 }
 
@@ -117,25 +127,34 @@ function problemAt(
   depth: number,
   name: string,
   nowMs: number,
-): string | undefined {
+): Problem | undefined {
   const certificate = path[depth]!;
   const problem = ownProblem(certificate, nowMs);
   if (depth === 0) {
     const maySign = (certificate.usage & USAGE.handshake) !== 0;
-    return problem ?? (maySign ? undefined : "lacks the key usage digitalSignature; issue it again");
+    return problem ??
+      (maySign ? undefined : advised("lacks the key usage digitalSignature", "issue it again"));
   }
   const asIssuer = problem ??
     issuerProblem(certificate, path.slice(1, depth), depth === path.length - 1, name);
-  return asIssuer && `depends on the authority "${certificate.name}", which ${asIssuer}`;
+  return asIssuer && prefixed(`depends on the authority "${certificate.name}", which `, asIssuer);
 }
 
-function ownProblem(certificate: Certificate, nowMs: number): string | undefined {
+function ownProblem(certificate: Certificate, nowMs: number): Problem | undefined {
   const { fromMs, untilMs, isForServers, hasUnknownCritical } = certificate;
   const date = (ms: number): string => new Date(ms).toISOString();
-  if (nowMs > untilMs) return `has expired on ${date(untilMs)}; renew it, or check the clock of this machine`;
-  if (nowMs < fromMs) return `is not valid before ${date(fromMs)}; check the clock of this machine`;
-  if (!isForServers) return "is not for servers; issue it again with the extended key usage serverAuth";
-  return hasUnknownCritical ? "has an unknown critical extension; issue it again without" : undefined;
+  if (nowMs > untilMs) {
+    return advised(`has expired on ${date(untilMs)}`, "renew it, or check the clock of this machine");
+  }
+  if (nowMs < fromMs) {
+    return advised(`is not valid before ${date(fromMs)}`, "check the clock of this machine");
+  }
+  if (!isForServers) {
+    return advised("is not for servers", "issue it again with the extended key usage serverAuth");
+  }
+  return hasUnknownCritical
+    ? advised("has an unknown critical extension", "issue it again without")
+    : undefined;
 }
 
 /** `below` has the intermediate authorities between `issuer` and the server. */
@@ -144,16 +163,16 @@ function issuerProblem(
   below: readonly Certificate[],
   isAnchor: boolean,
   name: string,
-): string | undefined {
+): Problem | undefined {
   const isAuthority = issuer.version === 3 ? issuer.isAuthority : isAnchor;
   if (!isAuthority || (issuer.usage & USAGE.certificates) === 0) {
-    return "may not sign certificates; it needs CA:TRUE and the key usage keyCertSign";
+    return advised("may not sign certificates", "it needs CA:TRUE and the key usage keyCertSign");
   }
   if (below.filter((each) => !isRoot(each)).length > issuer.depthMax) {
-    return `allows only ${issuer.depthMax} intermediate authorities; use a shorter chain`;
+    return advised(`allows only ${issuer.depthMax} intermediate authorities`, "use a shorter chain");
   }
   const isAllowed = covers(issuer.permitted, name) !== false && covers(issuer.excluded, name) !== true;
-  return isAllowed ? undefined : `may not sign for ${name}; use a name within its constraints`;
+  return isAllowed ? undefined : advised(`may not sign for ${name}`, "use a name within its constraints");
 }
 
 /** Undefined if the subtrees have no name of this kind. */

@@ -5,6 +5,7 @@
  * in it counts only if its fingerprint is known here.
  * @module
  */
+import { advised, prefixed } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type Credentials, isLoopback } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -44,13 +45,22 @@ export function secure(
     return ok(undefined);
   }
   const why = isRemoteToken ? "a token is sent to other machines only over TLS" : "TLS is required here";
-  const message = offer === undefined
-    ? `${id} offers no TLS, and ${why}; set tls = "preferred" or "required" in the cluster, and check its log`
+  const problem = offer === undefined
+    ? advised(
+      `${id} offers no TLS, and ${why}`,
+      `set tls = "preferred" or "required" in the cluster, and check its log`,
+    )
     : unfit ??
       (knowsAny
-        ? `the certificate of ${id} is from another authority; check the address, and the secret, token or authority`
-        : `${id} needs TLS, and its authority is unknown here; use a new token, its generated secret, or its authority's file`);
-  return fail({ code: "unauthorized", message });
+        ? advised(
+          `the certificate of ${id} is from another authority`,
+          "check the address, and the secret, token or authority",
+        )
+        : advised(
+          `${id} needs TLS, and its authority is unknown here`,
+          "use a new token, its generated secret, or its authority's file",
+        ));
+  return fail({ code: "unauthorized", ...problem });
 }
 
 /** `trust` is undefined unless the offer has the key of a known authority. */
@@ -83,9 +93,12 @@ function failureOf(error: unknown, { id, tls }: ServerHello): Failure {
     };
   }
   const problem = error instanceof CertificateError
-    ? error.message
+    ? error
     : tls!.until_ms < Date.now()
-    ? "has expired; renew it, or check the clock of this machine"
-    : `is not valid yet, or not signed by its authority (${code}); check it, and the clock of this machine`;
-  return { code: "unauthorized", message: `the certificate of ${id} ${problem}`, elsewhere: true };
+    ? advised("has expired", "renew it, or check the clock of this machine")
+    : advised(
+      `is not valid yet, or not signed by its authority (${code})`,
+      "check it, and the clock of this machine",
+    );
+  return { code: "unauthorized", ...prefixed(`the certificate of ${id} `, problem), elsewhere: true };
 }

@@ -5,6 +5,7 @@
  * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
  * @module
  */
+import { advised, ProblemError } from "../../base/problem.ts";
 import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
 import { checkServerIdentity, connect, type SecureContext, TLSSocket } from "node:tls";
@@ -19,7 +20,7 @@ export const HANDSHAKE_BYTE = 0x16;
 export type Side = { readonly context: SecureContext } | Trust;
 
 /** The client has rejected the server. The message continues the words "the certificate of r1". */
-export class CertificateError extends Error {}
+export class CertificateError extends ProblemError {}
 
 type Socket = ConstructorParameters<typeof TLSSocket>[0];
 
@@ -102,7 +103,10 @@ export class TlsStream {
       rejectUnauthorized: true,
       checkServerIdentity: (_host, certificate) =>
         checkServerIdentity(verified!.name, certificate) && new CertificateError(
-          `is for another name than ${verified!.name}; connect by a name that it has, or issue it again`,
+          advised(
+            `is for another name than ${verified!.name}`,
+            "connect by a name that it has, or issue it again",
+          ),
         ),
     });
     // The platform's listener parses the certificates, and would throw where nobody can catch it. So it is called

@@ -68,7 +68,7 @@ Deno.test("A secret file gives the same secret in each encoding, or an error wit
     const read = async (bytes: Uint8Array): Promise<string | undefined> => {
       await Deno.writeFile(path, bytes, { mode: 0o600 });
       const secret = await findSecret({ secretFile: path }, "cluster.toml");
-      return secret.ok ? secret.value?.value : secret.failure;
+      return secret.ok ? secret.value?.value : secret.failure.message;
     };
     for (const text of ["", "\n", " \r\n", "\n\n"].map((end) => SECRET + end)) {
       for (const bytes of [encodeText(text), encodeText(`\uFEFF${text}`), utf16(text)]) {
@@ -144,7 +144,7 @@ Deno.test("The error for a variable that is not UTF-8 names it, without its valu
     Deno.env.get = () => {
       throw new Deno.errors.InvalidData('environment variable was not valid unicode: "p\\xE4ssword"');
     };
-    assertEquals(await findSecret(), { ok: false, failure: "QUARTET_SECRET is not UTF-8" });
+    assertEquals(await findSecret(), { ok: false, failure: { message: "QUARTET_SECRET is not UTF-8" } });
   } finally {
     Deno.env.get = get;
   }

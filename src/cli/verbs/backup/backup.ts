@@ -1,4 +1,5 @@
 /** `backup`: copies a running cluster into a file, and verifies such files. @module */
+import { causeOf } from "../../../base/problem.ts";
 import {
   BackupWriter,
   type Contents,
@@ -7,7 +8,7 @@ import {
 } from "../../../backup/files/backup_file.ts";
 import { Draft } from "../../../backup/files/draft.ts";
 import { InputError } from "../../../backup/files/text.ts";
-import { causeOf, isPassing } from "../../../backup/cluster.ts";
+import { isPassing } from "../../../backup/cluster.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";

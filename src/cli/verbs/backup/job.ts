@@ -1,5 +1,6 @@
 /** What the verbs that read or write whole keyspaces share: the cluster, progress, files and errors. @module */
-import { causeOf, type Cluster } from "../../../backup/cluster.ts";
+import { causeOf } from "../../../base/problem.ts";
+import type { Cluster } from "../../../backup/cluster.ts";
 import type { Entry } from "../../../backup/entry.ts";
 import { Draft, DraftError } from "../../../backup/files/draft.ts";
 import { chunksOf, InputError } from "../../../backup/files/text.ts";

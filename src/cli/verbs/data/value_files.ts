@@ -44,7 +44,7 @@ export async function readValue({ path, isBinary }: ValueForm): Promise<string> 
 export async function readText(name: string): Promise<string> {
   const text = parseTextInput(await readBytes(Deno.stdin, name));
   if (text.ok) return text.value;
-  throw new UsageError(`${name} ${fileTextProblem(text.failure)}`);
+  throw new UsageError(`${name} ${fileTextProblem(text.failure).message}`);
 }
 
 function textIn(bytes: Uint8Array, name: string, wayOut: string): string {

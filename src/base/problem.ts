@@ -1,0 +1,33 @@
+/** A message that ends with advice, for readers that show the cause alone or give other advice. @module */
+
+export interface Problem {
+  /** The whole text for people: the cause, and then any advice. */
+  readonly message: string;
+  /** The end of `message` that says what to do, or what is allowed. */
+  readonly advice?: string | undefined;
+}
+
+export function advised(cause: string, advice: string): Problem {
+  return { message: `${cause}; ${advice}`, advice };
+}
+
+/** Puts words before the cause, such as the name of a file. */
+export function prefixed(prefix: string, { message, advice }: Problem): Problem {
+  return { message: prefix + message, advice };
+}
+
+/** The message without its advice. A message that names no advice, as from an older replica, stays whole. */
+export function causeOf({ message, advice }: Problem): string {
+  const end = `; ${advice}`;
+  return advice !== undefined && message.endsWith(end) ? message.slice(0, -end.length) : message;
+}
+
+/** A problem that is thrown. */
+export class ProblemError extends Error implements Problem {
+  readonly advice: string | undefined;
+
+  constructor({ message, advice }: Problem) {
+    super(message);
+    this.advice = advice;
+  }
+}
