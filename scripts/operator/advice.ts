@@ -89,7 +89,7 @@ async function follow(lab: Lab, { command, on = [], if_lost }: Remedy): Promise<
       () => addressOf({ host: newHostOf(lost!) }),
     );
     const { ok, error, remedy } = await runClient(lab, line);
-    if (lost !== undefined && (ok || error === "timeout")) {
+    if (lost !== undefined && command.includes("HOST:PORT") && (ok || error === "timeout")) {
       Object.assign(lost, { host: newHostOf(lost), isLost: false });
     }
     next = remedy as Remedy | undefined;

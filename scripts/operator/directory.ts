@@ -14,6 +14,8 @@ export class Directory {
   forgottenNumber = 0;
   /** The newest configuration that it has stored. */
   chosen: Known | undefined;
+  /** Whether it has ever known more of its cluster than its own file. */
+  hasJoined = false;
   /** For each value, the number of entries that have it. */
   #counts = new Map<string, number>();
   #groups = new Map<string, MemberRecord>();
@@ -34,6 +36,7 @@ export class Directory {
   copy(): Directory {
     const copy = new Directory();
     copy.chosen = this.chosen;
+    copy.hasJoined = this.hasJoined;
     copy.#counts = new Map(this.#counts);
     copy.#groups = new Map(this.#groups);
     return copy;

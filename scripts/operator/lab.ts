@@ -6,7 +6,7 @@ import { Caller } from "../../src/client/caller.ts";
 import type { Attempt, AttemptEnd } from "../../src/client/client.ts";
 import { pause } from "../../src/client/clock.ts";
 import type { ReplicaAddress } from "../../src/client/tcp_link.ts";
-import { type Agreed, type ClusterTable, configOf, membersOf } from "../../src/config/agreed.ts";
+import { type Agreed, type ClusterTable, configOf, isWithout, membersOf } from "../../src/config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../src/config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../src/placement/keyspace.ts";
 import type { Known } from "../../src/replica/messages/configuration.ts";
@@ -71,6 +71,8 @@ export class Lab implements Scene {
   #placements: ReadonlyMap<string, Keyspace>;
   readonly #numbers = new RequestNumbers();
   readonly #upMs = new Map<string, number>();
+  /** The directories of members that a forced change has not known. Their writes are still owed. */
+  readonly #orphans = new Set<Directory>();
   #callerCount = 0;
 
   constructor(world: SimWorld, { ids, founderCount, copies, keyspaces }: Plan = drawPlan(world.draw("lab"))) {
@@ -101,9 +103,10 @@ export class Lab implements Scene {
 
   directories(): Map<string, Directory> {
     const isOwn = ({ directory: { chosen } }: Machine): boolean =>
-      chosen === undefined || originOf(chosen) === originOf(this.newest);
+      chosen === undefined || isSameCluster(chosen, this.newest);
+    const orphans = this.machines.filter(({ directory }) => this.#orphans.has(directory));
     return new Map(
-      this.members.filter((machine) => !machine.isLost && isOwn(machine)).map((
+      [...this.members, ...orphans].filter((machine) => !machine.isLost && isOwn(machine)).map((
         { id, directory },
       ) => [id, directory]),
     );
@@ -131,16 +134,15 @@ export class Lab implements Scene {
   }
 
   /** Called when a directory has stored a configuration, or was exchanged. */
-  onChosen(): void {
+  onChosen(by: "product" | "operator"): void {
     const before = this.newest;
     const directories = this.machines.filter(({ isLost }) => !isLost).map(({ directory }) => directory);
-    const all = directories.flatMap(({ chosen }) => chosen ?? []);
-    const isSame = (known: Known | undefined): boolean =>
-      known !== undefined && originOf(known) === originOf(before);
+    const isSame = (known: Known | undefined): boolean => known !== undefined && isSameCluster(known, before);
     // Once nothing is left of a cluster, whichever the operator founds next takes its place.
     const hasRemains = directories.some(({ chosen, values }) => isSame(chosen) && values.length > 0) ||
       this.members.some(({ directory }) => isSame(directory.chosen));
-    const candidates = hasRemains ? all.filter(isSame) : all;
+    const candidates = directories.filter(({ chosen, hasJoined }) => hasRemains ? isSame(chosen) : hasJoined)
+      .map(({ chosen }) => chosen!);
     const newest = candidates.reduce(
       (one, other) => other.number > one.number ? other : one,
       candidates[0] ?? before,
@@ -160,9 +162,19 @@ export class Lab implements Scene {
     for (const [keyspace, { purge }] of Object.entries(newest.value.dropped ?? {})) {
       if (purge) this.judge.purges.push({ keyspace, number: newest.number });
     }
+    const { gone = [], absent = {} } = newest.value;
+    for (const id of membersOf(newest.value)) this.#orphans.delete(this.machine(id)!.directory);
+    for (const [id, directory] of former) {
+      const isUnknown = isWithout(newest.value, id) && !gone.includes(id) && !Object.hasOwn(absent, id);
+      if (isUnknown && by === "product" && !isWithout({ content: before.value.content }, id)) {
+        this.#orphans.add(directory);
+      }
+    }
     const staying = this.directories();
     for (const [id, { values }] of former) {
-      if (!staying.has(id)) this.#onLeft(id, values, placements);
+      if (staying.has(id)) continue;
+      if (by === "operator") this.judge.onTaken(values, `a directory was put in place that knows no ${id}`);
+      else this.#onLeft(id, values, placements);
     }
   }
 
@@ -306,8 +318,9 @@ function firstFile(
   })!;
 }
 
-function originOf({ value }: Known): string {
-  return (value.founders ?? membersOf(value)).join();
+function isSameCluster({ value: one }: Known, { value: other }: Known): boolean {
+  if (one.identity !== undefined && other.identity !== undefined) return one.identity === other.identity;
+  return (one.founders ?? membersOf(one)).join() === (other.founders ?? membersOf(other)).join();
 }
 
 function summaryOf({ content, former: _former, ...rest }: Agreed): object {

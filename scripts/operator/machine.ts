@@ -64,9 +64,10 @@ export class Machine implements Supervisor {
       ...{ id, file, world: lab.world, network: lab.network, supervisor: this },
       isMember: () => true,
       isAbsent: () => false,
-      onVote: ({ chosen }) => {
+      onVote: ({ chosen, abstains }) => {
+        this.directory.hasJoined ||= chosen.number > 0 || !abstains;
         this.directory.chosen = chosen;
-        lab.onChosen();
+        lab.onChosen("product");
       },
       disk: { syncFirstMs: 1, syncLastMs: 4, shortWritesPerMille: 0 },
       clock: new SimClock({ skewMs: 0, driftPpm: 0 }),
@@ -97,7 +98,7 @@ export class Machine implements Supervisor {
     this.#files = next.files;
     this.#lastLine = {};
     this.#closeConsents(() => true);
-    this.#lab.onChosen();
+    this.#lab.onChosen("operator");
     return before;
   }
 

@@ -116,8 +116,8 @@ export const EVENTUAL_BUGS = {
     seed: 1,
     changes: [{
       file: "replica/replica.ts",
-      find: "const isRecovering = (): boolean => this.#filling.isRecovering || this.#collecting.isLeftOut;",
-      put: "const isRecovering = () => this.#collecting.isLeftOut;",
+      find: "const isRecovering = (): boolean => !this.#directory.counts;",
+      put: 'const isRecovering = () => this.#directory.state === "left out";',
     }],
     draw: { faults: ["wipe", "partition"], levels: [["ALL"], ["ONE"]] },
   },

@@ -244,7 +244,7 @@ export const FEED_BUGS = {
   },
   /** A session does not take over what the writer of a version had seen. */
   dependencies_forgotten: {
-    changes: [{ file: COVERAGE, find: "joinVectors(seen, deps)", put: "seen" }],
+    changes: [{ file: COVERAGE, find: "stamp }), deps);", put: "stamp }), {});" }],
     ...foundBy("sessions/session", "everything that the writer had seen"),
   },
   /** An entry leaves a session when it is below one replica's floor. */

@@ -47,7 +47,7 @@ export const MOVE_BUGS = {
   deleted_at_once: {
     seed: 18,
     changes: [{
-      file: "replica/repair/surplus.ts",
+      file: "replica/configuration/surplus.ts",
       find: "[...keyspacesOf(config).values()].filter(({ name }) => moved.includes(name));",
       put:
         "[...keyspacesOf({ ...config, keyspaces: new Map([...config.keyspaces].map(([name, keyspace]) => [name, { ...keyspace, also: undefined }])) }).values()];",
@@ -170,7 +170,7 @@ export const MOVE_BUGS = {
   second_cluster_founded: {
     seed: 3,
     changes: [{
-      file: "replica/repair/lineage.ts",
+      file: "replica/directory/lineage.ts",
       find: "agreement === undefined || runMs >= 2 * settings.redialCapMs",
       put: "true",
     }],

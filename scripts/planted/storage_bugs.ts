@@ -180,7 +180,7 @@ export const STORAGE_BUGS = {
   old_copy_counts: {
     seed: 30,
     changes: [{
-      file: "replica/repair/lineage.ts",
+      file: "replica/directory/lineage.ts",
       find: "  return index >= 0 && point.ceiling",
       put: "  return true || point.ceiling",
     }],

@@ -182,6 +182,16 @@ export function membersOf({ content, former, leaving = [], gone = [] }: Agreed):
     .sort();
 }
 
+/** Whether a configuration may follow from the first one of a cluster. Those of version 0.2.0 name no founders. */
+export function mayStemFrom({ founders }: Agreed, first: Agreed): boolean {
+  return founders === undefined || founders.join() === membersOf(first).join();
+}
+
+/** Tells two configurations with one number apart, which directories from different times may have. */
+export function branchOf({ content, former, step }: Agreed): string {
+  return contentHash({ content, former, step });
+}
+
 /** Whether the replica `id` is no member of a valid configuration. */
 export function isWithout(agreed: Agreed, id: string): boolean {
   return !membersOf(agreed).includes(id);

@@ -79,6 +79,8 @@ export interface ConfigurationReport {
   readonly wish?: string;
   /** The strong keyspaces that have moved away, and whose copies it keeps until their new replicas confirm that. */
   readonly keeps?: readonly string[];
+  /** Its table in a cluster file, if it was removed without a chance to hand over its keys, and asks for one. */
+  readonly orphan?: Readonly<Record<string, unknown>>;
   /** While others wait for it: the groups that work without their former replicas, by keyspace. */
   readonly groups?: Readonly<Record<string, GroupName>>;
 }
@@ -86,7 +88,7 @@ export interface ConfigurationReport {
 /** The id of a Raft group, and its last forced recovery. */
 export type GroupName = readonly [id: string, generation: number];
 
-/** A point in the life of a data directory; see `replica/repair/lineage.ts`. */
+/** A point in the life of a data directory; see `replica/directory/lineage.ts`. */
 export interface Start {
   readonly epoch: string;
   /** Rises with each start. */

@@ -136,12 +136,12 @@ export function afterStep(
   };
 }
 
-/** The step in which an absent member that has come back hands over its writes, as a former replica of all keys. */
-export function afterReturn(agreed: Agreed, id: ReplicaId): Agreed {
+/** The step in which a removed member that has come back hands over its writes, as a former replica of all keys. */
+export function afterReturn(agreed: Agreed, member: ClusterTable): Agreed {
   const { content, moved: _moved, ...rest } = agreed;
   const keyspaces = Object.entries(content.keyspace as Record<string, ClusterTable>)
     .map(([name, { replication: _count, ...table }]) => [name, table]);
-  const replica = [...memberTables(content), agreed.absent![id]!.member];
+  const replica = [...memberTables(content), member];
   return {
     ...rest,
     content,

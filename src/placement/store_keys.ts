@@ -43,7 +43,7 @@ export const SPANS_KEY = "cspans" as ByteString;
 /** Pairs of a reader and its cursor in the local feed (JSON; `replica/feed/positions.ts`). */
 export const CURSORS_KEY = "ccursors" as ByteString;
 
-/** The starts of this directory, and the last known start of each peer (JSON; `replica/repair/lineage.ts`). */
+/** The starts of this directory, and the last known start of each peer (JSON; `replica/directory/lineage.ts`). */
 export const LINEAGE_KEY = "clineage" as ByteString;
 
 /** Counts of the keys that this replica has copied during a move (JSON; `replica/repair/copied.ts`). */

@@ -51,6 +51,10 @@ export function useAgreedFile(on: readonly string[]): Remedy {
   };
 }
 
+export function stopForeign(on: readonly string[]): Remedy {
+  return { text: "stops the replicas of another cluster of the same name", command: "kill PID", on };
+}
+
 /** For a change that finds no majority. */
 export const FORCE: Remedy = {
   text: "makes the change without a majority, which is right only if the others are lost for good",

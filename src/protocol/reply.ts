@@ -168,6 +168,8 @@ export interface ConfigStatus {
   readonly joint?: true;
   /** The format of the cluster; absent until the first change. */
   readonly format?: number;
+  /** Tells clusters of one name apart; absent until the first change. */
+  readonly identity?: string;
   /** The members that ran an earlier release when this replica last connected to them. */
   readonly older?: readonly string[];
   /** What the cluster file of this replica had at its start that differs from `content`. */

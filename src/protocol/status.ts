@@ -167,11 +167,31 @@ export const FAULTS = list(
   "active faults, each with its `kind` and the time that is left in `left_ms`; only with `faults = true`",
 );
 
+/** `replica/directory/states.ts` describes them. */
+const DIRECTORY_STATES = [
+  "unread",
+  "new",
+  "founding",
+  "filling",
+  "filled",
+  "complete",
+  "left out",
+  "astray",
+] as const;
+
+export type DirectoryState = typeof DIRECTORY_STATES[number];
+
 export const STATUS = record({
   id: word(),
   cluster: word(),
   "identity?": text("tells clusters of the same name apart; set by the first change of the configuration"),
   epoch: word("identifies the data directory"),
+  "directory?": text(`the state of the data directory: ${DIRECTORY_STATES.join(", ")}`),
+  "configuration?": record({
+    number: count(),
+    hash: text("equal on all replicas that run this number"),
+    "founders?": list(word(), "the members before the first change"),
+  }, "the agreed configuration that the replica runs; absent before the first change"),
   version: text("the version of the program"),
   "commit?": text("the commit of the program, with + if its files differed from it"),
   ready: flag("whether the replica serves requests", "quartet_ready"),

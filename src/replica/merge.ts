@@ -9,7 +9,7 @@ import { dataRange, KEYS_KEY, partsOfHintKey } from "../placement/store_keys.ts"
 import type { Merge } from "../ports.ts";
 import { mergeRecords, mergeSiblings } from "../versions/merge_records.ts";
 import { mergeHints } from "./feed/old_hint.ts";
-import { isDrop } from "./repair/surplus.ts";
+import { isDrop } from "./configuration/surplus.ts";
 import { isCollect, mergeCollect } from "./tombstones/collect_record.ts";
 
 const DATA = 0x64; // "d"

@@ -11,17 +11,15 @@
 import { assert, unreachable } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
 import { Warnings } from "../base/warnings.ts";
-import { type ClusterConfig, recordBytesMax } from "../config/cluster.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
 import { changeLive } from "../config/live.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import { keysWrite, purgedIn } from "../placement/key_kinds.ts";
 import { CEILING_KEY, DATA_RANGE, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import { entriesOf } from "../placement/store_pages.ts";
-import type { Now, StoreWrite } from "../ports.ts";
+import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
-import { rebuild } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
-import { originOf } from "../versions/version.ts";
 import { Configuration, type Taking } from "./configuration/configuration.ts";
 import type { ConfigurationStart } from "./configuration/stored.ts";
 import { Topology } from "./configuration/topology.ts";
@@ -32,7 +30,7 @@ import { Counters, countMessage } from "./core/counters.ts";
 import { EffectQueue } from "./core/effect_queue.ts";
 import type { Arrival, Message } from "./core/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
-import { leftOut, type Uncounted } from "./core/failures.ts";
+import type { Uncounted } from "./core/failures.ts";
 import { Peers } from "./core/peers.ts";
 import type { ReplicaMetrics } from "./core/request_meter.ts";
 import { Copies } from "./eventual/copies.ts";
@@ -52,10 +50,10 @@ import { healthOf } from "./health.ts";
 import { Journal } from "./journal.ts";
 import type { ReadMessage, WriteMessage } from "./messages/copies.ts";
 import { Filling } from "./repair/filling.ts";
-import { Lineage } from "./repair/lineage.ts";
+import { Directory } from "./directory/directory.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { Repairs } from "./repair/repairs.ts";
-import { Surplus } from "./repair/surplus.ts";
+import { Surplus } from "./configuration/surplus.ts";
 import { Requests } from "./requests.ts";
 import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
@@ -83,7 +81,7 @@ export class Replica {
   readonly #collecting: Collecting;
   readonly #expired: ExpirySweep;
   readonly #filling: Filling;
-  readonly #lineage: Lineage;
+  readonly #directory: Directory;
   readonly #feedLog: FeedLog;
   readonly #catchUp: CatchUp;
   readonly #repairs: Repairs;
@@ -124,7 +122,7 @@ export class Replica {
     // match a new request.
     this.#lastRound = options.entropy.uint32() * 1024;
     const nextRound = (): number => ++this.#lastRound;
-    const isRecovering = (): boolean => this.#filling.isRecovering || this.#collecting.isLeftOut;
+    const isRecovering = (): boolean => !this.#directory.counts;
     const warnings = options.warnings ?? new Warnings();
     const peers = new Peers({
       queue,
@@ -133,13 +131,13 @@ export class Replica {
       selfId: id,
       epoch,
       isRecovering,
-      isSettled: () => this.#filling.isSettled,
+      isSettled: () => this.#directory.hasChanged,
       onReplaced: (peer) => this.#frames.onReplaced(peer),
       reportFor: (peer) =>
         this.#isReady
           ? {
             ...this.#positions.reportFor(peer),
-            ...this.#lineage.reportFor(peer),
+            ...this.#directory.lineage.reportFor(peer),
             ...this.#reason(),
             ...(this.#configuration && { configuration: this.#configuration.report }),
           }
@@ -184,7 +182,7 @@ export class Replica {
     const isAlive = (peer: ReplicaId): boolean => peers.isAlive(peer);
     const onObserved = (): void => this.#onObserved();
     const floors = new Floors({ ...shared, positions, kept, spaces, layout, isAlive, onObserved });
-    this.#collecting = new Collecting({ ...shared, kept, floors, spaces, log, warnings, isAlive });
+    this.#collecting = new Collecting({ ...shared, kept, floors, spaces, warnings, isAlive });
     const core = {
       selfId: id,
       epoch,
@@ -200,46 +198,38 @@ export class Replica {
       collecting: this.#collecting,
       nextRound,
       isRecovering,
+      isLeftOut: () => this.#directory.state === "left out",
       counted,
       uncounted,
       reasonOf,
     };
     this.#core = core;
-    this.#lineage = new Lineage({
+    this.#filling = new Filling({ core, clock, log, keyspaces });
+    const directory = this.#directory = new Directory({
       core,
       entropy: options.entropy,
+      log,
+      keyspaces,
+      filling: this.#filling,
+      isRestored: options.isRestored ?? false,
+      isBehind: () => this.#configuration?.isBehind === true,
+      hasAgreedWith: (peer) => this.#repairs.hasAgreedWith(peer),
       onForgotten: (until) => {
         clock.observe(until);
         positions.onWentBack(until);
       },
-      onWentBack: () => this.#onWentBack(),
-      onSuperseded: () => [this.#filling.refill("is back on a directory that another one had replaced")],
+      excludeMembers: () => this.#groups.onWentBack(),
     });
     this.#expired = new ExpirySweep({ core, index: options.leaves.expiries, keyspaces: keyspaces.values() });
-    this.#filling = new Filling({
-      queue,
-      store,
-      selfId: id,
-      epoch,
-      ...topology.placing,
-      isBehind: () => this.#configuration?.isBehind === true,
-      nextRound,
-      isAlive: (other) => peers.isAlive(other) && !this.#collecting.isPeerLeftOut(other),
-      settle: (directory, done) => this.#collecting.settle(directory, done),
-      clock,
-      log,
-      recordBytesMax: recordBytesMax(config.settings),
-      leaves: options.leaves,
-    });
     const coverage = new Coverage({
       core,
       kept,
       positions,
       keyspaces,
-      lacksKeysOf: (keyspace) => this.#filling.lacksKeysOf(keyspace),
+      lacksKeysOf: (keyspace) => directory.lacksKeysOf(keyspace),
     });
     this.#catchUp = new CatchUp({ core, log: feedLog, keyspaces });
-    const versions = new NewVersions({ core, origin: originOf(id, epoch) });
+    const versions = new NewVersions({ core, directory });
     this.#frames = new Frames({ core, clock, versions, log: feedLog, positions, addSeen: coverage.addSeen });
     this.#writes = new Writes({ core, clock, versions, frames: this.#frames, keyspaces });
     this.#reads = new Reads({ core, clock, coverage, keyspaces });
@@ -252,12 +242,22 @@ export class Replica {
       entropy: options.entropy,
       keyspaces,
       filling: this.#filling,
+      isNew: () => directory.state === "new",
       onObserved,
       positions,
       onAgreed: (peer, until) => this.#catchUp.onCompared(peer, until),
       isAwaited: (peer) => this.#catchUp.needsComparison(peer),
     });
-    this.#copies = new Copies({ positions, coverage, core, clock, log, keyspaces, filling: this.#filling });
+    this.#copies = new Copies({
+      positions,
+      coverage,
+      core,
+      clock,
+      log,
+      keyspaces,
+      directory,
+      leaves: options.leaves,
+    });
     this.#surplus = new Surplus({ core, config, leaves: options.leaves, isConfirmed: false });
     const dropped = purgedIn(store, config);
     const purging = Object.keys(dropped);
@@ -274,14 +274,13 @@ export class Replica {
     this.#groups = new Groups({
       core,
       isKept: (keyspace) => this.#surplus.kept.includes(keyspace),
-      isInformed: () => this.#filling.standing !== "undecided" && this.#configuration?.isBehind !== true,
       clock,
       keyspaces: topology.keyspaces,
       entropy: options.entropy,
       witness: options.witness,
       acceptLoss: options.acceptLoss ?? [],
       isRestored: options.isRestored ?? false,
-      lineage: this.#lineage,
+      directory,
       log,
     });
     this.#strong = new StrongRequests({ core, groups: this.#groups, expiries: options.leaves.expiries });
@@ -318,14 +317,13 @@ export class Replica {
       log: this.#log,
       keyspaces: this.#topology.keyspaces,
       formerEpochs: this.#options.formerEpochs ?? [],
-      life: () => this.#lineage.life,
-      standing: () => this.#filling.standing,
-      beginAgain: () => this.#beginAgain(),
+      directory: this.#directory,
+      isEmpty: () => this.#isEmpty(),
       take: (config, how) => this.#take(config, how),
       keeps: () => this.#surplus.kept,
       handedOver: () => this.#groups.handedOver,
       isReleased: (keyspace) => this.#isReleased(keyspace),
-      isComplete: () => this.#filling.isComplete,
+      isComplete: () => this.#directory.isUpToDate,
       hasWritesBefore: (round) => this.#frames.hasFrameBefore(round),
       compareWith: (peers) => this.#repairs.compareWith(peers),
       hasHintsFor: (peer) => this.#feedLog.backlogOf(peer).size > 0,
@@ -350,8 +348,9 @@ export class Replica {
     this.#core.kept.configure();
     this.#core.floors.configure({ isMoved: layout !== topology.layout });
     this.#collecting.recover();
-    this.#lineage.configure();
-    this.#filling.configure(topology.placing);
+    this.#directory.lineage.configure();
+    this.#filling.configure();
+    this.#directory.configure();
     this.#expired.configure(topology.eventual.values());
     this.#reads.configure();
     this.#surplus = new Surplus({ core: this.#core, config, leaves, isConfirmed: this.#isConfirmed });
@@ -375,16 +374,10 @@ export class Replica {
     this.#surplus.tick();
   }
 
-  /** Makes a directory without data begin like a new one. False if it has data, or has founded a Raft group. */
-  #beginAgain(): boolean {
-    const { store, kept } = this.#core;
-    const hasKeys = !entriesOf(store, DATA_RANGE)[Symbol.iterator]().next().done;
+  #isEmpty(): boolean {
+    const hasKeys = !entriesOf(this.#core.store, DATA_RANGE)[Symbol.iterator]().next().done;
     const hasGroups = [...this.#groups.all()].some((group) => !group.isUnfounded);
-    if (hasKeys || hasGroups || this.#writes.load.count > 0 || this.#frames.hasFrameBefore(Infinity)) {
-      return false;
-    }
-    this.#queue.apply([this.#filling.forget(), kept.forget()], () => {});
-    return true;
+    return !hasKeys && !hasGroups && this.#writes.load.count === 0 && !this.#frames.hasFrameBefore(Infinity);
   }
 
   /** Throws if the state is inconsistent. The simulator calls this after each step. */
@@ -393,6 +386,7 @@ export class Replica {
     this.#frames.invariants();
     this.#positions.invariants();
     this.#core.kept.invariants();
+    this.#directory.invariants();
     this.#filling.invariants();
     for (const group of this.#groups.all()) group.invariants();
     this.#configuration?.invariants();
@@ -401,8 +395,9 @@ export class Replica {
   /** Whether a replica without peers is still about to count, to change its configuration, or to found its groups. */
   get isSettling(): boolean {
     if (this.#topology.peerIds.length > 0) return false;
-    return this.#filling.isStoring && !this.#queue.isDiskFull || this.#configuration?.isChanging === true ||
-      !this.#groups.isEmpty && !this.#lineage.hasListened;
+    const isStoring = this.#directory.state === "founding" || this.#directory.state === "filled";
+    return isStoring && !this.#queue.isDiskFull || this.#configuration?.isChanging === true ||
+      !this.#groups.isEmpty && !this.#directory.lineage.hasListened;
   }
 
   /** Whether the state on disk has been read. */
@@ -481,7 +476,7 @@ export class Replica {
     const isBusy = now.monotonicMs - this.#workedMs < WORK_MS || !this.#isReady ||
       this.#core.isRecovering() ||
       queue.meter.inFlight > 0 || queue.lacksSpace || !questions.isEmpty || this.#strong.load.count > 0 ||
-      this.#repairs.isComparing || this.#feedLog.hasBacklog || !this.#lineage.hasListened ||
+      this.#repairs.isComparing || this.#feedLog.hasBacklog || !this.#directory.lineage.hasListened ||
       this.#configuration?.isAtRest === false;
     if (isBusy) return 0;
     const soonMs = peers.agreedWallMs() + REST_MS_MAX;
@@ -509,7 +504,7 @@ export class Replica {
       this.#repairs.onReturned(id);
     }
     for (const id of died) this.#onDied(id);
-    this.#lineage.tick();
+    this.#directory.lineage.tick();
     this.#writes.tick();
     this.#frames.tick();
     this.#reads.tick();
@@ -521,6 +516,7 @@ export class Replica {
     this.#watches.tick();
     this.#scans.tick();
     this.#queue.traces.tick();
+    this.#directory.tick();
     this.#filling.tick();
     if (this.#isReady) this.#catchUp.tick();
     if (this.#isReady) this.#repairs.tick();
@@ -545,36 +541,27 @@ export class Replica {
     if (kinds !== undefined) this.#queue.apply([kinds], () => {});
     const ceiling = store.get(CEILING_KEY);
     this.#clock.recover(ceiling && decodeStamp(ceiling));
-    this.#lineage.recover();
+    this.#directory.lineage.recover();
     this.#core.kept.recover();
     // Copies from different times have different floors, and each may have keys that the others lack.
     if (this.#options.isRestored) this.#core.kept.reset();
     this.#core.floors.recover();
     this.#collecting.recover();
     this.#filling.recover();
+    this.#directory.recover();
     this.#core.peers.recover();
     this.#positions.recover();
     this.#groups.recover();
     this.#isReady = true;
     this.#configuration?.recover();
-    if (this.#options.isRestored) this.#lineage.onRestored();
-  }
-
-  /** Stops counting and voting, because the directory has forgotten writes and votes. */
-  #onWentBack(): StoreWrite[] {
-    const { log, isRestored } = this.#options;
-    const cause = isRestored ? "was restored from a copy" : "has a data directory that is an older copy";
-    log.write(
-      isRestored ? "info" : "error",
-      `this replica ${cause}; it counts and votes again when it has caught up`,
-    );
-    return [this.#filling.refill(cause), ...this.#groups.onWentBack()];
+    if (this.#options.isRestored) this.#directory.lineage.onRestored();
   }
 
   /** Why this replica does not count or vote, and what to do. */
   #reason(): Pick<Status, "reason"> {
-    const eventual = this.#collecting.isLeftOut ? leftOut(this.#options.id).message : this.#filling.reason;
-    const reason = [eventual, this.#groups.reason].filter((each) => each !== undefined).join(". ");
+    const reason = [this.#directory.reason, this.#groups.reason].filter((each) => each !== undefined).join(
+      ". ",
+    );
     return reason === "" ? {} : { reason };
   }
 
@@ -615,11 +602,12 @@ export class Replica {
       case "vote":
       case "voted":
         configuration?.onMessage(from, message, {
-          isChecked: !isPeer || this.#lineage.accepts(from, "group"),
+          isChecked: !isPeer || this.#directory.lineage.accepts(from, "group"),
         });
         return false;
       default:
-        return isPeer && configuration?.accepts(from) !== false && this.#lineage.accepts(from, message.type);
+        return isPeer && configuration?.accepts(from) !== false &&
+          this.#directory.lineage.accepts(from, message.type);
     }
   }
 
@@ -635,12 +623,12 @@ export class Replica {
     switch (message.type) {
       case "heartbeat":
       case "heartbeat_ack":
-        if (this.#isReady) this.#lineage.onHeartbeat(from, message);
+        if (this.#isReady) this.#directory.lineage.onHeartbeat(from, message);
         this.#positions.onHeartbeat(from, message);
         this.#core.peers.onHeartbeat(from, message);
         this.#forwards.onHeard(from);
         if (this.#core.peers.isRecovered) this.#collecting.onHeartbeat(from, message);
-        return this.#filling.onHeartbeat(from, message);
+        return this.#directory.onHeartbeat(from, message);
       case "vote":
       case "voted":
         return;
@@ -684,21 +672,21 @@ export class Replica {
   status(): Status {
     const { config, id, epoch, version } = this.#options;
     const { peers } = this.#core;
-    const identity = this.#core.config.agreement?.identity;
     const warnings = this.#core.warnings.list();
     const remedies = [
       ...this.#configuration?.remedies ?? [],
-      ...this.#collecting.isLeftOut ? [rebuild(id)] : [],
+      ...this.#directory.remedies,
       ...this.#groups.remedies,
     ];
     const status = {
       id,
       cluster: config.cluster,
-      ...(identity !== undefined && { identity }),
+      ...this.#configuration?.status(),
       epoch,
+      directory: this.#directory.state,
       version,
       ready: this.#requests.refusal === undefined,
-      recovering: this.#filling.isRecovering || this.#collecting.isLeftOut,
+      recovering: !this.#directory.counts,
       ...this.#reason(),
       ...(remedies.length > 0 && { remedies }),
       disk_full: this.#queue.lacksSpace,

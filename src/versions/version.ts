@@ -57,6 +57,22 @@ export function originOf(replicaId: string, epoch: string): Origin {
   return origin;
 }
 
+/** The length of an epoch, and of the number of a start. */
+const EPOCH_DIGITS = 8;
+
+/**
+ * An origin that only one start of a directory uses. A context that names a write covers all earlier ones of its
+ * origin, so a directory that may have forgotten some of them must not write under that origin (HAZARD H32).
+ */
+export function startOrigin(directory: Origin, token: number): Origin {
+  return directory + token.toString(16).padStart(EPOCH_DIGITS, "0");
+}
+
+/** The origin of the directory that has made a write. All its writes are in one feed. */
+export function directoryOrigin(origin: Origin): Origin {
+  return origin.length - origin.lastIndexOf(".") - 1 > EPOCH_DIGITS ? origin.slice(0, -EPOCH_DIGITS) : origin;
+}
+
 /** Whether an untrusted value is a valid origin. */
 export function isOrigin(value: unknown): value is Origin {
   return typeof value === "string" && ORIGIN.test(value);

@@ -6,7 +6,7 @@ import type { Status } from "../protocol/status.ts";
 import { disagreements } from "./disagreement.ts";
 import { splitGroups } from "./groups.ts";
 import { bytesText } from "./machines.ts";
-import { remediesOf, straysAmong } from "./remedies.ts";
+import { forksAmong, remediesOf, straysAmong } from "./remedies.ts";
 import { stateOf, statusesIn, type StatusView } from "./statuses.ts";
 
 /** `failing`: some requests that name no level fail. `degraded`: anything else is wrong. In the order of the metric. */
@@ -53,11 +53,17 @@ export function healthOf(
       }, which may contradict each other; ` +
       "start the replicas of the wrong one with --rebuild",
   );
+  const forks = forksAmong(statuses).map(({ id, configuration }) =>
+    `${id} has another configuration ${
+      configuration!.number
+    } than the others, because their directories are from different times; start it with --rebuild`
+  );
+  // Before the first change, `disagreements` says how the files differ.
+  const strays = statuses.some(({ identity }) => identity !== undefined) ? straysAmong(statuses) : [];
   const problems = [
     ...splits,
-    ...straysAmong(statuses.filter(({ identity }) => identity !== undefined)).map((id) =>
-      `${id} belongs to another cluster of the same name; start it with --rebuild`
-    ),
+    ...forks,
+    ...strays.map((id) => `${id} belongs to another cluster of the same name; start it with --rebuild`),
     ...unservedLevels(statuses),
     ...silent.map((id) =>
       `${id} does not answer: check that it runs and is not paused; if it is lost for good, see quartet client help member`
@@ -68,7 +74,7 @@ export function healthOf(
     ...mixedVersions(statuses),
   ];
   const ready = statuses.filter((status) => status.ready && !status.recovering);
-  const isFailing = splits.length > 0 || !statuses.some((status) => status.ready) ||
+  const isFailing = splits.length + forks.length > 0 || !statuses.some((status) => status.ready) ||
     statuses.some(({ unserved = [], symptoms = [], disk_full }) =>
       disk_full || unserved.some((each) => each.default_level) ||
       symptoms.some(({ name }) => name === "clock_ahead")

@@ -1,25 +1,49 @@
 /** What to do about a cluster that is not healthy, the least harmful first. @module */
-import { acceptLoss, rebuild, type Remedy, startWith, useAgreedFile } from "../protocol/remedy.ts";
+import {
+  acceptLoss,
+  rebuild,
+  type Remedy,
+  startWith,
+  stopForeign,
+  useAgreedFile,
+} from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { groupsOf, isMajorityLost, longestLog, splitGroups } from "./groups.ts";
 
 /** `asked` has the ids of all members. */
 export function remediesOf(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
-  const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
+  const strays = straysAmong(statuses);
+  // Restored copies may know members that the client's file does not list any more.
+  const listed = statuses.filter(({ id }) => !strays.includes(id)).map(({ peers }) =>
+    peers.filter(({ alive }) => !alive).map(({ id }) => id)
+  );
+  const missed = listed[0]?.filter((id) => listed.every((ids) => ids.includes(id))) ?? [];
+  const silent = [...new Set([...asked, ...missed])].filter((id) =>
+    !statuses.some((status) => status.id === id)
+  );
+  const own = statuses.flatMap(({ remedies = [] }) => remedies);
   const withFile = (ids: readonly string[]): Remedy[] =>
     statuses.length > 0 ? ids.map((id) => useAgreedFile([id])) : [];
   // Those that do not answer may have what the others lack.
   if (silent.length > 0) {
     return [
       ...silent.map(startAgain),
-      ...statuses.length > 0 ? silent.map(replaceMachine) : [],
+      ...statuses.length > 0
+        ? silent.map((id) => own.find(({ if_lost }) => if_lost === id) ?? replaceMachine(id))
+        : [],
       ...withFile(silent),
     ];
   }
-  const strays = straysAmong(statuses);
+  // The other cluster would win an emptied replica back.
+  const foreign = statuses.filter(({ id }) => strays.includes(id))
+    .flatMap(({ peers }) =>
+      peers.filter(({ id, alive }) => alive && !asked.includes(id)).map(({ id }) => id)
+    );
+  if (foreign.length > 0) return [stopForeign([...new Set(foreign)])];
   if (strays.length > 0) return [...withFile(strays), ...strays.map(rebuild)];
   const all = [
-    ...statuses.flatMap(({ remedies = [] }) => remedies),
+    ...own.filter(({ if_lost }) => if_lost === undefined),
+    ...forksAmong(statuses).map(({ id }) => rebuild(id)),
     ...[...splitGroups(statuses).values()].flatMap((sides) => sides.slice(1).flat().map(rebuild)),
     ...lostMajorities(statuses),
   ];
@@ -29,17 +53,27 @@ export function remediesOf(asked: readonly string[], statuses: readonly Status[]
 
 /**
  * The members that belong to another cluster of the same name: they have another identity, or before the first change
- * another file. The right cluster is the one that lists all these replicas, has their data, and is the largest.
+ * another file. The right cluster is the one that is not new, lists all these replicas, has their data, and is the
+ * largest.
  */
 export function straysAmong(statuses: readonly Status[]): string[] {
   const isChanged = statuses.some(({ identity }) => identity !== undefined);
-  // A replica without an identity joins a cluster with one by itself, unless it has founded one of its own.
-  const decided = statuses.filter(({ identity, recovering, peers }) =>
-    !isChanged || identity !== undefined || !recovering && peers.length + 1 !== statuses.length
+  const listsAll = ({ peers }: Status): boolean =>
+    peers.length + 1 === statuses.length && peers.every((peer) => statuses.some(({ id }) => id === peer.id));
+  // A replica without an identity joins a cluster with one by itself, unless it belongs to one of its own.
+  const isFounder = ({ id, peers }: Status): boolean => {
+    const members = [id, ...peers.map((peer) => peer.id)].sort().join();
+    return statuses.some(({ identity, configuration }) =>
+      identity && (configuration?.founders?.join() ?? members) === members
+    );
+  };
+  const decided = statuses.filter((status) =>
+    !isChanged || status.identity !== undefined || status.directory !== "new" && !isFounder(status)
   );
   const sides = Map.groupBy(decided, ({ identity, digest }) => identity ?? JSON.stringify(digest));
   const rankOf = (side: readonly Status[]): number[] => [
-    Number(side[0]!.peers.length + 1 === statuses.length),
+    Number(side.some(({ identity, directory }) => identity !== undefined || directory !== "new")),
+    Number(listsAll(side[0]!)),
     Number(side.some(({ identity, recovering }) => identity !== undefined || !recovering)),
     side.length,
   ];
@@ -47,6 +81,18 @@ export function straysAmong(statuses: readonly Status[]): string[] {
     rankOf(b).map((rank, at) => rank - rankOf(a)[at]!).find(Boolean) ?? 0
   );
   return ranked.slice(1).flat().map(({ id }) => id);
+}
+
+/** The replicas that have another configuration than most of those with the same number. */
+export function forksAmong(statuses: readonly Status[]): Status[] {
+  const known = statuses.filter(({ configuration }) => configuration !== undefined);
+  return [
+    ...Map.groupBy(known, ({ identity, configuration }) => `${identity} ${configuration!.number}`).values(),
+  ]
+    .flatMap((same) =>
+      [...Map.groupBy(same, ({ configuration }) => configuration!.hash).values()]
+        .sort((a, b) => b.length - a.length).slice(1).flat()
+    );
 }
 
 function startAgain(id: string): Remedy {
@@ -64,5 +110,11 @@ function replaceMachine(id: string): Remedy {
 function lostMajorities(statuses: readonly Status[]): Remedy[] {
   return [...groupsOf(statuses)]
     .filter(([, members]) => isMajorityLost(members, (voter) => members.some(({ id }) => id === voter)))
-    .map(([keyspace, members]) => acceptLoss(longestLog(members).id, keyspace));
+    .map(([keyspace, members]) => {
+      // A member that has only a part of a snapshot cannot go on from it.
+      const whole = members.filter(({ group: { last, applied, commit } }) =>
+        last > 0 && (applied > 0 || commit === 0)
+      );
+      return whole.length > 0 ? acceptLoss(longestLog(whole).id, keyspace) : rebuild(longestLog(members).id);
+    });
 }

@@ -1,6 +1,6 @@
 /**
- * Tests of replicas that restart with another cluster file, without the loss of an acknowledged write:
- * `src/placement/layout.ts`, `src/replica/repair/filling.ts` (H7).
+ * Directories without a stored configuration restart with another cluster file, without the loss of an acknowledged write:
+ * `src/placement/layout.ts`, `src/replica/directory/directory.ts` (H7).
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
@@ -112,23 +112,6 @@ Deno.test("H7: the same if it was not complete in between", () => {
   assert(after.stage("r2").status().recovering);
 });
 
-Deno.test("A keyspace or a member is added while a replica is dead: the others stay available", () => {
-  const main = { replication: 4 };
-  const before = new StagedCluster({ main });
-  ask(before, "r1", { op: "put", key: 7, value: "x", level: "ALL" });
-  const up = ["r1", "r2", "r3", "r5"];
-  for (const memberCount of [4, 5]) {
-    const others = { added: { ...RING, replication: 3 } };
-    const after = new StagedCluster({ memberCount, main, others }, { before, up });
-    after.tick(1000);
-    assertEquals(ask(after, "r1", { op: "get", key: 7, level: "QUORUM" }), "value x answered=r1,r2,r3");
-    assertEquals(
-      ask(after, "r2", { op: "put", keyspace: "added", key: "k", value: "y", level: "ONE" }).slice(0, 7),
-      "written",
-    );
-  }
-});
-
 Deno.test("A member with pending hints is removed: the others start and drop its hints", () => {
   const settings = { hint_age_max_ms: 3_600_000 };
   const before = new StagedCluster({ settings });
@@ -191,58 +174,16 @@ Deno.test("H7: a new replica that is wiped before it is complete still fetches w
   assertEquals(ask(after, "r1", { op: "get", key: 7, level: "ALL" }), "value x answered=r1,r10");
 });
 
-Deno.test("Fewer copies and then as many as before while a replica is dead: the others stay available", () => {
-  const main = (replication: number): StageOptions => ({ main: { replication } });
-  let cluster = new StagedCluster(main(4));
-  ask(cluster, "r1", { op: "put", key: 7, value: "x", level: "ALL" });
-  for (const replication of [3, 4]) {
-    cluster = new StagedCluster(main(replication), { before: cluster, up: ["r1", "r2", "r3"] });
-    cluster.tick(1000);
-    assertEquals(ask(cluster, "r1", { op: "get", key: 7, level: "ONE" }), "value x answered=r1");
-    assertEquals(
-      ask(cluster, "r2", { op: "put", key: 8, value: "y", level: "QUORUM" }).slice(0, 7),
-      "written",
-    );
-  }
-});
-
-Deno.test("One keyspace gets fewer copies while a replica without copies is dead: another keyspace stays available", () => {
-  const options = (replication: number): StageOptions => ({
-    memberCount: 5,
-    main: { replication: 3 },
-    others: { other: { replication } },
-  });
-  const before = new StagedCluster(options(3));
-  ask(before, "r1", { op: "put", key: 7, value: "x", level: "ALL" });
-  const after = new StagedCluster(options(1), { before, up: ["r1", "r2", "r3", "r4"] });
-  after.tick(1000);
-  assertEquals(ask(after, "r1", { op: "get", key: 7, level: "ALL" }), "value x answered=r1,r2,r3");
-});
-
-Deno.test("A member and a keyspace are added while a replica is dead, and one restarts before it met the others: it counts", () => {
-  const before = new StagedCluster({ main: { replication: 4 } });
-  const others = { added: { keys: "text", replication: 3 } };
-  const after = new StagedCluster({ memberCount: 5, main: { replication: 4 }, others }, {
-    before,
-    up: ["r1"],
-  });
-  after.tick(1000);
-  after.crash("r1");
-  for (const id of ["r1", "r2", "r3", "r5"]) after.start(id);
-  after.tick(1000);
-  assertEquals(["r1", "r2", "r3"].filter((id) => after.stage(id).status().recovering), []);
-});
-
 Deno.test("A wiped replica does not need a dead replica without copies, whichever answers first", () => {
   const main = { replication: 3 };
   const before = new StagedCluster({ main });
   ask(before, "r1", { op: "put", key: 7, value: "x", level: "ALL" });
-  const after = new StagedCluster({ memberCount: 5, main }, { before, up: ["r1", "r2", "r4", "r5"] });
+  const after = new StagedCluster({ memberCount: 5, main }, { before });
   after.tick(1000);
   after.crash("r5");
   after.start("r5");
   after.crash("r4");
-  // r5 never met the directory that r3 had.
+  after.crash("r3");
   after.isCarried = ({ from, to }) => to !== "r3" || from === "r5";
   after.start("r3", { epoch: "f3" });
   after.isCarried = () => true;

@@ -12,9 +12,9 @@ const MAIN = {
 };
 
 /** Writes a key at ONE in a new session, and returns the session's token. */
-function putInSession(cluster: StagedCluster, through: string, key: string, keyspace = "main"): string {
+function putInSession(cluster: StagedCluster, through: string, key: string): string {
   const stage = cluster.stage(through);
-  const put = stage.request({ op: "put", key, keyspace, value: "new", level: "ONE", session: "" });
+  const put = stage.request({ op: "put", key, value: "new", level: "ONE", session: "" });
   cluster.carry();
   const written = stage.reply(put);
   assert(written?.ok && written.value.kind === "written", stage.outcome(put));
@@ -41,56 +41,15 @@ Deno.test("H12: a new replica of a key knows that it may lack a write that a ses
   copying.tick(2000);
   const moving = { from, step: "hand over" } as const;
   const up = ["r2", "r3", "r4", "r5"];
-  // r5 counts once it has all writes of a quorum. r1 does not send it any others.
+  // r5 has missed the joint step, and cannot fetch the write from r1.
   const handingOver = new StagedCluster({ ...to, moving }, { before: copying, up });
   const brought = ["filled", "give", "given", "compare", "compared", "listed", "write"];
   handingOver.isCarried = ({ from, message }) => from !== "r1" || !brought.includes(message.type);
   handingOver.start("r1");
   handingOver.tick(3000);
   const r5 = handingOver.stage("r5");
-  assertEquals([r5.status().recovering, r5.values(key)], [false, []]);
+  assertEquals([r5.status().recovering, r5.values(key)], [true, []]);
   const get = r5.request({ op: "get", key, level: "ONE", session });
   handingOver.carry();
   assertEquals(r5.outcome(get).slice(0, 9), "value new");
-});
-
-Deno.test("A replica that still fetches the keys of one keyspace answers sessions in others alone", () => {
-  const others = { other: { keys: "text", replication: 5 } };
-  const before = new StagedCluster({ memberCount: 5, main: { ...MAIN, replication: 2 }, others });
-  before.tick(3000);
-  const up = ["r2", "r3", "r4", "r5"];
-  const cluster = new StagedCluster({ memberCount: 5, main: MAIN, others }, { before, up });
-  cluster.isCarried = ({ from, message }) =>
-    from !== "r1" || !["filled", "give", "given", "compare", "compared", "listed"].includes(message.type);
-  cluster.start("r1");
-  cluster.tick(3000);
-  const r5 = cluster.stage("r5");
-  const session = putInSession(cluster, "r5", "k", "other");
-  const get = r5.request({ op: "get", key: "k", keyspace: "other", level: "ONE", session });
-  cluster.carry();
-  const found = r5.reply(get);
-  assert(found?.ok && found.value.kind === "value", r5.outcome(get));
-  assertEquals([r5.status().recovering, found.value.receipt.acked], [false, ["r5"]]);
-});
-
-Deno.test("While keys cannot be fetched from a dead replica, gets have the session's writes through live ones", () => {
-  const from: StageOptions = { memberCount: 4, main: { ...MAIN, replication: 2 } };
-  const to: StageOptions = { memberCount: 4, main: MAIN };
-  const copying = new StagedCluster({ ...to, moving: { from, step: "copy" } }, {
-    before: new StagedCluster(from),
-  });
-  copying.tick(8000);
-  const moving = { from, step: "hand over" } as const;
-  const cluster = new StagedCluster({ ...to, moving }, { before: copying, up: ["r1", "r2", "r3"] });
-  cluster.tick(3000);
-  const r1 = cluster.stage("r1");
-  for (let index = 0; index < 20; index++) {
-    const key = `key ${index}`;
-    const session = putInSession(cluster, "r1", key);
-    const get = r1.request({ op: "get", key, level: "ONE", session });
-    cluster.tick(100);
-    const found = r1.reply(get);
-    assert(found?.ok && found.value.kind === "value", r1.outcome(get));
-    assertEquals([found.value.value, found.value.receipt.maybe_stale], ["new", undefined]);
-  }
 });

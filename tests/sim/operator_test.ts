@@ -10,6 +10,8 @@ import { runOperator } from "../../scripts/operator/run.ts";
 import { changePeers, replaceDirectory, restoreAll, startWith } from "../../scripts/operator/steps.ts";
 import { runClient } from "../../scripts/operator/terminal.ts";
 import { withMember } from "../../src/cli/cluster/edits.ts";
+import { memberTables } from "../../src/config/agreed.ts";
+import { withEdits } from "../../src/config/edits.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import type { Health } from "../../src/view/health.ts";
 import { CONFIGURATION_FILE } from "../../src/replica/configuration/stored.ts";
@@ -473,3 +475,150 @@ story(
     await must(lab, "apply --cancel --yes");
   },
 );
+
+story("a context from an old copy replaces no sibling that the copy has forgotten", {
+  founderCount: 2,
+  keyspaces: { carts: 2 },
+}, async (lab, [r1, r2]) => {
+  const [copy, cart] = [r1.snapshot(), { keyspace: "carts", key: "own", level: "ONE" } as const];
+  await ask(lab, r1, { op: "put", ...cart, value: "forgotten", level: "ALL" });
+  r2.stop();
+  replaceDirectory(lab, r1, "gets an old copy", copy);
+  r1.start();
+  await lab.pause(3000);
+  await ask(lab, r1, { op: "put", ...cart, value: "seen" });
+  const { context } = JSON.parse(await ask(lab, r1, { op: "get", ...cart })).value.receipt;
+  r2.start();
+  await lab.pause(3000);
+  await ask(lab, r1, { op: "put", ...cart, value: "late", context, level: "ALL" });
+  const shown = await ask(lab, r2, { op: "get", ...cart, level: "ALL" });
+  assertEquals(new Set(shown.match(/forgotten|late|"value":"seen/g)), new Set(["forgotten", "late"]));
+});
+
+story("a wiped server that reaches nobody forces no change on its cluster", {
+  founderCount: 3,
+  copies: 3,
+  keyspaces: {},
+}, async (lab, [first, second, third]) => {
+  for (const machine of [second, third]) machine.stop();
+  replaceDirectory(lab, first, "is wiped");
+  first.start();
+  await lab.pause(3000);
+  await changePeers(lab, first, "remove", second);
+  assertEquals(lab.newest.number, 0);
+});
+
+story("a server does not leave while the only one that keeps its keys is down", {
+  founderCount: 3,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first, second]) => {
+  second.stop();
+  await lab.pause(3000);
+  const replica = memberTables(lab.file.content).slice(1);
+  const content = withEdits({ ...lab.file.content, replica }, [{
+    path: ["keyspace", "kv", "replication"],
+    value: 1,
+  }]);
+  await ask(lab, first, { op: "configure", number: 0, content });
+  await lab.pause(3000);
+});
+
+story("a server that joined in the losing half of a partition hands over its writes", {
+  ids: [2, 3, 1, 4],
+  founderCount: 2,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first, second, joiner, other]) => {
+  for (const machine of [joiner, other]) {
+    machine.file = lab.viewOf(machine, [machine]);
+    machine.start();
+  }
+  second.stop();
+  await lab.pause(2000);
+  await changePeers(lab, first, "add", joiner);
+  first.stop();
+  await lab.pause(4000);
+  joiner.stop();
+  second.start();
+  await lab.pause(2000);
+  await changePeers(lab, second, "add", other);
+  for (const machine of [first, joiner]) machine.start();
+  await lab.pause(6000);
+});
+
+story("a directory that has missed a purge keeps no member of the purged group", {
+  founderCount: 3,
+  keyspaces: { items: 3, ledger: 3 },
+}, async (lab, [, , r3]) => {
+  const copy = r3.snapshot();
+  await must(lab, "keyspace drop ledger --purge --yes");
+  await must(lab, "keyspace create ledger keys=text mode=strong replication=1");
+  replaceDirectory(lab, r3, "gets an old copy", copy);
+  r3.start();
+});
+
+story("a strong keyspace of which only a part of a snapshot is left begins again", {
+  founderCount: 3,
+  keyspaces: { items: 3, ledger: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  r3.stop();
+  for (let key = 0; key < 300; key++) {
+    await ask(lab, r1, { op: "put", keyspace: "ledger", key: `a${key}`, value: "x".repeat(900) });
+  }
+  r3.start();
+  const isTorn = (): boolean => r3.replica.groups.some(({ applied, commit }) => applied === 0 && commit > 0);
+  for (let count = 0; !isTorn(); await lab.pause(5)) assert(count++ < 1000, "r3 gets no snapshot");
+  await lab.pause(200);
+  for (const machine of [r1, r2]) replaceDirectory(lab, machine, "is wiped");
+});
+
+story("a member that is lost while it leaves is forgotten", {
+  founderCount: 3,
+  keyspaces: { items: 2 },
+}, async (lab, [, , r3]) => {
+  replaceDirectory(lab, r3, "is lost for good");
+  r3.isLost = true;
+  await runClient(lab, "member remove r3 --yes");
+  const { remedies } = (await runClient(lab, "status")).health as Health;
+  await must(lab, remedies!.find(({ if_lost }) => if_lost === "r3")!.command.replace("quartet client ", ""));
+});
+
+story("two configurations with one number are reported, and get no vote from each other", {
+  founderCount: 3,
+  keyspaces: { items: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  await must(lab, "upgrade finish");
+  const copies = copiesOf(r1, r2, r3);
+  await must(lab, "setting request_timeout_ms 1500");
+  const later = r3.snapshot();
+  restoreAll(lab, copies);
+  await lab.pause(4000);
+  await must(lab, "setting request_timeout_ms 2500");
+  replaceDirectory(lab, r3, "gets a copy from before the restore", later);
+  r3.start();
+  await lab.pause(4000);
+  const { state, problems } = (await runClient(lab, "status")).health as Health;
+  assertEquals(state, "failing");
+  assertStringIncludes(problems.join(), "r3 has another configuration 2");
+  r2.stop();
+  assertStringIncludes(`${(await runClient(lab, "keyspace create shelf")).message}`, "only r1 voted");
+});
+
+story("status stays with the cluster of its file when a member has joined another one", {
+  founderCount: 2,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first, second, third]) => {
+  first.stop();
+  replaceDirectory(lab, second, "is wiped");
+  for (const machine of [second, third]) {
+    machine.file = lab.viewOf(machine, [machine]);
+    machine.start();
+  }
+  await lab.pause(1000);
+  await changePeers(lab, second, "add", third);
+  first.start();
+  await lab.pause(2000);
+  assert(((await runClient(lab, "status")).health as Health).state !== "healthy");
+});

@@ -1,6 +1,6 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { configOf } from "../../config/agreed.ts";
+import { configOf, mayStemFrom, membersOf } from "../../config/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
@@ -21,12 +21,30 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
   return ok(newestOf(known)!);
 }
 
-/** The configuration with the highest number. A replica that has not joined yet reports only its own file. */
-export function newestOf(known: readonly ConfigStatus[]): ConfigStatus | undefined {
-  return known.reduce<ConfigStatus | undefined>(
-    (newest, each) => newest === undefined || rankOf(each) > rankOf(newest) ? each : newest,
-    undefined,
+/**
+ * The configuration with the highest number. A replica that has not joined yet reports only its own file. The numbers
+ * of two clusters of one name cannot be compared, so the cluster counts whose members are most like `asked`.
+ */
+export function newestOf(
+  known: readonly ConfigStatus[],
+  asked: readonly string[] = known.map(({ replica }) => replica),
+): ConfigStatus | undefined {
+  const latest = known.filter((one) =>
+    !known.some((other) => rankOf(other) > rankOf(one) && mayLeadTo(one, other))
   );
+  return latest.sort((a, b) => distanceOf(a, asked) - distanceOf(b, asked) || b.number - a.number)[0];
+}
+
+/** The number of replicas that are either members or asked, but not both. */
+export function distanceOf(config: ConfigStatus, asked: readonly string[]): number {
+  return [...membersOf(config), ...asked].filter((id, _, all) => all.indexOf(id) === all.lastIndexOf(id))
+    .length;
+}
+
+function mayLeadTo(one: ConfigStatus, other: ConfigStatus): boolean {
+  return one.identity === undefined
+    ? one.unjoined || mayStemFrom(other, one)
+    : one.identity === other.identity;
 }
 
 function rankOf({ number, unjoined }: ConfigStatus): number {
@@ -48,7 +66,7 @@ export async function askConfigurations(
       ? ok(result.value.config)
       : fail(unexpectedAnswer(result.value.kind));
   }));
-  const newest = newestOf(answered(answers));
+  const newest = newestOf(answered(answers), members.value.map(({ id }) => id));
   const config = newest && configOf(newest);
   const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
   return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked])] : answers;

@@ -11,6 +11,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
+import { distanceOf, newestOf } from "./newest.ts";
 
 /** Timeout of the request to each replica. */
 const ANSWER_MS = 1000;
@@ -22,30 +23,30 @@ const ANSWER_MS = 1000;
 const OTHERS_MS = 100;
 
 /**
- * The newest configuration that these replicas report. Waits for a majority, but for at most `OTHERS_MS`
- * after the first answer. Undefined if no replica reports a configuration change, or if no replica answers.
+ * The newest configuration that these replicas report. Waits for a majority that has just these members, or else for
+ * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica reports a change, or none answers.
  */
 export function changedConfig(
   caller: Pick<Caller, "ask" | "clock">,
   replicas: readonly string[],
 ): Promise<ConfigStatus | undefined> {
   return new Promise((resolve) => {
-    let newest: ConfigStatus | undefined;
-    let answered = 0;
+    const known: ConfigStatus[] = [];
     let failed = 0;
     let cancel: (() => void) | undefined;
     const end = (): void => {
       cancel?.();
-      resolve(newest);
+      const newest = newestOf(known, replicas);
+      resolve(newest?.number ? newest : undefined);
     };
     for (const id of replicas) {
       caller.ask(id, { op: "config" }, ANSWER_MS).then(({ result }) => {
         if (result.ok && result.value.kind === "config") {
-          answered++;
+          known.push(result.value.config);
           cancel ??= caller.clock.after(OTHERS_MS, end);
-          if (result.value.config.number > (newest?.number ?? 0)) newest = result.value.config;
         } else failed++;
-        if (answered > replicas.length / 2 || answered + failed === replicas.length) end();
+        const fitting = known.filter((config) => distanceOf(config, replicas) === 0);
+        if (fitting.length > replicas.length / 2 || known.length + failed === replicas.length) end();
       });
     }
   });

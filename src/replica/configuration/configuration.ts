@@ -10,7 +10,8 @@
  * contact. Until then its other messages are ignored if it has missed a move.
  *
  * **Identity.** The first change gives the cluster a random identity. A wiped replica with the file of its first days
- * may have founded a cluster of its own. It joins the real one if it has stored nothing, and otherwise stops serving.
+ * may have founded a cluster of its own. It joins the real one if it has stored nothing, and otherwise stops serving
+ * (`directory/belonging.ts`).
  *
  * **Force.** A change without a majority gets the time as its number, so that the later one wins when two branches
  * meet. Replicas of the losing branch fetch all keys again.
@@ -21,6 +22,8 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import {
   type Agreed,
+  branchOf,
+  type ClusterTable,
   configOf,
   contentHash,
   FORMAT,
@@ -44,20 +47,22 @@ import {
 } from "../../placement/changes.ts";
 import { changeProblem } from "../../placement/guards.ts";
 import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
-import { FILLED_KEY, KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
+import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { rebuild, type Remedy, startWith, useAgreedFile } from "../../protocol/remedy.ts";
+import { type Remedy, startWith, stopForeign, useAgreedFile } from "../../protocol/remedy.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { ConfigRequest } from "../../protocol/request.ts";
+import type { Status } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import type { RequestId } from "../core/event.ts";
+import { belongingOf } from "../directory/belonging.ts";
+import type { Directory } from "../directory/directory.ts";
 import type { Known, VotedMessage, VoteMessage } from "../messages/configuration.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
 import { changedMeanwhile, Proposals } from "./proposals.ts";
 import { type ConfigurationStart, openEdits, runningConfig, spentText, startProblem } from "./stored.ts";
 import { Voter } from "./voter.ts";
-import { decodeLayout, highestRun } from "../../placement/layout.ts";
 
 /** The interval between reports while a move or a wish is open, and between two attempts to tell a peer. */
 const REPORT_MS = 250;
@@ -83,12 +88,9 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
   readonly log: Log;
   /** See `ReplicaOptions`. */
   readonly formerEpochs: readonly string[];
-  /** See `Lineage.life`. */
-  readonly life: () => string;
-  /** What the directory has turned out to be; a `founder` has had no predecessor. */
-  readonly standing: () => "undecided" | "founder" | "member";
-  /** Makes a directory without any data begin like a new one. False if it has data. */
-  readonly beginAgain: () => boolean;
+  readonly directory: Directory;
+  /** Whether the replica has no keys, no Raft group, and no write under way. */
+  readonly isEmpty: () => boolean;
   /** Makes all parts of the replica use another configuration. */
   readonly take: (config: ClusterConfig, how: Taking) => void;
   /** See `ConfigurationReport`. */
@@ -123,9 +125,10 @@ export class Configuration {
   #wish: Wish | undefined;
   /** Set while the replica waits for its turn to restart: the members that go first, and until when. */
   #turn: { readonly earlier: readonly ReplicaId[]; readonly endMs: number } | undefined;
-  /** A former member that has just called. */
-  #returned: ReplicaId | undefined;
-  #refusal: Failure | undefined;
+  /** The table of a former member that has just called, and has keys to hand over. */
+  #returned: ClusterTable | undefined;
+  /** The configuration with which this replica has stayed, because a newer one would take its keys with it. */
+  #orphaned: Known | undefined;
   /** The last replica of another cluster that has claimed this one as a member. */
   #rival: { readonly id: ReplicaId; readonly heardMs: number } | undefined;
   /** The configuration for which the store is being prepared, and the last one for which it is. */
@@ -145,7 +148,10 @@ export class Configuration {
 
   /** Stores what the start has changed. Requires: the other parts have recovered. */
   recover(): void {
-    this.#voter.change({ older: [], voter: this.#voter.latest.voter ?? this.#options.life() });
+    this.#voter.change({
+      older: [],
+      voter: this.#voter.latest.voter ?? this.#options.directory.lineage.incarnation,
+    });
     const { spent = [] } = this.#options.start;
     if (spent.length > 0) this.#core.warnings.set("consent", spentText(spent, this.#core.selfId));
     this.#begin();
@@ -157,21 +163,29 @@ export class Configuration {
     if (this.#followed !== this.#running) {
       return { code: "unavailable", message: `the cluster has removed ${selfId}`, elsewhere: true };
     }
+    const { directory } = this.#options;
+    if (directory.state === "astray") {
+      return { code: "unavailable", message: directory.reason!, elsewhere: true };
+    }
     // A new directory has only its own file, which may place keys on other replicas than the members do.
     const isUninformed = this.#running.number === 0 && this.#core.isRecovering() && this.isBehind;
-    if (this.#refusal !== undefined || !isUninformed) return this.#refusal;
+    if (!isUninformed) return undefined;
     const message = `${selfId} has not got the agreed configuration yet; try again in a moment`;
     return { code: "unavailable", message, elsewhere: true };
   }
 
   get remedies(): Remedy[] {
+    return [...this.#ownRemedies, ...this.#mover?.remedies ?? []];
+  }
+
+  get #ownRemedies(): Remedy[] {
     const { selfId } = this.#core;
     if (this.#options.start.spent?.length) {
       return [startWith([selfId], "", "removes a flag that has had its effect")];
     }
-    if (this.#refusal !== undefined) return [rebuild(selfId)];
+    if (this.#options.directory.state === "astray") return [];
     if (this.#rival !== undefined) {
-      return [{ text: "stops a replica of the other cluster", command: "kill PID", on: [this.#rival.id] }];
+      return [stopForeign([this.#rival.id])];
     }
     return this.#wish?.placing === undefined ? [] : [useAgreedFile([selfId])];
   }
@@ -193,6 +207,13 @@ export class Configuration {
       !this.#voter.latest.vote.abstains;
   }
 
+  status(): Pick<Status, "identity" | "configuration"> {
+    const { number, value, value: { identity, founders } } = this.#running;
+    return identity === undefined
+      ? {}
+      : { identity, configuration: { number, hash: branchOf(value), ...(founders && { founders }) } };
+  }
+
   /** The field of a heartbeat. */
   get report(): ConfigurationReport {
     const { number, value: { identity, settled } } = this.#voter.durable.stored.vote.chosen;
@@ -206,6 +227,8 @@ export class Configuration {
       settled,
       ...(keeps.length > 0 && { keeps }),
       ...(isAsked && { groups: this.#options.handedOver() }),
+      ...(this.#orphaned === this.#running &&
+        { orphan: memberTables(this.#running.value.content).find(({ id }) => id === this.#core.selfId) }),
       ...this.#mover?.report,
       ...this.#wish?.report,
     };
@@ -241,6 +264,8 @@ export class Configuration {
     if (!isMember) { for (const id of this.#heard.keys()) if (!peers.has(id)) this.#heard.delete(id); }
     this.#heard.set(from, { report, firstEpoch: first });
     const isForeign = this.#isForeign(report);
+    const isOrphan = !isMember && !isForeign && report.orphan?.id === from;
+    if (isOrphan && this.#mover === undefined) this.#returned = report.orphan;
     if (!isMember || isForeign || report.number < this.report.number) {
       mark("configuration: sent to a replica that has another one");
       if (type === "heartbeat") this.#answer(from, 0, undefined);
@@ -261,12 +286,17 @@ export class Configuration {
     const chosen = message.type === "vote" ? message.chosen : message.answer.chosen;
     if (!isChecked && !isWithout(chosen.value, this.#core.selfId)) return;
     const isOwn = this.#learn(from, chosen);
-    if (isOwn && this.#mayHandOver(this.#running.value, from)) this.#returned = from;
+    const { value } = this.#running;
+    if (isOwn && this.#mover === undefined && this.#mayHandOver(value, from)) {
+      this.#returned = value.absent![from]!.member;
+    }
     if (message.type === "vote") {
       const isVoter = isOwn && isChecked && this.#core.peers.has(from) && !this.#hasGoneBack;
       return this.#answer(from, message.round, isVoter ? message.question : undefined);
     }
-    if (isOwn && isChecked) this.#proposals.onVoted(from, message);
+    if (isChecked) {
+      this.#proposals.onVoted(from, isOwn ? message : { ...message, answer: { chosen, isGranted: false } });
+    }
     // The answer to a heartbeat, from a replica that may not know this one.
     if (message.round === 0 && (chosen.number < this.#voter.chosen.number || this.#isForeign(chosen.value))) {
       this.#core.queue.send([from], { type: "vote", round: 1, chosen: this.#voter.chosen });
@@ -304,13 +334,15 @@ export class Configuration {
     const able = voters.filter((id) =>
       id === selfId || peers.has(id) && (peers.isAlive(id) || peers.isUntried(id))
     );
-    if (force || config.isFromEnvironment && 2 * able.length <= voters.length) {
+    // A new directory would undo all that the cluster has agreed on since its file was written.
+    const mayForce = config.isFromEnvironment && !this.#isUnjoined;
+    if (force || mayForce && 2 * able.length <= voters.length) {
       mark("configuration: a change forced");
       this.#voter.learn(afterForce(base.number, value, { by: selfId, wallMs: queue.now.wallMs }));
       return this.#voter.answer(undefined, () => then());
     }
     this.#proposals.add(value, (failure) => {
-      const isAlone = failure !== undefined && config.isFromEnvironment && this.#voter.chosen === base;
+      const isAlone = failure !== undefined && mayForce && this.#voter.chosen === base;
       return isAlone ? this.#propose(value, then, { force: true }) : then(failure);
     });
   }
@@ -318,7 +350,6 @@ export class Configuration {
   tick(): void {
     if (this.#isOver) return;
     if (
-      this.#refusal === undefined &&
       this.#core.queue.now.monotonicMs - (this.#rival?.heardMs ?? Infinity) > RIVAL_MS
     ) {
       this.#rival = undefined;
@@ -370,73 +401,96 @@ export class Configuration {
     this.#voter.answer(question, (answer) => this.#core.queue.send([to], { type: "voted", round, answer }));
   }
 
-  /** A wiped peer with another file may have founded a cluster of its own, which must not remove this replica. */
-  #mayStemFrom({ founders }: Agreed): boolean {
-    if (founders === undefined || founders.join() === membersOf(this.#voter.chosen.value).join()) return true;
-    // A directory that has lost its configuration runs by its file, which need not list the founders.
-    const layout = this.#options.core.store.get(FILLED_KEY);
-    return layout !== undefined && highestRun(decodeLayout(layout)) > 0;
-  }
-
   /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
   #learn(from: ReplicaId, chosen: Known): boolean {
-    const { core: { selfId, epoch, config, peers, warnings }, standing, beginAgain, formerEpochs } =
-      this.#options;
-    const own = this.#voter.chosen;
-    const isNamed = !isWithout(chosen.value, selfId);
-    const isUnjoined = own.number === 0 && standing() === "undecided";
-    const firstEpoch = this.#heard.get(from)?.firstEpoch;
-    // A stranger that knows this directory has joined in a time that the directory has forgotten.
-    const isKnown = firstEpoch !== undefined && [epoch, ...formerEpochs].includes(firstEpoch);
-    const isOwn = own.value.identity === undefined
-      ? isUnjoined || peers.has(from) && this.#mayStemFrom(chosen.value) || isNamed && isKnown
-      : !this.#isForeign(chosen.value);
-    if (isOwn) {
-      const isRemoval = !isNamed && !isUnjoined && chosen.number > own.number &&
-        !isWithout(own.value, selfId);
-      if (isRemoval && config.isFromEnvironment) this.#voter.change({ lastAsMember: own });
-      // A new replica may have been started before it is added.
-      if (isNamed || !isUnjoined) this.#voter.learn(chosen);
-      return true;
-    }
-    if (!isNamed || chosen.value.identity === undefined) return false;
-    const knewEarlier = firstEpoch !== undefined && !isKnown;
-    const isJoining = own.value.identity === undefined && !votersOf(chosen.value).includes(selfId);
-    if ((knewEarlier || isJoining || peers.ids().length === 0) && beginAgain()) {
+    const { core: { selfId, epoch, queue, warnings }, directory, isEmpty, formerEpochs } = this.#options;
+    const first = this.#heard.get(from)?.firstEpoch;
+    const belonging = belongingOf({
+      selfId,
+      from,
+      own: this.#voter.chosen.value,
+      theirs: chosen.value,
+      isUnjoined: this.#isUnjoined,
+      hasRunChange: directory.hasRunChange,
+      hasPredecessor: directory.lineage.hasPredecessor,
+      knew: first === undefined
+        ? "none"
+        : [epoch, ...formerEpochs].includes(first)
+        ? "this directory"
+        : "another directory",
+    });
+    if (belonging === "unrelated") return false;
+    if (belonging === "own") return this.#learnOwn(chosen);
+    if (belonging !== "rival" && isEmpty()) {
       mark("configuration: an empty cluster joins another one");
+      directory.beginAgain();
       this.#voter.learn(chosen, { isForeign: true });
       this.#voter.change({ mayFound: undefined });
       return true;
     }
-    const message = `another cluster of the same name lists ${selfId} too: ${
-      membersOf(chosen.value).join(" ")
-    }`;
-    const advice =
-      `; ${selfId} has lost its data directory, and has begun a second cluster: start it with --rebuild`;
-    // Before the first change, a new member may get here sooner than those that this replica knows.
-    if (own.value.identity === undefined && !knewEarlier && !isJoining && peers.ids().length > 0) {
-      return false;
-    }
-    warnings.set("second_cluster", message + (knewEarlier ? advice : ""));
-    this.#rival = { id: from, heardMs: this.#core.queue.now.monotonicMs };
-    if (knewEarlier) this.#refusal = { code: "unavailable", message: message + advice, elsewhere: true };
+    const members = membersOf(chosen.value).join(" ");
+    warnings.set("second_cluster", `another cluster of the same name lists ${selfId} too: ${members}`);
+    this.#rival = { id: from, heardMs: queue.now.monotonicMs };
+    if (belonging === "earlier") directory.onAstray();
     return false;
   }
 
+  /** Returns false for a configuration of another branch, on which no vote may build. */
+  #learnOwn(chosen: Known): boolean {
+    const { selfId, config } = this.#core;
+    const own = this.#voter.chosen;
+    if (chosen.number === own.number) {
+      return own.number === 0 || branchOf(chosen.value) === branchOf(own.value);
+    }
+    if (chosen.number > own.number && isWithout(chosen.value, selfId)) {
+      // A new replica may have been started before it is added.
+      if (this.#isUnjoined) return true;
+      if (this.#isOrphanedBy(chosen.value)) {
+        mark("configuration: a member of a lost branch asks to hand over its keys");
+        this.#orphaned = own;
+        return false;
+      }
+      if (config.isFromEnvironment && !isWithout(own.value, selfId)) {
+        this.#voter.change({ lastAsMember: own });
+      }
+    }
+    this.#voter.learn(chosen);
+    return true;
+  }
+
+  /**
+   * A server without a file sets its data aside when it leaves. If it has joined on a branch that lost, the winners do
+   * not know that it has any.
+   */
+  #isOrphanedBy({ absent = {} }: Agreed): boolean {
+    const { core: { selfId, config }, isEmpty } = this.#options;
+    const isStaying = !isWithout({ content: this.#voter.chosen.value.content }, selfId);
+    return config.isFromEnvironment === true && isStaying && !Object.hasOwn(absent, selfId) && !isEmpty();
+  }
+
+  /** Whether the replica has only its own file, and does not know yet whether that is the cluster's. */
+  get #isUnjoined(): boolean {
+    return this.#voter.chosen.number === 0 && this.#options.directory.isNew;
+  }
+
   get #hasGoneBack(): boolean {
-    return this.#voter.latest.voter !== this.#options.life();
+    return this.#voter.latest.voter !== this.#options.directory.lineage.incarnation;
   }
 
   /** Gives up a vote that the directory may have forgotten, and takes one where there was nothing to forget. */
   #checkVote(): void {
-    const { core: { selfId, peers }, life, standing } = this.#options;
+    const { core: { selfId, peers }, directory } = this.#options;
     const { vote: { chosen, abstains }, mayFound } = this.#voter.latest;
     if (this.#hasGoneBack) {
       mark("configuration: an old copy gives up its vote");
-      return this.#voter.change({ vote: { chosen, abstains: true }, voter: life(), mayFound: undefined });
+      return this.#voter.change({
+        vote: { chosen, abstains: true },
+        voter: directory.lineage.incarnation,
+        mayFound: undefined,
+      });
     }
-    const isFounder = mayFound && standing() === "founder";
-    if (mayFound && standing() !== "undecided") this.#voter.change({ mayFound: undefined });
+    const isFounder = mayFound && directory.isFounder;
+    if (mayFound && !directory.isNew) this.#voter.change({ mayFound: undefined });
     if (!abstains) return;
     // An earlier directory can have voted only after a newer configuration, and no member knows one.
     const isJoining = chosen === this.#running && chosen.value.step === "copy" &&
@@ -486,8 +540,10 @@ export class Configuration {
   /** Whether this is the live voter with the lowest id. Others may propose too, but would get in its way. */
   get #isProposer(): boolean {
     const { selfId, peers } = this.#core;
-    if (this.#mover === undefined && this.#wish === undefined && this.#returned === undefined) return false;
-    const isWish = this.#mover === undefined && this.#returned === undefined;
+    // A former member may know no other member than this one.
+    if (this.#returned !== undefined) return true;
+    const isWish = this.#mover === undefined;
+    if (isWish && this.#wish === undefined) return false;
     const isAble = (id: ReplicaId): boolean =>
       peers.isAlive(id) &&
       (!isWish || this.#reportOf(id)?.wish === this.#wish!.report.wish && !!this.#reportOf(id)?.edit);
@@ -500,10 +556,10 @@ export class Configuration {
     this.#returned = undefined;
     const next = this.#mover !== undefined
       ? this.#mover.next()
-      : returned !== undefined && this.#mayHandOver(value, returned)
+      : returned !== undefined
       ? afterReturn(value, returned)
       : this.#wish && this.#wished(this.#wish);
-    if (next !== undefined) this.#propose(next, () => {});
+    if (next !== undefined && configOf(next).ok) this.#propose(next, () => {});
   }
 
   /** Whether a member that was removed while it was silent may still give its writes to the others. */
@@ -588,6 +644,7 @@ export class Configuration {
   #begin(): void {
     const { core: { selfId, warnings } } = this.#options;
     const { value: { content, step, restores } } = this.#running;
+    this.#returned = undefined;
     if (restores === undefined) warnings.clear("restore");
     else {
       const text =
@@ -684,7 +741,7 @@ export class Configuration {
       running: this.#running.number,
       ...value,
       ...(waitsFor !== undefined && { waits_for: waitsFor }),
-      ...(number === 0 && this.#options.standing() === "undecided" && { unjoined: true }),
+      ...(this.#isUnjoined && { unjoined: true }),
       ...(this.#voter.latest.vote.abstains && { abstains: true }),
       ...(differences !== "" && { file_differs: differences }),
       ...(older.length > 0 && { older }),

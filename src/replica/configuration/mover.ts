@@ -28,6 +28,7 @@ import type { ConfigurationReport } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import type { Known } from "../messages/configuration.ts";
@@ -44,7 +45,7 @@ export interface MoverOptions {
   readonly compareWith: (peers: readonly ReplicaId[]) => ReadonlySet<ReplicaId>;
   readonly hasHintsFor: (peer: ReplicaId) => boolean;
   readonly groups: () => readonly GroupStatus[];
-  /** Whether the group of a strong keyspace goes on without this replica; see `repair/surplus.ts`. */
+  /** Whether the group of a strong keyspace goes on without this replica; see `surplus.ts`. */
   readonly isReleased: (keyspace: string) => boolean;
   /** Whether a keyspace that is being purged still has data here. */
   readonly unpurged: () => string | undefined;
@@ -94,6 +95,17 @@ export class Mover {
       this.#awaited.map((id) => this.#options.reportOf(id)!.waits).find(Boolean);
   }
 
+  /** A member that leaves cannot get another address, so the way out differs from that for one that stays. */
+  get remedies(): Remedy[] {
+    const { peers } = this.#options.core;
+    return this.#awaited.filter((id) => this.#isLeaving(id) && !peers.isAlive(id)).map((id) => ({
+      text: `the move stops waiting for ${id}`,
+      command: `quartet client member forget ${id} --yes`,
+      if_lost: id,
+      loses: `writes that only ${id} has`,
+    }));
+  }
+
   /** The configuration that should follow now, if any. */
   next(): Agreed | undefined {
     const { core: { selfId, peers, queue, isRecovering } } = this.#options;
@@ -117,8 +129,8 @@ export class Mover {
     const isLive = (id: ReplicaId): boolean => id === selfId || peers.isAlive(id);
     const isNeeded = (id: ReplicaId): boolean =>
       this.#moving.some((keyspace) =>
-        !keyspace.config.isHandedOver && keyspace.gainsKeys(id) &&
-        (isWithout({ content: this.#running.value.former! }, id) ||
+        !keyspace.config.isHandedOver &&
+        (keyspace.gainsKeys(id) && isWithout({ content: this.#running.value.former! }, id) ||
           keyspace.nextLists.some((list) => list.includes(id) && !list.some(isLive)))
       );
     const { content, step } = this.#running.value;

@@ -41,7 +41,7 @@ export interface StoredConfiguration {
   readonly file: ClusterTable;
   /** Hashes of the contents that were agreed since the last edit. A cluster file with such a hash is no edit. */
   readonly past?: readonly string[];
-  /** The life of the directory in which the vote was cast; see `Lineage.life`. */
+  /** The incarnation of the directory that cast the vote; see `Lineage.incarnation`. */
   readonly voter?: string;
   /** Set while a new directory does not know whether it is among the founders of a cluster. */
   readonly mayFound?: true;

@@ -7,7 +7,6 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import type { Placing } from "../repair/filling.ts";
 import { type CollectedSpace, collectedSpacesOf, layoutNameOf } from "../tombstones/collected_space.ts";
 
 interface TopologyOptions {
@@ -59,16 +58,5 @@ export class Topology {
     this.isShared = [...this.eventual.values()].some((each) =>
       this.peerIds.some((peer) => each.isSharedBy(id, peer))
     );
-  }
-
-  get placing(): Placing {
-    const { members, formerMembers: formerIds, agreement, purging } = this.#options.config;
-    return {
-      memberIds: members.map(({ id }) => id),
-      formerIds,
-      keyspaces: [...this.eventual.values()],
-      agreement,
-      purging,
-    };
   }
 }

@@ -32,7 +32,8 @@ import type {
   WriteMessage,
 } from "../messages/copies.ts";
 import type { Positions } from "../feed/positions.ts";
-import type { Filling } from "../repair/filling.ts";
+import type { Directory } from "../directory/directory.ts";
+import type { Leaves } from "../merkle/leaves.ts";
 import type { Coverage } from "../sessions/coverage.ts";
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
@@ -76,7 +77,8 @@ export class Copies {
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   readonly #positions: Positions;
   readonly #coverage: Coverage;
-  readonly #filling: Pick<Filling, "standingOf">;
+  readonly #directory: Pick<Directory, "describe">;
+  readonly #leaves: Leaves;
 
   constructor(options: {
     readonly positions: Positions;
@@ -85,9 +87,11 @@ export class Copies {
     readonly clock: Clock;
     readonly log: Log;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
-    readonly filling: Pick<Filling, "standingOf">;
+    readonly directory: Pick<Directory, "describe">;
+    readonly leaves: Leaves;
   }) {
-    this.#filling = options.filling;
+    this.#directory = options.directory;
+    this.#leaves = options.leaves;
     this.#core = options.core;
     this.#positions = options.positions;
     this.#coverage = options.coverage;
@@ -217,7 +221,7 @@ export class Copies {
     const { vector } = message;
     const covered = vector && this.#coverage.coveredOf(vector, target.keyspace);
     const floor = this.#core.collecting.deletedUntil(target.keyspace, target.key);
-    const value = this.#core.collecting.isLeftOut ? undefined : this.#core.store.get(target.storeKey);
+    const value = this.#core.isLeftOut() ? undefined : this.#core.store.get(target.storeKey);
     const bytes = value?.length ?? 0;
     if (bytes > SMALL_VALUE_BYTES && bytes > allowance.bytes) {
       return this.#refuse(from, message.round, failures.tooMuchRead(this.#core.selfId));
@@ -252,7 +256,9 @@ export class Copies {
       round: message.round,
       entries: entries.map(({ key, versions }) => ({ key: keyspace.wireKey(key), versions })),
       more,
-      ...this.#filling.standingOf(keyspace),
+      ...this.#directory.describe(keyspace),
+      ...(!this.#leaves.of(keyspace.name).hasKeysIn(keyspace.foreignCellsOf(this.#core.selfId)) &&
+        { own: true }),
     });
   }
 

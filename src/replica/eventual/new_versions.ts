@@ -6,8 +6,9 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { encodeRecord, ttlField } from "../../versions/record.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
-import type { Origin, Version } from "../../versions/version.ts";
+import { type Origin, originOf, startOrigin, type Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
+import type { Directory } from "../directory/directory.ts";
 import { type Causal, depsOf, UNTOLD } from "../sessions/tokens.ts";
 import { seenOf, SiblingRoom } from "./siblings.ts";
 
@@ -21,25 +22,30 @@ export interface Writing {
   readonly causal: Causal;
 }
 
-/** Creates the versions of one origin. */
+/** Creates the versions of one replica. */
 export class NewVersions {
   readonly #core: Core;
   readonly #origin: Origin;
+  readonly #directory: Directory;
   readonly #room = new SiblingRoom();
 
-  constructor(options: { readonly core: Core; readonly origin: Origin }) {
-    this.#core = options.core;
-    this.#origin = options.origin;
+  constructor({ core, directory }: { readonly core: Core; readonly directory: Directory }) {
+    this.#core = core;
+    this.#directory = directory;
+    this.#origin = originOf(core.selfId, core.epoch);
   }
 
   /** Creates the version for a write, with the given stamp. */
   of({ keyspace, key, value, ttlMs, causal }: Writing, stamp: Stamp): Version {
+    const origin = keyspace.config.siblings && !this.#directory.hasOwnWrites(keyspace)
+      ? startOrigin(this.#origin, this.#directory.lineage.token)
+      : this.#origin;
     if (causal === UNTOLD && value !== undefined && ttlMs === undefined) {
-      return { stamp, origin: this.#origin, value };
+      return { stamp, origin, value };
     }
     return {
       stamp,
-      origin: this.#origin,
+      origin,
       ...(value === undefined ? {} : { value }),
       ...(ttlMs === undefined ? {} : this.#deadlineOf(ttlMs, causal, stamp)),
       ...(keyspace.config.siblings ? this.#seenOf(keyspace.replicasOf(key), causal) : {}),

@@ -153,7 +153,7 @@ export class Reads {
     const required = requiredCount(level, keyspace.copies);
     // A copy that missed a tombstone collection is not used. Why: that copy may hold deleted values, whose
     // tombstones are gone.
-    const { isLeftOut } = this.#core.collecting;
+    const isLeftOut = this.#core.isLeftOut();
     const holdsCopy = replicas.includes(selfId) && !isLeftOut;
     const next = keyspace.nextQuorumOf(key, level);
     const live = this.#core.counted(replicas);

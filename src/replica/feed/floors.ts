@@ -180,7 +180,7 @@ export class Floors {
     const nowMs = queue.now.monotonicMs;
     const isDue = nowMs - this.#raisedMs >= config.settings.antiEntropyIntervalMs / 2;
     if (spaces.length === 0 || !kept.isKnown || !isDue && !this.#hasNews) return;
-    // After a move, keys that now belong to other replicas are deleted (`replica/repair/surplus.ts`).
+    // After a move, keys that now belong to other replicas are deleted (`replica/configuration/surplus.ts`).
     if (this.#hasNews && this.#foreign.length > 0) this.#findForeign();
     this.#hasNews = false;
     const reports = isRecovering() || !this.#isWanted() ? undefined : this.#reportsInView();

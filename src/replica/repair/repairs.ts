@@ -57,6 +57,7 @@ export class Repairs {
   /** The keyspaces of that pass. */
   #passed: readonly Keyspace[] = [];
   readonly #filling: Filling;
+  readonly #isNew: () => boolean;
   readonly #positions: Pick<Positions, "ownUntil">;
   readonly #onAgreed: (peer: ReplicaId, until: Stamp) => void;
   readonly #isAwaited: (peer: ReplicaId) => boolean;
@@ -72,6 +73,8 @@ export class Repairs {
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
     /** The recovery of this replica, which may need passes to fetch missing keys. */
     readonly filling: Filling;
+    /** Whether the directory has yet to learn if it must be filled. */
+    readonly isNew: () => boolean;
     /** Called after the clock has observed the stamps of a peer. */
     readonly onObserved: () => void;
     readonly positions: Pick<Positions, "ownUntil">;
@@ -87,6 +90,7 @@ export class Repairs {
     this.#onAgreed = options.onAgreed;
     this.#isAwaited = options.isAwaited;
     this.#filling = options.filling;
+    this.#isNew = options.isNew;
     const { core, clock, leaves, log, keyspaces, onObserved } = options;
     this.#core = core;
     this.#leaves = leaves;
@@ -142,6 +146,11 @@ export class Repairs {
     if (this.#pass?.peer === peer) this.#pass.end("failed", `${peer} is down`);
   }
 
+  /** Whether a pass of this process with a peer has made their copies equal. */
+  hasAgreedWith(peer: ReplicaId): boolean {
+    return this.#schedule.status(peer, 0).agreedMsAgo !== undefined;
+  }
+
   /** Starts a pass when due, and continues the current pass. */
   tick(): void {
     const nowMs = this.#nowMs;
@@ -157,7 +166,7 @@ export class Repairs {
       if (this.#schedule.isFree(nowMs)) run.tick(nowMs);
       return;
     }
-    if (this.#core.queue.isDiskFull || !this.#schedule.isFree(nowMs) || this.#filling.isUndecided) return;
+    if (this.#core.queue.isDiskFull || !this.#schedule.isFree(nowMs) || this.#isNew()) return;
     const peer = this.#schedule.duePeer(this.#peersToCompare(), nowMs);
     if (peer === undefined) return;
     this.#begin({
@@ -282,9 +291,9 @@ export class Repairs {
 
   /** The reason why no pass with a peer is possible; undefined if a pass is possible. */
   #obstacleTo(peer: ReplicaId): string | undefined {
-    const { peers, collecting, selfId } = this.#core;
+    const { peers, collecting, selfId, isLeftOut } = this.#core;
     if (!peers.isAlive(peer)) return `${peer} is down`;
-    return collecting.isLeftOut || collecting.isPeerLeftOut(peer)
+    return isLeftOut() || collecting.isPeerLeftOut(peer)
       ? `${peer} or ${selfId} may have missed a tombstone collection`
       : undefined;
   }

@@ -9,7 +9,7 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import { foldOlder, nameOf, partsOf } from "../../versions/dependence.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Stamp } from "../../versions/stamp.ts";
-import { joinVectors, type Origin, originOf, type Vector } from "../../versions/version.ts";
+import { directoryOrigin, joinVectors, type Origin, originOf, type Vector } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import type { KeptFloors } from "../feed/kept_floors.ts";
 import type { Positions } from "../feed/positions.ts";
@@ -77,11 +77,14 @@ export class Coverage {
    */
   readonly addSeen = (vector: Vector, versions: Held): Vector => {
     let joined = vector;
-    for (const { origin, stamp, seen = {}, deps = {} } of versions) {
+    for (const version of versions) {
+      const { stamp, seen = {}, deps = {} } = version;
+      const origin = directoryOrigin(version.origin);
       const name = nameOf({ origin, after: this.#positions.runOf(origin, stamp) });
       // `deps` is added too. Why: a client that has seen a write must also see all versions that the writer
       // had seen.
-      joined = joinVectors(joinVectors(joined, { [name]: stamp }), joinVectors(seen, deps));
+      joined = joinVectors(joinVectors(joined, { [name]: stamp }), deps);
+      for (const each in seen) joined = joinVectors(joined, { [directoryOrigin(each)]: seen[each]! });
     }
     const common = Math.min(...Array.from(this.#keyspaces.keys(), (name) => this.#kept.of(name).proven));
     joined = foldOlder(joined);

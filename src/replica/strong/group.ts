@@ -21,7 +21,7 @@ import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
 import { acceptLoss, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
-import type { Doubt } from "../repair/lineage.ts";
+import type { Doubt } from "../directory/lineage.ts";
 import type { Command, Decision, Proposal } from "../messages/command.ts";
 import {
   type FoundAnswer,
@@ -182,7 +182,9 @@ export class Group {
 
   /** The replicas that came back with a new data directory, so that their old voters no longer answer. */
   get lostVoters(): readonly ReplicaId[] {
-    return this.#raft === undefined ? [] : lostVoters(this.#raft.log.membership, this.#wanted(this.#raft));
+    if (this.#raft === undefined) return [];
+    const { membership } = this.#raft.log;
+    return lostVoters(membership, this.#wanted(this.#raft, membership.voters.map(replicaOf).sort()));
   }
 
   /** Whether this replica is the leader and accepts proposals. */
@@ -350,7 +352,9 @@ export class Group {
     if (refusal !== undefined) this.#core.queue.send([from], refusal);
     if (!to.includes(this.#self)) return mark("group: a message to an earlier member name ignored");
     if (body.kind === "found") {
-      if (this.#raft === undefined && this.#options.lineage.hasListened) this.#send([name], this.#freeAnswer);
+      if (this.#raft === undefined && this.#options.directory.lineage.hasListened) {
+        this.#send([name], this.#freeAnswer);
+      }
       return;
     }
     if (body.kind === "free") {
@@ -471,7 +475,7 @@ export class Group {
   #createGroup(): void {
     const { selfId, peers } = this.#core;
     const first = this.#replicas.find((id) => id === selfId || peers.has(id));
-    if (selfId !== first || !this.#options.lineage.hasListened) return;
+    if (selfId !== first || !this.#options.directory.lineage.hasListened) return;
     this.#founding.onFree(this.#core.selfId, this.#self, this.#freeAnswer);
     const names = new Map(this.#others.map((id) => [id, directoryOf(this.#options, id)]));
     const next = this.#founding.next(names, this.#core.queue.now.monotonicMs);
@@ -479,7 +483,7 @@ export class Group {
     const isLost = this.#founding.losers(this.#replicas).length > 0;
     if (next.kind === "wait" || isLost && !this.#options.acceptsLoss) return;
     // By its own file a newcomer may be the only replica of a keyspace that has long had a group.
-    if (!this.#options.isInformed()) return;
+    if (!this.#options.directory.isInformed) return;
     const member = { group: newGroupId(this.#options, this.#self), ...NEW_STATE };
     // Members that went back join as excluded ones, so they must not be needed for a majority.
     const entries = [{
@@ -501,7 +505,7 @@ export class Group {
   /** Why this replica may have had a copy that it lacks now. A copy that it deleted after a move does not count. */
   get #doubt(): Doubt | undefined {
     const { name } = this.keyspace;
-    return hasDeletedLog(this.#core.store, name) ? undefined : this.#options.lineage.doubtOf(name);
+    return hasDeletedLog(this.#core.store, name) ? undefined : this.#options.directory.lineage.doubtOf(name);
   }
 
   get #freeAnswer(): FoundAnswer {
@@ -537,7 +541,10 @@ export class Group {
       this.#send(names, { kind: "restored", ...copy });
       this.#send(names, { kind: "found" });
     }
-    if (!this.#options.isInformed() || restoring.best !== selfId || restoring.objection(log) !== undefined) {
+    if (
+      !this.#options.directory.isInformed || restoring.best !== selfId ||
+      restoring.objection(log) !== undefined
+    ) {
       return;
     }
     mark("group: the most recent of the restored copies continues");
@@ -632,8 +639,8 @@ export class Group {
     this.#logger.onMembers(membership);
   }
 
-  #wanted({ log: { membership } }: Raft<Command>): WantedReplica[] {
-    return wantedReplicas(this.#replicas, membership, (id) => directoryOf(this.#options, id));
+  #wanted({ log: { membership } }: Raft<Command>, ids = this.#replicas): WantedReplica[] {
+    return wantedReplicas(ids, membership, (id) => directoryOf(this.#options, id));
   }
 
   /** Calls the Raft member, carries out its effects, and applies committed entries. */

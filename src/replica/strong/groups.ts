@@ -17,7 +17,7 @@ import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
-interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage" | "isInformed"> {
+interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory"> {
   readonly core: Core;
   readonly clock: Clock;
   /** All keyspaces of the cluster, including eventual keyspaces. */
@@ -26,7 +26,7 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "lineage" | "i
   readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
   readonly acceptLoss: readonly string[];
-  /** Whether the copy of a keyspace that has moved away must stay; see `repair/surplus.ts`. */
+  /** Whether the copy of a keyspace that has moved away must stay; see `configuration/surplus.ts`. */
   readonly isKept: (keyspace: string) => boolean;
   readonly log: Log;
 }
@@ -76,11 +76,17 @@ export class Groups {
     keyspace: Keyspace,
     { acceptLoss, isRestored }: Pick<GroupsOptions, "acceptLoss" | "isRestored">,
   ): Group {
-    const { core, clock, entropy, witness, lineage, isInformed, log } = this.#options;
+    const { core, clock, entropy, witness, directory, log } = this.#options;
     const { name } = keyspace;
     const history = new History({ bytesMax: historyBytesMax(core.config.keyspaces.size) });
     const group = new Group({
-      ...{ core, clock, keyspace, isRestored, lineage, isInformed, log, history },
+      core,
+      clock,
+      keyspace,
+      isRestored,
+      directory,
+      log,
+      history,
       seed: entropy.uint32(),
       acceptsLoss: acceptLoss.includes(name),
       witness: witness?.(name),
@@ -123,6 +129,8 @@ export class Groups {
 
   /** Reads the stored state at startup. */
   recover(): void {
+    // A purge that the directory had missed may have deleted a member since the constructor ran.
+    this.configure();
     for (const group of this.#groups.values()) group.recover();
   }
 

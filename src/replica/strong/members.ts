@@ -31,7 +31,9 @@ export function nextMembership(
   const ready = learners.find(isCaughtUp);
   const isFormer = (voter: MemberName): boolean => !wanted.some(({ id }) => id === replicaOf(voter));
   // A former replica stays until a new replica has replaced it. Why: the group may need its vote and its log.
-  const leaver = voters.length > wanted.length && voters.find(isFormer) ||
+  // One that lags leaves first, because it may be lost, and the rest would then have no majority.
+  const former = voters.filter(isFormer);
+  const leaver = voters.length > wanted.length && (former.find((voter) => !isCaughtUp(voter)) ?? former[0]) ||
     voters.find((voter) => ready !== undefined && replicaOf(voter) === replicaOf(ready));
   if (leaver !== undefined) return { voters: voters.filter((voter) => voter !== leaver), learners };
   if (ready === undefined) return undefined;

@@ -13,7 +13,7 @@ import { originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../messages/command.ts";
-import type { Lineage } from "../repair/lineage.ts";
+import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";
 import { memberName } from "./members.ts";
@@ -34,9 +34,7 @@ export interface GroupOptions {
   readonly acceptsLoss: boolean;
   /** Whether all replicas start from copies (`--restore`). */
   readonly isRestored: boolean;
-  readonly lineage: Pick<Lineage, "doubtOf" | "hasListened">;
-  /** Whether this directory knows the agreed configuration, or that the cluster is new. */
-  readonly isInformed: () => boolean;
+  readonly directory: Pick<Directory, "isInformed" | "lineage">;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;

@@ -19,14 +19,12 @@ import { collectsTombstones } from "../../config/keyspace.ts";
 import type { Heartbeat } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import type { Log } from "../../ports.ts";
 import type { TombstoneStatus } from "../../protocol/status.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Counters } from "../core/counters.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import * as failures from "../core/failures.ts";
 import { noteTombstones } from "../core/piles.ts";
 import type { Floors } from "../feed/floors.ts";
 import type { Begun, KeptFloors } from "../feed/kept_floors.ts";
@@ -47,6 +45,8 @@ export interface CollectingCore extends Core {
   readonly kept: KeptFloors;
   readonly floors: Floors;
   readonly collecting: Collecting;
+  /** Whether the local copies may have deleted values, and so must not be shown or compared. */
+  readonly isLeftOut: () => boolean;
 }
 
 /** The parts of the replica that tombstone collection uses. */
@@ -57,7 +57,6 @@ interface CollectingOptions {
   readonly kept: KeptFloors;
   readonly floors: Floors;
   readonly spaces: readonly CollectedSpace[];
-  readonly log: Log;
   readonly warnings: Warnings;
   readonly selfId: ReplicaId;
   readonly epoch: string;
@@ -73,17 +72,16 @@ export class Collecting {
   /** The greatest kept floor that any peer has reported, by keyspace. */
   readonly #most = new Map<string, Stamp>();
   #isAdopting = false;
-  #isLeftOut = false;
 
   constructor(options: CollectingOptions) {
     this.#options = options;
   }
 
-  /**
-   * Whether this replica missed a collection, so that its answers do not count towards any consistency level.
-   */
-  get isLeftOut(): boolean {
-    return this.#isLeftOut;
+  /** Whether a peer has removed tombstones that this directory may never have seen. */
+  get hasMissedCollection(): boolean {
+    const { kept, spaces } = this.#options;
+    return kept.isKnown &&
+      spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
   }
 
   /** Whether a peer may have missed a tombstone collection. */
@@ -141,7 +139,6 @@ export class Collecting {
       for (const { keyspace, name } of spaces) kept.hear(keyspace, this.#most.get(name) ?? 0);
     }
     if (!kept.isKnown && this.#hasHeardHolders) this.#adopt(() => {});
-    this.#noteLeftOut();
   }
 
   /**
@@ -218,12 +215,5 @@ export class Collecting {
       this.#isAdopting = false;
       done(begun);
     });
-  }
-
-  #noteLeftOut(): void {
-    const { kept, spaces, log, selfId } = this.#options;
-    if (this.#isLeftOut || !kept.isKnown) return;
-    this.#isLeftOut = spaces.some(({ name, isHeld }) => isHeld && (this.#most.get(name) ?? 0) > kept.lowest);
-    if (this.#isLeftOut) log.write("error", failures.leftOut(selfId).message, {});
   }
 }

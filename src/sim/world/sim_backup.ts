@@ -4,7 +4,7 @@ import type { Start } from "../../membership/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, decodeStamp, LINEAGE_KEY } from "../../placement/store_keys.ts";
 import type { Disk, StoreReader } from "../../ports.ts";
-import type { LineageRecord } from "../../replica/repair/lineage.ts";
+import type { LineageRecord } from "../../replica/directory/lineage.ts";
 import { writeAll } from "../../storage/transfer.ts";
 import type { SimDisk } from "./sim_disk.ts";
 

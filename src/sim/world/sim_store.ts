@@ -9,7 +9,7 @@ import type {
   StoreView,
   StoreWrite,
 } from "../../ports.ts";
-import { isDrop } from "../../replica/repair/surplus.ts";
+import { isDrop } from "../../replica/configuration/surplus.ts";
 import { isCollect } from "../../replica/tombstones/collect_record.ts";
 import { firstDot } from "../../versions/record.ts";
 import { compareVersions } from "../../versions/version.ts";

@@ -217,6 +217,7 @@ function isConfigurationReport(value: unknown): value is ConfigurationReport {
     isOptional(value.settled, isCount) &&
     [value.identity, value.waits, value.edit, value.wish].every((text) => isOptional(text, isString)) &&
     (value.drained === undefined || value.drained === true) && isOptional(value.keeps, isNameList) &&
+    isOptional(value.orphan, isFields) &&
     (value.groups === undefined || isFields(value.groups) && Object.values(value.groups).every(isGroupName));
 }
 

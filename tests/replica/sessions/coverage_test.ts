@@ -3,6 +3,7 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
+import { FILLED_KEY } from "../../../src/placement/store_keys.ts";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { SPANS_KEY } from "../../../src/placement/store_keys.ts";
 import { encodeSession, parseSession, TOKEN_ORIGINS_MAX } from "../../../src/protocol/tokens.ts";
@@ -361,6 +362,9 @@ Deno.test("H12: a proof does not hold for a member that was away while others pr
   const three = new StagedCluster({ memberCount: 3, main: MAIN }, { before: first });
   three.tick(30_000);
   three.stages.set("r4", first.stage("r4"));
+  // As after a move, the directories are complete for four members again.
+  const layout = first.stage("r4").disk.entries.get(FILLED_KEY)!;
+  for (const { disk } of three.stages.values()) disk.entries.set(FILLED_KEY, layout);
   const back = new StagedCluster({ memberCount: 4, main: MAIN }, { before: three, up: ["r1", "r2", "r3"] });
   back.tick(3000);
   assertEquals(alone(back, "r1", 7, session), "waiting");

@@ -111,3 +111,8 @@ Deno.test("H29: a member that was replaced in its directory keeps its new name u
   assertEquals(wantedIn("r2.8575b7b4"), ["r1.a", later, undefined]);
   assertEquals(wantedIn("r2.00000001"), ["r1.a", "r2.00000001", undefined]);
 });
+
+Deno.test("Of two former replicas the one that lags leaves first, so that the rest keeps its majority", () => {
+  assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), ["r1.a", "r2.a"]), ["r1.a,r2.a|", "r1.a|"]);
+  assertEquals(stepsOf(WHOLE, wantedOf("r1.a"), ["r1.a", "r3.a"]), ["r1.a,r3.a|", "r1.a|"]);
+});

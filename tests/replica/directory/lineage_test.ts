@@ -1,9 +1,9 @@
-/** Tests of `src/replica/repair/lineage.ts`: what a replica does when a peer has started again. @module */
+/** Tests of `src/replica/directory/lineage.ts`: what a replica does when a peer has started again. @module */
 import { assertEquals } from "@std/assert";
-import { decodeText } from "../../src/base/bytes.ts";
-import type { Heartbeat, Start } from "../../src/membership/messages.ts";
-import type { StoreWrite } from "../../src/ports.ts";
-import { Lineage, type LineageRecord } from "../../src/replica/repair/lineage.ts";
+import { decodeText } from "../../../src/base/bytes.ts";
+import type { Heartbeat, Start } from "../../../src/membership/messages.ts";
+import type { StoreWrite } from "../../../src/ports.ts";
+import { Lineage, type LineageRecord } from "../../../src/replica/directory/lineage.ts";
 
 const FIRST: Start = { epoch: "e2", number: 1, token: 11, ceiling: 0 };
 const SECOND: Start = { ...FIRST, number: 2, token: 22 };

@@ -95,7 +95,6 @@ export class Lineage {
   #superseded: number | undefined;
   /** The greatest number of a configuration that a peer has reported. */
   #newest = 0;
-  /** Whether this is the first start of the directory, which then has forgotten nothing. */
   #isFirst = true;
   #startedMs = 0;
   #greetedMs = 0;
@@ -143,8 +142,28 @@ export class Lineage {
   }
 
   /** Changes when the directory is replaced or goes back, and so has forgotten its votes. */
-  get life(): string {
+  get incarnation(): string {
     return `${this.#options.core.epoch}.${Math.max(this.#wentBack ?? 0, this.#superseded ?? 0)}`;
+  }
+
+  /** Whether this is the first start of the directory, which then has forgotten nothing. */
+  get isFirstStart(): boolean {
+    return this.#isFirst;
+  }
+
+  /** Whether a peer has known another directory of this replica. */
+  get hasPredecessor(): boolean {
+    return this.#doubted?.cause === "replaced";
+  }
+
+  /** The random number of this start. */
+  get token(): number {
+    return this.#starts.at(-1)!.token;
+  }
+
+  /** Whether this process has compared its past with what a peer knows of it. */
+  hasMet(peer: ReplicaId): boolean {
+    return this.#met.has(peer);
   }
 
   /** Treats the directory as an old copy, because an operator says so. */

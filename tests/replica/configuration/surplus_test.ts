@@ -1,4 +1,4 @@
-/** Tests of `src/replica/repair/surplus.ts`. @module */
+/** Tests of `src/replica/configuration/surplus.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { decodeText, encodeText, utf8ByteString } from "../../../src/base/bytes.ts";
 import { keyspacesOf } from "../../../src/placement/keyspace.ts";
@@ -6,7 +6,7 @@ import { dataKey, groupKey } from "../../../src/placement/store_keys.ts";
 import type { StoreReader } from "../../../src/ports.ts";
 import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { leavesOf } from "../../../src/replica/merkle/leaves.ts";
-import { Surplus } from "../../../src/replica/repair/surplus.ts";
+import { Surplus } from "../../../src/replica/configuration/surplus.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { configOf } from "../../harness/replica_stage.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";

@@ -1,0 +1,362 @@
+/**
+ * Decides whether this replica's data directory counts: towards levels, in the vote on the configuration, and in Raft.
+ * README.md in this folder has the argument, and `states.ts` the states.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { mark } from "../../base/mark.ts";
+import type { Heartbeat } from "../../membership/messages.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import {
+  followed,
+  hasKeysOf,
+  highestRun,
+  isLaidOutSo,
+  type Layout,
+  layoutOf,
+  leftOf,
+  outdate,
+} from "../../placement/layout.ts";
+import type { Entropy, Log, StoreWrite } from "../../ports.ts";
+import { rebuild, type Remedy } from "../../protocol/remedy.ts";
+import type { DirectoryState } from "../../protocol/status.ts";
+import type { Stamp } from "../../versions/stamp.ts";
+import { leftOut } from "../core/failures.ts";
+import type { FilledMessage } from "../messages/copies.ts";
+import type { Filling } from "../repair/filling.ts";
+import type { CollectingCore } from "../tombstones/collecting.ts";
+import { Lineage } from "./lineage.ts";
+import { isFinal, mayFollow } from "./states.ts";
+import { StoredLayout } from "./stored_layout.ts";
+
+/** Why a directory is filled. Each completes a sentence about its replica. */
+const CAUSES = {
+  /** The cause is not stored, so this is all that a later start knows. */
+  outdated: "lacks keys after a change of members, damage or a restore",
+  joined: "is a new member",
+  lost: "has lost its data directory",
+  restored: "was restored from a copy",
+  "went back": "has a data directory that is an older copy",
+  superseded: "is back on a directory that another one had replaced",
+} as const;
+
+type Cause = keyof typeof CAUSES;
+
+interface DirectoryOptions {
+  readonly core: CollectingCore;
+  readonly entropy: Entropy;
+  readonly log: Log;
+  /** The eventual keyspaces. */
+  readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  readonly filling: Filling;
+  readonly isRestored: boolean;
+  /** Whether a newer configuration is known. It may have further keyspaces, whose keys this directory lacks too. */
+  readonly isBehind: () => boolean;
+  /** Whether anti-entropy has made the copies of this process and of a peer equal at least once. */
+  readonly hasAgreedWith: (peer: ReplicaId) => boolean;
+  /** Called when this replica may have issued stamps up to `until` in a time that it has forgotten. */
+  readonly onForgotten: (until: Stamp) => void;
+  /** Takes the votes of all Raft members away. Returns the writes that store this. */
+  readonly excludeMembers: () => StoreWrite[];
+}
+
+export class Directory {
+  readonly lineage: Lineage;
+  readonly #options: DirectoryOptions;
+  readonly #core: CollectingCore;
+  readonly #stored: StoredLayout;
+  #state: DirectoryState = "unread";
+  #cause: Cause = "outdated";
+  /** The layout of the present configuration. */
+  #layout: Layout;
+  /** The layout for which the directory had all keys when it took that configuration; undefined if there is none. */
+  #before: Layout | undefined;
+  /** Rises whenever the directory needs other keys, so that the end of an earlier fetch does not complete it. */
+  #attempt = 0;
+  /** The peers that know neither another directory of this replica, nor a change of the cluster. */
+  readonly #witnesses = new Set<ReplicaId>();
+  #hasFounded = false;
+  #hasChanged = false;
+
+  constructor(options: DirectoryOptions) {
+    const { core, entropy, onForgotten } = this.#options = options;
+    this.#core = core;
+    this.#stored = new StoredLayout(core);
+    this.#layout = this.#presentLayout();
+    this.lineage = new Lineage({
+      core,
+      entropy,
+      onForgotten,
+      onWentBack: () => this.#onWentBack(),
+      onSuperseded: () => [this.#refill("superseded")],
+    });
+  }
+
+  get state(): DirectoryState {
+    return this.#state;
+  }
+
+  /** Whether its answers count towards levels. Keys that it only copies for a move do not keep it from counting. */
+  get counts(): boolean {
+    if (this.#state === "complete") return true;
+    const isRefilled = (this.#state === "filling" || this.#state === "filled") && this.#before !== undefined;
+    return isRefilled && !this.#options.filling.lacksCountedKeys;
+  }
+
+  /** Whether it has yet to learn if the cluster is older than itself. Until then it knows only its own file. */
+  get isNew(): boolean {
+    return this.#state === "new" || this.#state === "founding";
+  }
+
+  /** Whether the cluster was founded with it, so that no earlier directory can have voted. */
+  get isFounder(): boolean {
+    return !this.isNew && (this.#hasFounded || this.#stored.durable?.founding === true);
+  }
+
+  /** Whether it knows which replicas hold a keyspace, and so may create a Raft group or choose among restored copies. */
+  get isInformed(): boolean {
+    return !this.isNew && !this.#options.isBehind();
+  }
+
+  /** Whether it has all its keys, and has stored that it runs the present configuration. */
+  get isUpToDate(): boolean {
+    return this.#state === "complete" && this.#stored.durable?.number === this.#core.config.agreement?.number;
+  }
+
+  /** Whether it shows that the cluster has changed since its founding, so that a new peer must fetch its keys. */
+  get hasChanged(): boolean {
+    return this.#hasChanged;
+  }
+
+  /** Whether it has ever run an agreed change. It may have lost the file with the configuration since. */
+  get hasRunChange(): boolean {
+    return highestRun(this.#stored.durable) > 0;
+  }
+
+  /** Whether it is known to have all writes that it has ever coordinated in a keyspace, as far as any peer has them. */
+  hasOwnWrites(keyspace: Keyspace): boolean {
+    const { core: { selfId, peers }, hasAgreedWith } = this.#options;
+    const isChecked = (id: ReplicaId): boolean =>
+      keyspace.isCompared && hasAgreedWith(id) || this.lineage.hasMet(id) && !keyspace.isSharedBy(selfId, id);
+    return this.lineage.isFirstStart || this.#state === "complete" && peers.ids().every(isChecked);
+  }
+
+  /** Whether it has lost keys of a keyspace, or has got other ones, and may still lack them. */
+  lacksKeysOf({ name }: Keyspace): boolean {
+    return this.#state !== "complete" && this.#before !== undefined &&
+      !hasKeysOf(name, this.#before, this.#layout);
+  }
+
+  /** What a peer that fetches a keyspace must know of this copy. Only version 0.2.0 reads `unknown` and `outdated`. */
+  describe({ name }: Keyspace): Pick<FilledMessage, "unknown" | "outdated" | "whole"> {
+    const before = this.#before?.keyspaces ?? {};
+    return {
+      ...(this.#state !== "unread" && !Object.hasOwn(before, name) && { unknown: true }),
+      ...(before[name]?.replication === 0 && { outdated: true }),
+      ...(this.#state === "complete" && { whole: true }),
+    };
+  }
+
+  /** Why it does not count, and what to do; undefined if it counts. */
+  get reason(): string | undefined {
+    const { core: { selfId, peers }, filling } = this.#options;
+    if (this.counts) return undefined;
+    if (this.#state === "left out") return leftOut(selfId).message;
+    if (this.#state === "astray") {
+      return `${selfId} has lost its data directory, and has begun a second cluster: start it with --rebuild`;
+    }
+    const absent = (this.#state === "filling" ? filling.awaited : peers.ids()).filter((id) =>
+      !filling.mayAsk(id)
+    );
+    const task = this.#state === "new"
+      ? "has a new data directory, and counts when more than half of the others have confirmed that it is new"
+      : `${CAUSES[this.#cause]}, and counts when it has fetched its keys from the others`;
+    const advice = absent.length === 0
+      ? "wait for it"
+      : `it cannot ask ${absent.join(" ")}: see status, and start what is down`;
+    return `${selfId} ${task}; ${advice}`;
+  }
+
+  get remedies(): Remedy[] {
+    return isFinal(this.#state) ? [rebuild(this.#core.selfId)] : [];
+  }
+
+  /** Requires: the lineage and the floors have been read. */
+  recover(): void {
+    this.#stored.recover(this.#layout, this.#held);
+    const { latest } = this.#stored;
+    if (latest === undefined) this.#enter("new");
+    else this.#follow(latest, { isWhole: true });
+    this.#foundIfConfirmed();
+  }
+
+  /** Follows another configuration. A fetch that is under way begins again. */
+  configure(): void {
+    const { latest } = this.#stored;
+    this.#layout = this.#presentLayout();
+    this.#attempt++;
+    if (this.#state === "new") return;
+    if (latest !== undefined) this.#follow(latest, { isWhole: this.#state === "complete" });
+    else if (this.#state === "founding") this.#enter("new");
+    else this.#fill(this.#held);
+  }
+
+  /** Requires: the floors in this heartbeat have been handled. */
+  onHeartbeat(peer: ReplicaId, { known_epochs, settled }: Heartbeat): void {
+    const { core: { selfId, epoch, collecting }, log } = this.#options;
+    if (this.#state === "unread" || isFinal(this.#state)) return;
+    if (collecting.hasMissedCollection) {
+      log.write("error", leftOut(selfId).message, {});
+      return this.#enter("left out");
+    }
+    if (this.#state !== "new") return;
+    const isLost = known_epochs.some((known) => known !== epoch);
+    if (!isLost && !settled) {
+      this.#witnesses.add(peer);
+      return this.#foundIfConfirmed();
+    }
+    if (isLost) mark("rebuild: peer knows an earlier directory");
+    else mark("rebuild: new member of an existing cluster");
+    this.#cause = isLost ? "lost" : "joined";
+    this.#fill(this.#held);
+  }
+
+  /** Makes it fetch all keys and floors, like a directory that was lost. Requires: it has no data. */
+  beginAgain(): void {
+    this.#before = undefined;
+    this.#cause = "joined";
+    this.#fill(this.#held);
+    this.#core.queue.apply([this.#stored.forget(), this.#core.kept.forget()], () => {});
+  }
+
+  /** Called when the cluster of an earlier directory turns up, and this one has data of its own. */
+  onAstray(): void {
+    this.#enter("astray");
+  }
+
+  tick(): void {
+    const { filling, isBehind } = this.#options;
+    this.#foundIfConfirmed();
+    if (this.#state === "complete") this.#stored.retry();
+    if (this.#state === "filling" && filling.isDone && !isBehind()) this.#complete("filling");
+  }
+
+  invariants(): void {
+    const { filling } = this.#options;
+    const isComplete = this.#state === "complete";
+    assert(
+      this.#state === "filling" || filling.isDone,
+      () => `a directory that is ${this.#state} fetches keys`,
+    );
+    assert(!this.isNew || this.#before === undefined, "a new directory has been complete");
+    assert(!isComplete || this.#stored.latest !== undefined, "a complete directory has no layout");
+    assert(
+      !isComplete || isLaidOutSo(this.#stored.latest!, this.#layout),
+      "a directory is complete for another placement",
+    );
+  }
+
+  #enter(state: DirectoryState): void {
+    if (isFinal(this.#state)) return;
+    assert(mayFollow(this.#state, state), () => `a directory that is ${this.#state} cannot become ${state}`);
+    this.#state = state;
+    if (state !== "filling") this.#options.filling.begin([]);
+  }
+
+  #fill(keyspaces: readonly Keyspace[]): void {
+    this.#attempt++;
+    this.#enter("filling");
+    if (this.#state === "filling") this.#options.filling.begin(keyspaces);
+  }
+
+  /** Goes on from a stored layout. `isWhole` says that the directory has all keys that this layout promises. */
+  #follow(stored: Layout, { isWhole }: { readonly isWhole: boolean }): void {
+    const { agreement, purging = [] } = this.#core.config;
+    if (agreement?.identity === undefined) return this.#goOnFrom(stored);
+    const layout = followed(stored, this.#layout, { agreement, purging, isWhole });
+    if (stored.number !== agreement.number) this.#stored.keep(layout);
+    this.#goOnFrom(layout);
+  }
+
+  /** Fetches the keyspaces whose keys a directory with the layout `before` may lack under the present one. */
+  #goOnFrom(before: Layout): void {
+    const isSame = isLaidOutSo(before, this.#layout);
+    this.#before = before;
+    this.#hasChanged = !(before.founding && isSame);
+    if (isSame) return this.#enter("complete");
+    mark("rebuild: layout has changed");
+    this.#fill(this.#held.filter(({ name }) => !hasKeysOf(name, before, this.#layout)));
+    // The old placement may return before the fetch ends, and the directory has then missed writes under it.
+    this.#stored.keep(leftOf(before, this.#layout));
+  }
+
+  #onWentBack(): StoreWrite[] {
+    const { log, isRestored, excludeMembers } = this.#options;
+    const cause = isRestored ? "restored" : "went back";
+    log.write(
+      isRestored ? "info" : "error",
+      `this replica ${CAUSES[cause]}; it counts and votes again when it has caught up`,
+    );
+    return [this.#refill(cause), ...excludeMembers()];
+  }
+
+  /** Stops counting, and fetches all keys again. Returns the write that makes a restart go on with that. */
+  #refill(cause: Cause): StoreWrite {
+    const known = this.#withDropped();
+    // Dropped keyspaces are outdated too, in case they are created again.
+    const dropped = Object.keys(known.keyspaces).filter((name) => !this.#options.keyspaces.has(name));
+    const layout = outdate(known, new Set([...this.#held.map(({ name }) => name), ...dropped]));
+    const write = this.#stored.writeOf(layout);
+    this.#cause = cause;
+    this.#fill([]);
+    this.#goOnFrom(layout);
+    return write;
+  }
+
+  /**
+   * The majority is one of the peers alone: two majorities that include this replica may have only this replica in
+   * common, which may have forgotten the first one. During a move the former members must agree too, because new
+   * members know nothing of the past.
+   */
+  #foundIfConfirmed(): void {
+    if (this.#state !== "new") return;
+    const { selfId, config: { formerMembers = [] } } = this.#core;
+    const isConfirmedBy = (ids: readonly ReplicaId[]): boolean => {
+      const peers = ids.filter((id) => id !== selfId);
+      return peers.length === 0 || 2 * peers.filter((id) => this.#witnesses.has(id)).length > peers.length;
+    };
+    if (isConfirmedBy(this.#layout.members) && isConfirmedBy(formerMembers)) this.#complete("new");
+  }
+
+  /** Stores the floors of the peers, and then the layout. If either must wait, the directory returns to `from`. */
+  #complete(from: "new" | "filling"): void {
+    const attempt = this.#attempt;
+    if (from === "filling") mark("rebuild: finished");
+    this.#enter(from === "new" ? "founding" : "filled");
+    this.#core.collecting.settle({ isFilled: from === "filling" }, (begun) => {
+      if (attempt !== this.#attempt) return;
+      if (begun === "open") return this.#enter(from);
+      this.#hasFounded ||= from === "new";
+      this.#stored.keep({ ...this.#withDropped(), ...(from === "new" && { founding: true }) }, (isKept) => {
+        if (attempt !== this.#attempt) return;
+        if (!isKept) mark("rebuild: result could not be stored");
+        this.#enter(isKept ? "complete" : from);
+      });
+    });
+  }
+
+  /** The present layout, and the dropped keyspaces of which the directory still has keys. */
+  #withDropped(): Layout {
+    const left = this.#before === undefined ? {} : leftOf(this.#before, this.#layout).keyspaces;
+    return { ...this.#layout, keyspaces: { ...left, ...this.#layout.keyspaces } };
+  }
+
+  #presentLayout(): Layout {
+    return layoutOf(this.#core.config.members.map(({ id }) => id), [...this.#options.keyspaces.values()]);
+  }
+
+  get #held(): Keyspace[] {
+    return [...this.#options.keyspaces.values()].filter((keyspace) => keyspace.isHeldBy(this.#core.selfId));
+  }
+}

@@ -1,0 +1,71 @@
+/** The record in which a directory notes for which placement it has all keys (`placement/layout.ts`). @module */
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { decodeLayout, encodeLayout, highestRun, type Layout, leftOf } from "../../placement/layout.ts";
+import { FILLED_KEY } from "../../placement/store_keys.ts";
+import type { StoreWrite } from "../../ports.ts";
+import type { Core } from "../core/core.ts";
+
+export class StoredLayout {
+  readonly #core: Pick<Core, "selfId" | "config" | "queue" | "store">;
+  #latest: Layout | undefined;
+  #durable: Layout | undefined;
+  #isWriting = false;
+
+  constructor(core: Pick<Core, "selfId" | "config" | "queue" | "store">) {
+    this.#core = core;
+  }
+
+  /** The last layout that was read, or handed to the store. */
+  get latest(): Layout | undefined {
+    return this.#latest;
+  }
+
+  /** The last layout that is known to be on disk. */
+  get durable(): Layout | undefined {
+    return this.#durable;
+  }
+
+  /** Reads the record. Format 1 may have a list of key ranges instead, which is compared with the present layout. */
+  recover(present: Layout, held: readonly Keyspace[]): void {
+    const { store, selfId } = this.#core;
+    const bytes = store.get(FILLED_KEY);
+    if (bytes === undefined) return;
+    const stored = decodeLayout(bytes) as Layout | readonly string[];
+    this.#latest = this.#durable = "keyspaces" in stored
+      ? stored
+      : held.every((keyspace) => stored.includes(keyspace.holdingOf(selfId)))
+      ? present
+      : leftOf({ ...present, members: [] }, present);
+  }
+
+  keep(layout: Layout, done: (isKept: boolean) => void = () => {}): void {
+    const [write, numbered] = [this.writeOf(layout), this.#latest];
+    this.#isWriting = true;
+    this.#core.queue.apply([write], ({ kind }) => {
+      this.#isWriting = false;
+      if (kind === "applied") this.#durable = numbered;
+      done(kind === "applied");
+    });
+  }
+
+  /** Repeats a write that a full disk has refused. */
+  retry(): void {
+    if (this.#durable === this.#latest || this.#isWriting || this.#core.queue.isDiskFull) return;
+    this.keep(this.#latest!);
+  }
+
+  /** The write of a layout with the number of the present configuration, for the caller to store. */
+  writeOf(layout: Layout): StoreWrite {
+    const { agreement } = this.#core.config;
+    const now = agreement?.identity === undefined ? {} : { number: agreement.number };
+    const highest = highestRun(this.#durable);
+    this.#latest = { ...layout, ...now, highest: highest > highestRun(now) ? highest : undefined };
+    return { key: FILLED_KEY, value: encodeLayout(this.#latest) };
+  }
+
+  /** The write that removes the record, for the caller to store. */
+  forget(): StoreWrite {
+    this.#latest = this.#durable = undefined;
+    return { key: FILLED_KEY, value: new Uint8Array() };
+  }
+}
