@@ -12,4 +12,4 @@ Deno.test("has steps", async (test) => {
 
 Deno.test({ name: "needs nc (ignored: there is no nc here)", ignore: Boolean("nc") }, () => {});
 
-Deno.test("leaks", () => void setTimeout(() => {}, 1));
+Deno.test("leaks", () => void setInterval(() => {}, 1000));
