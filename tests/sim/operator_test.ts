@@ -28,7 +28,7 @@ function story(
       plan: { ids: [1, 2, 3, 4], ...plan },
       story: (lab) => steps(lab, lab.machines as unknown as Machines),
     });
-    assertEquals(violation?.sentence, undefined);
+    assert(violation === undefined, violation?.sentence);
     assert(acknowledged > 10, `${acknowledged} writes`);
   });
 }
@@ -621,4 +621,26 @@ story("status stays with the cluster of its file when a member has joined anothe
   first.start();
   await lab.pause(2000);
   assert(((await runClient(lab, "status")).health as Health).state !== "healthy");
+});
+
+story("a move without a file goes on although a server has died with a newer configuration", {
+  founderCount: 3,
+  copies: 3,
+  keyspaces: {},
+}, async (lab, [first, second, third]) => {
+  // Only its heartbeat gets out.
+  const { replica } = first;
+  const deliver = replica.onMessages.bind(replica);
+  replica.onMessages = (from, messages, line) => {
+    for (const each of from === second.id ? messages : []) {
+      if ("configuration" in each) Object.assign(each.configuration!, { number: 9 });
+    }
+    deliver(from, messages, line);
+  };
+  await lab.pause(1000);
+  second.stop();
+  replica.onMessages = deliver;
+  await lab.pause(2000);
+  await changePeers(lab, first, "remove", third);
+  assertEquals([lab.members.length, lab.newest.value.step], [2, undefined]);
 });

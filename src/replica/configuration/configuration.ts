@@ -192,8 +192,12 @@ export class Configuration {
 
   /** Whether a newer configuration is known, here or at a peer. It may have further keyspaces. */
   get isBehind(): boolean {
+    return this.#isBehindAny(this.#core.peers.ids());
+  }
+
+  #isBehindAny(peers: readonly ReplicaId[]): boolean {
     return this.#voter.chosen !== this.#running ||
-      this.#core.peers.ids().some((id) => (this.#reportOf(id)?.number ?? 0) > this.#running.number);
+      peers.some((id) => (this.#reportOf(id)?.number ?? 0) > this.#running.number);
   }
 
   /** Whether the replica is storing its vote, or is about to take a change. */
@@ -360,7 +364,7 @@ export class Configuration {
     this.#proposals.tick();
     this.#follow();
     this.#mover?.tick();
-    if (this.#proposals.count === 0 && !this.isBehind && this.#isProposer) this.#proposeNext();
+    if (this.#proposals.count === 0 && this.#isProposer) this.#proposeNext();
     this.#sendReports();
   }
 
@@ -551,6 +555,9 @@ export class Configuration {
   }
 
   #proposeNext(): void {
+    const { peers } = this.#core;
+    // A dead peer may never send what it has reported.
+    if (this.#isBehindAny(peers.aliveOf(peers.ids()))) return;
     const { value } = this.#running;
     const returned = this.#returned;
     this.#returned = undefined;
