@@ -1,18 +1,80 @@
 /**
- * Refuses changes that would lose data. The replica that proposes a change asks here, whether a command, a request or
- * an edited file wants it. The command line asks too, to say so before it asks for a confirmation.
+ * Refuses changes that would lose data or lock clients out. The replica that proposes a change asks here, whether a
+ * command, a request or an edited file wants it. The command line asks too, to say so before it asks for a confirmation.
  * @module
  */
-import { type Agreed, configOf, memberTables } from "../config/agreed.ts";
+import { advised } from "../base/problem.ts";
+import { type Agreed, configOf, memberTables, votersOf } from "../config/agreed.ts";
+import { segmentBytesFor, type Settings, TLS_MODES } from "../config/cluster.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { startWith } from "../protocol/remedy.ts";
 import { keyspacesOf } from "./keyspace.ts";
 
-type Objection = Pick<Failure, "message" | "remedy">;
+export type Objection = Pick<Failure, "message" | "advice" | "remedy">;
+
+/** What the guards know of a member, from its status or its heartbeats. */
+export interface MemberFacts {
+  readonly id: string;
+  /** The size of its largest entry. */
+  readonly entryBytes: number;
+  /** Why it has no certificate. */
+  readonly tlsProblem: string | undefined;
+}
 
 /** Why `next` must not follow `present`; undefined if it may. */
-export function changeProblem(present: Agreed, next: Agreed): Objection | undefined {
-  return joinersProblem(present, next) ?? goneProblem(present, next);
+export function changeProblem(
+  present: Agreed,
+  next: Agreed,
+  members: readonly MemberFacts[] = [],
+): Objection | undefined {
+  const problem = joinersProblem(present, next) ?? goneProblem(present, next);
+  const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];
+  if (problem !== undefined || !before.ok || !after.ok) return problem;
+  return segmentProblem(before.value.settings, after.value.settings, members) ??
+    tlsProblem(before.value.settings, after.value.settings, members);
+}
+
+/** A forced change may undo others, so it is only for a lost majority. `voting` are the replicas that can vote now. */
+export function forceProblem(present: Agreed, voting: readonly string[]): Objection | undefined {
+  const voters = votersOf(present);
+  if (2 * voters.filter((id) => voting.includes(id)).length <= voters.length) return undefined;
+  return { message: `nothing has changed: most of ${voters.join(" ")} answer, so leave out --force` };
+}
+
+/** Every replica needs room for the largest entry of any replica, because a move may give it that key. */
+function segmentProblem(
+  before: Settings,
+  { segmentBytes }: Settings,
+  members: readonly MemberFacts[],
+): Objection | undefined {
+  const [largest] = members.toSorted((a, b) => b.entryBytes - a.entryBytes);
+  if (largest === undefined) return undefined;
+  const needed = Math.min(segmentBytesFor(largest.entryBytes), before.segmentBytes);
+  if (segmentBytes >= needed) return undefined;
+  return advised(
+    `nothing has changed: segment_bytes = ${segmentBytes} is too small for an entry of ` +
+      `${largest.entryBytes} bytes that ${largest.id} stores`,
+    `use at least ${needed}`,
+  );
+}
+
+function tlsProblem(
+  before: Settings,
+  after: Settings,
+  members: readonly MemberFacts[],
+): Objection | undefined {
+  if (before.tls === "required" && after.tls === "off") {
+    return {
+      ...advised(
+        'nothing has changed: with tls = "off", tokens and cluster files that require TLS cannot connect',
+        "if you want that, set it to preferred first",
+      ),
+      remedy: { text: "allows connections without TLS", command: "quartet client setting tls preferred" },
+    };
+  }
+  if (TLS_MODES.indexOf(after.tls) <= TLS_MODES.indexOf(before.tls)) return undefined;
+  const unable = members.find((member) => member.tlsProblem !== undefined);
+  return unable && { message: `nothing has changed: ${unable.id}: ${unable.tlsProblem}` };
 }
 
 /** More new members would be enough to confirm each other as the founders of a cluster. */

@@ -14,23 +14,20 @@ import {
   isSameContent,
   isWithout,
   membersOf,
-  votersOf,
 } from "../../config/agreed.ts";
-import { type ClusterConfig, TLS_MODES } from "../../config/cluster.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Edit, editsBetween, editsText, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
-import { segmentProblem } from "../../config/stored_data.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import { FORCE } from "../../protocol/remedy.ts";
-import type { Status } from "../../protocol/status.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { Call } from "../text/verb.ts";
 import { afterChange } from "../../placement/changes.ts";
-import { changeProblem } from "../../placement/guards.ts";
+import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
 import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
 import { presentCluster } from "./present.ts";
@@ -188,7 +185,7 @@ interface PlannedChange {
   readonly request: ConfigureRequest;
   /** The members afterwards. */
   readonly replicas: readonly string[];
-  readonly refusal: Pick<Failure, "message" | "remedy"> | undefined;
+  readonly refusal: Objection | undefined;
 }
 
 async function planChange(
@@ -213,12 +210,11 @@ async function planChange(
   const known = isForced ? answered(await askConfigurations(call)) : [];
   const silent = membersOf(current).filter((id) => !known.some(({ replica }) => replica === id));
   const gone = isForced ? silent.filter((id) => !replicas.includes(id)) : named;
-  const voters = votersOf(current);
-  if (
-    2 * known.filter(({ replica, abstains }) => voters.includes(replica) && !abstains).length > voters.length
-  ) {
-    return fail(`nothing has changed: most of ${voters.join(" ")} answer, so leave out --force`);
-  }
+  const needless = forceProblem(
+    current,
+    known.filter(({ abstains }) => !abstains).map(({ replica }) => replica),
+  );
+  if (needless !== undefined) return fail(needless.message);
   const { changes, refusal } = planOf(before, after, {
     gone: isUpgrade ? [] : gone,
     led: statusesIn(views).flatMap(({ groups = [] }) =>
@@ -238,9 +234,11 @@ async function planChange(
     : isRaising
     ? "after this change, no replica can go back to quartet 0.1.0"
     : undefined;
-  const problem = segmentProblem(before.settings, after.settings, statusesIn(views)) ??
-    tlsProblem(before, after, statusesIn(views));
-  const message = refusal ?? (problem && `nothing has changed: ${problem}`);
+  const facts = statusesIn(views).map(({ id, storage, security }) => ({
+    id,
+    entryBytes: storage?.entry_bytes_max ?? 0,
+    tlsProblem: security?.problem,
+  }));
   const next = afterChange(current, { content, gone, purge });
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
@@ -251,23 +249,9 @@ async function planChange(
       ...(isForced && { force: true }),
     },
     replicas,
-    refusal: (next.ok ? changeProblem(current, next.value) : undefined) ??
-      (message ? { message } : undefined),
+    refusal: (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
+      (refusal ? { message: refusal } : undefined),
   });
-}
-
-/** Why the setting `tls` cannot change in this way. */
-function tlsProblem(
-  before: ClusterConfig,
-  after: ClusterConfig,
-  statuses: readonly Status[],
-): string | undefined {
-  if (before.settings.tls === "required" && after.settings.tls === "off") {
-    return 'with tls = "off", tokens and cluster files that require TLS cannot connect; if you want that, set it to preferred first';
-  }
-  if (TLS_MODES.indexOf(after.settings.tls) <= TLS_MODES.indexOf(before.settings.tls)) return undefined;
-  const unable = statuses.find(({ security }) => security?.problem !== undefined);
-  return unable && `${unable.id}: ${unable.security!.problem}`;
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {
