@@ -146,6 +146,8 @@ export interface StoreSnapshot extends StoreReader {
 
 /** Reads the synced entries of a store. */
 export interface StoreView extends StoreReader {
+  /** The size of the largest entry. */
+  readonly entryBytesMax?: number | undefined;
   /** Takes a snapshot. Requires: the caller calls `end` on it. */
   snapshot(): StoreSnapshot;
   /** Searches for a key without the cache of values, and says what each place answered. Empty if there is no table. */

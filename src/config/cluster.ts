@@ -184,6 +184,8 @@ export interface ClusterConfig {
   readonly agreement?: Agreement;
 }
 
+export const SEGMENT_BYTES_MIN = 65_536;
+
 const SETTINGS: Readonly<Record<Exclude<keyof Settings, "tls">, Range>> = {
   requestTimeoutMs: { fallback: 2000, min: 10, max: 600_000 },
   readRepairIntervalMs: { fallback: 1000, min: 0, max: 3_600_000 },
@@ -198,7 +200,7 @@ const SETTINGS: Readonly<Record<Exclude<keyof Settings, "tls">, Range>> = {
     min: 65_536,
     max: LINE_BYTES_CEILING,
   },
-  segmentBytes: { fallback: 8 * 1024 * 1024, min: 65_536, max: 1024 * 1024 * 1024 },
+  segmentBytes: { fallback: 8 * 1024 * 1024, min: SEGMENT_BYTES_MIN, max: 1024 * 1024 * 1024 },
   hintCountMax: { fallback: 100_000, min: 0, max: 10_000_000 },
   hintBytesMax: { fallback: 64 * 1024 * 1024, min: 0, max: 16 * 1024 * 1024 * 1024 },
   hintAgeMaxMs: { fallback: 3 * 3_600_000, min: 1000, max: 365 * 86_400_000 },

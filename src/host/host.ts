@@ -223,6 +223,7 @@ export class Host {
       space: engine.space,
       version: QUARTET_VERSION,
       warnings: this.#warnings,
+      tlsProblem: () => this.#certificates.problem?.message,
       memory: () => this.#memory.look(performance.now()),
       gauges: () => ({
         syncs: engine.counters.syncs,

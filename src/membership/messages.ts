@@ -83,6 +83,12 @@ export interface ConfigurationReport {
   readonly orphan?: Readonly<Record<string, unknown>>;
   /** While others wait for it: the groups that work without their former replicas, by keyspace. */
   readonly groups?: Readonly<Record<string, GroupName>>;
+  /** The size of its largest entry, if that rules out some values of `segment_bytes`. */
+  readonly entry_bytes?: number;
+  /** It has a secret, but no usable certificate. */
+  readonly no_tls?: true;
+  /** It has no vote on the next configuration. */
+  readonly abstains?: true;
 }
 
 /** The id of a Raft group, and its last forced recovery. */

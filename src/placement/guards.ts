@@ -5,7 +5,14 @@
  */
 import { advised } from "../base/problem.ts";
 import { type Agreed, configOf, memberTables, votersOf } from "../config/agreed.ts";
-import { segmentBytesFor, type Settings, TLS_MODES } from "../config/cluster.ts";
+import {
+  type ClusterConfig,
+  SEGMENT_BYTES_MIN,
+  segmentBytesFor,
+  type Settings,
+  TLS_MODES,
+} from "../config/cluster.ts";
+import type { ConfigurationReport } from "../membership/messages.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { startWith } from "../protocol/remedy.ts";
 import { keyspacesOf } from "./keyspace.ts";
@@ -21,11 +28,31 @@ export interface MemberFacts {
   readonly tlsProblem: string | undefined;
 }
 
+type ReportedFacts = Pick<ConfigurationReport, "entry_bytes" | "no_tls">;
+
+/** Only what could stop a change, so that heartbeats stay small. */
+export function reportedFacts(
+  { entryBytes, tlsProblem }: MemberFacts,
+  { secret }: ClusterConfig,
+): ReportedFacts {
+  return {
+    ...(segmentBytesFor(entryBytes) > SEGMENT_BYTES_MIN && { entry_bytes: entryBytes }),
+    // In a cluster without a secret, the proposer has no certificate either.
+    ...(tlsProblem !== undefined && secret !== undefined && { no_tls: true }),
+  };
+}
+
+/** As with statuses, a peer that is down does not keep TLS off. Its entries still count. */
+export function factsIn(id: string, { entry_bytes = 0, no_tls }: ReportedFacts, isUp: boolean): MemberFacts {
+  const problem = "it has no usable certificate; quartet client status --json shows why";
+  return { id, entryBytes: entry_bytes, tlsProblem: isUp && no_tls ? problem : undefined };
+}
+
 /** Why `next` must not follow `present`; undefined if it may. */
 export function changeProblem(
   present: Agreed,
   next: Agreed,
-  members: readonly MemberFacts[] = [],
+  members: readonly MemberFacts[],
 ): Objection | undefined {
   const problem = joinersProblem(present, next) ?? goneProblem(present, next);
   const [before, after] = [configOf({ content: present.content }), configOf({ content: next.content })];

@@ -320,6 +320,7 @@ export class Replica {
       directory: this.#directory,
       isEmpty: () => this.#isEmpty(),
       take: (config, how) => this.#take(config, how),
+      tlsProblem: () => this.#options.tlsProblem?.(),
       keeps: () => this.#surplus.kept,
       handedOver: () => this.#groups.handedOver,
       isReleased: (keyspace) => this.#isReleased(keyspace),

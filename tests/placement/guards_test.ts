@@ -16,7 +16,7 @@ function contentOf(ids: string): Agreed["content"] {
 function change(present: Agreed, ids: string, gone: string[] = []): [Agreed, string | undefined] {
   const next = afterChange(present, { content: contentOf(ids), gone });
   assert(next.ok);
-  return [next.value, changeProblem(present, next.value)?.message];
+  return [next.value, changeProblem(present, next.value, [])?.message];
 }
 
 Deno.test("A cluster of N replicas adds at most N + 1, also in two changes during one move", () => {

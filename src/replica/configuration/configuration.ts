@@ -45,7 +45,13 @@ import {
   afterReturn,
   type Change,
 } from "../../placement/changes.ts";
-import { changeProblem } from "../../placement/guards.ts";
+import {
+  changeProblem,
+  factsIn,
+  forceProblem,
+  type MemberFacts,
+  reportedFacts,
+} from "../../placement/guards.ts";
 import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
@@ -91,6 +97,7 @@ export interface ConfigurationOptions extends Omit<MoverOptions, "core" | "repor
   readonly directory: Directory;
   /** Whether the replica has no keys, no Raft group, and no write under way. */
   readonly isEmpty: () => boolean;
+  readonly tlsProblem: () => string | undefined;
   /** Makes all parts of the replica use another configuration. */
   readonly take: (config: ClusterConfig, how: Taking) => void;
   /** See `ConfigurationReport`. */
@@ -233,6 +240,8 @@ export class Configuration {
       ...(isAsked && { groups: this.#options.handedOver() }),
       ...(this.#orphaned === this.#running &&
         { orphan: memberTables(this.#running.value.content).find(({ id }) => id === this.#core.selfId) }),
+      ...(this.#voter.latest.vote.abstains && { abstains: true }),
+      ...reportedFacts(this.#facts, this.#core.config),
       ...this.#mover?.report,
       ...this.#wish?.report,
     };
@@ -323,6 +332,10 @@ export class Configuration {
     if (request.number !== chosen.number) return queue.refuse(id, changedMeanwhile(chosen.number));
     const next = this.#successor(request, { checksAddresses: true });
     if (!next.ok) return queue.refuse(id, next.failure);
+    if (request.force && !this.#core.config.isFromEnvironment) {
+      const needless = forceProblem(chosen.value, votersOf(chosen.value).filter((id) => this.#canVote(id)));
+      if (needless !== undefined) return queue.refuse(id, { code: "malformed_request", ...needless });
+    }
     this.#propose(next.value, (failure) => failure ? queue.refuse(id, failure) : reply(), request);
   }
 
@@ -389,6 +402,16 @@ export class Configuration {
   #reportOf(id: ReplicaId): ConfigurationReport | undefined {
     const report = this.#heard.get(id)?.report;
     return report && !this.#isForeign(report) ? report : undefined;
+  }
+
+  get #facts(): MemberFacts {
+    const { selfId: id, store } = this.#core;
+    return { id, entryBytes: store.entryBytesMax ?? 0, tlsProblem: this.#options.tlsProblem() };
+  }
+
+  #canVote(id: ReplicaId): boolean {
+    const report = id === this.#core.selfId ? this.report : this.#reportOf(id);
+    return this.#isUp(id) && report !== undefined && !report.abstains;
   }
 
   #isUp(id: ReplicaId): boolean {
@@ -520,7 +543,8 @@ export class Configuration {
     const problem = checksAddresses && addressProblem(value, next.value, (id) => this.#isUp(id)) ||
       keysProblem(store.get(KEYS_KEY), config.value);
     if (problem) return refuse(problem);
-    const objection = changeProblem(value, next.value);
+    const others = this.#core.peers.ids().map((id) => factsIn(id, this.#reportOf(id) ?? {}, this.#isUp(id)));
+    const objection = changeProblem(value, next.value, [this.#facts, ...others]);
     if (objection !== undefined) return fail({ code: "malformed_request", ...objection });
     const isView = this.#core.config.isFromEnvironment;
     if (isView && [...config.value.keyspaces.values()].some(({ mode }) => mode === "strong")) {

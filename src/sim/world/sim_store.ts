@@ -80,6 +80,9 @@ export class SimStore implements Store {
         if (!this.#isReporting) this.#judge(key, value);
         return value;
       },
+      get entryBytesMax(): number | undefined {
+        return reader.entryBytesMax;
+      },
       scan: (range) => reader.scan(range),
       snapshot: () => reader.snapshot(),
     };

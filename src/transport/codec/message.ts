@@ -216,8 +216,9 @@ function isConfigurationReport(value: unknown): value is ConfigurationReport {
   return isFields(value) && isCount(value.number) && isCount(value.running) &&
     isOptional(value.settled, isCount) &&
     [value.identity, value.waits, value.edit, value.wish].every((text) => isOptional(text, isString)) &&
-    (value.drained === undefined || value.drained === true) && isOptional(value.keeps, isNameList) &&
     isOptional(value.orphan, isFields) &&
+    [value.drained, value.no_tls, value.abstains].every((each) => each === undefined || each === true) &&
+    isOptional(value.entry_bytes, isCount) && isOptional(value.keeps, isNameList) &&
     (value.groups === undefined || isFields(value.groups) && Object.values(value.groups).every(isGroupName));
 }
 
