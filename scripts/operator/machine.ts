@@ -208,8 +208,8 @@ export class Machine implements Supervisor {
   }
 
   /** The supervisor starts the replica again only if a restart may help. */
-  #fail(problem: StartProblem | string): void {
-    const [turn, refusal] = [this.#turn, typeof problem === "string" ? { message: problem } : problem];
+  #fail(refusal: StartProblem): void {
+    const turn = this.#turn;
     this.#lab.world.trace(`${this.id} exits: ${refusal.message}`);
     this.refusal = refusal;
     if (refusal.mayPass) this.#lab.world.queue.after(RESTART_MS, () => turn === this.#turn && this.start());

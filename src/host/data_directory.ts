@@ -66,5 +66,5 @@ export function checkKeys(
   start: ConfigurationStart | undefined,
 ): void {
   const problem = startKeysProblem(engine.reader, config, start);
-  if (problem !== undefined) throw new DirectoryError({ message: problem });
+  if (problem !== undefined) throw new DirectoryError(problem);
 }

@@ -5,6 +5,7 @@
  * Why: the replica could misread the stored data. Byte key 7 is not text key "7".
  * @module
  */
+import { advised, type Problem } from "../base/problem.ts";
 import { decodeText, encodeText } from "../base/bytes.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
@@ -24,17 +25,18 @@ import { FILLED_KEY, KEYS_KEY } from "./store_keys.ts";
 type Kinds = Readonly<Record<string, string>>;
 
 /** Returns an error message if the stored kinds do not match the configuration; otherwise undefined. */
-export function keysProblem(stored: Uint8Array | undefined, config: ClusterConfig): string | undefined {
+export function keysProblem(stored: Uint8Array | undefined, config: ClusterConfig): Problem | undefined {
   const held = decodeKinds(stored);
   for (const keyspace of config.keyspaces.values()) {
     const { name } = keyspace;
     const kind = kindOf(keyspace);
     if (!Object.hasOwn(held, name) || held[name] === kind || hasOldKind(held[name]!, keyspace)) continue;
-    return `this data directory has keyspace "${name}" with ${
-      settingsOf(held[name]!)
-    }, but the configuration has ${
-      settingsOf(kind)
-    }; restore the old settings, or give the new keyspace another name`;
+    return advised(
+      `this data directory has keyspace "${name}" with ${
+        settingsOf(held[name]!)
+      }, but the configuration has ${settingsOf(kind)}`,
+      "restore the old settings, or give the new keyspace another name",
+    );
   }
   return undefined;
 }

@@ -27,15 +27,15 @@ Deno.test("a new directory accepts any configuration and records the kind of eac
 
 Deno.test("a keyspace with another kind of keys is refused, also after it was not declared for a while", () => {
   const first = keysWrite(undefined, configOf(["main", "byte"], ["words", "text"]))!.value;
-  const problem = keysProblem(first, configOf(["main", "byte"], ["words", "byte"]));
+  const problem = keysProblem(first, configOf(["main", "byte"], ["words", "byte"]))?.message;
   assertMatch(
     problem ?? "",
     /has keyspace "words" with keys = "text", but the configuration has keys = "byte"; restore/,
   );
   const second = keysWrite(first, configOf(["main", "byte"], ["constructor", "text"]))!.value;
-  assertMatch(keysProblem(second, configOf(["words", "byte"])) ?? "", /"words" with keys = "text"/);
+  assertMatch(keysProblem(second, configOf(["words", "byte"]))?.message ?? "", /"words" with keys = "text"/);
   assertMatch(
-    keysProblem(second, configOf(["constructor", "byte"])) ?? "",
+    keysProblem(second, configOf(["constructor", "byte"]))?.message ?? "",
     /"constructor" with keys = "text"/,
   );
 });
@@ -52,7 +52,7 @@ Deno.test("siblings cannot be turned on or off for existing data, because delete
   ) {
     const stored = keysWrite(undefined, before)!.value;
     assertEquals(keysProblem(stored, before), undefined);
-    const problem = keysProblem(stored, after) ?? "";
+    const problem = keysProblem(stored, after)?.message ?? "";
     assertStringIncludes(
       problem,
       `has keyspace "carts" with ${held}, but the configuration has ${said}; restore`,
@@ -66,5 +66,5 @@ Deno.test("an old directory that does not record siblings accepts both settings,
   const stored = new TextEncoder().encode('{"carts":"text"}');
   assertEquals(keysProblem(stored, one), undefined);
   assertEquals(keysProblem(stored, many), undefined);
-  assertStringIncludes(keysProblem(keysWrite(stored, many)!.value, one) ?? "", "siblings = true");
+  assertStringIncludes(keysProblem(keysWrite(stored, many)!.value, one)?.message ?? "", "siblings = true");
 });

@@ -20,7 +20,7 @@ import { UsageError } from "../text/arguments.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { findStart } from "./find_cluster.ts";
-import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, splitWayOut, warning } from "./finding.ts";
+import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
 import { checkListen } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
 import { siteAt } from "./site.ts";
@@ -52,7 +52,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const dataDirectory = options.dataDirectory(id);
   const start = await findStart({ id, file, site: siteAt(dataDirectory), isRebuilt: false, onWait: () => {} })
     .catch((cause) => {
-      if (cause instanceof UsageError) return fail({ message: cause.message });
+      if (cause instanceof UsageError) return fail(cause);
       throw cause;
     });
   const config = start.ok ? runningConfig(start.value) : file;
@@ -71,7 +71,9 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   findings.push(...directory.findings);
   // A data directory that belongs to another replica has already been reported as a failure.
   if (!start.ok && directory.findings.every(({ level }) => level !== "fail")) {
-    findings.push(failing("config", ...splitWayOut(start.failure.message, ""), FAIL_EXIT.change));
+    findings.push(
+      failing("config", ...causeAndFix(start.failure, "correct the cluster file"), FAIL_EXIT.change),
+    );
   }
   if (options.log !== undefined) findings.push(await writeFinding("log", dirname(options.log)));
   const others = config.members.filter((member) => member !== self);

@@ -247,7 +247,7 @@ async function runReplica(
         const stored = await readStored(siteAt(dataDirectory));
         const again = startOf({ id, file: start.file, stored: stored ?? start.stored, isNew: false });
         if (again.ok) return again.value;
-        writeNote(`error: ${again.failure}`);
+        writeNote(`error: ${again.failure.message}`);
         return Deno.exit(EXIT_MISUSE);
       },
     });

@@ -16,16 +16,7 @@ import { checkOwner, DirectoryError, IDENTITY_FILES, LOCK_FILE } from "../../sto
 import { readStore } from "../../storage/recovery/inspection.ts";
 import { isOpenToOthers, modeText } from "../../config/file/secret.ts";
 import { bytesText } from "../../view/machines.ts";
-import {
-  causeAndFix,
-  FAIL_EXIT,
-  failing,
-  type Finding,
-  fine,
-  splitWayOut,
-  type Topic,
-  warning,
-} from "./finding.ts";
+import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, type Topic, warning } from "./finding.ts";
 
 /** The number of log segments that a replica needs space for: the current one and the next. */
 const SEGMENTS_NEEDED = 2;
@@ -186,7 +177,7 @@ async function contentFindings(
     const problem = startKeysProblem(entries, config, start);
     for (const table of entries.levels.all) table.close();
     if (problem === undefined) return [];
-    const [text, mend] = splitWayOut(problem, OTHER_DIRECTORY);
+    const [text, mend] = causeAndFix(problem, OTHER_DIRECTORY);
     return [failing("data", `${directory}: ${text}`, mend, FAIL_EXIT.change)];
   } catch (cause) {
     if (!(cause instanceof CorruptionError)) throw cause;

@@ -1,4 +1,5 @@
 /** Finds out what a replica starts with. @module */
+import { advised, type Problem } from "../../base/problem.ts";
 import { join } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Caller } from "../../client/caller.ts";
@@ -34,8 +35,7 @@ const JOIN_MS = 1000;
 const ADDED_WITHIN_MS = 10_000;
 
 /** Why a replica cannot start. With `mayPass`, a later attempt may succeed. */
-export interface StartProblem {
-  readonly message: string;
+export interface StartProblem extends Problem {
   readonly mayPass?: true;
   readonly remedy?: Remedy | undefined;
 }
@@ -61,9 +61,10 @@ export async function readStored({ directory, disk }: Site): Promise<StoredConfi
     // An unreadable directory is reported later during startup.
     if (!(cause instanceof CorruptionError)) return undefined;
     throw new UsageError(
-      `${
-        join(directory, CONFIGURATION_FILE)
-      } is damaged; remove it to start with the cluster file, and to learn later changes from the other replicas`,
+      advised(
+        `${join(directory, CONFIGURATION_FILE)} is damaged`,
+        "remove it to start with the cluster file, and to learn later changes from the other replicas",
+      ),
     );
   }
 }
@@ -86,8 +87,7 @@ export async function findStart(
     // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
     const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
     if (view?.ok === false) return fail({ message: view.failure });
-    const start = startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
-    return start.ok ? start : fail({ message: start.failure });
+    return startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
   }
   const isListed = file.members.some((member) => member.id === id);
   const joined = isUnjoined(stored) && (isNew || stored !== undefined || !isListed)
@@ -96,7 +96,7 @@ export async function findStart(
   if (!joined.ok) return joined;
   const start = startOf({ id, file, stored, isNew, ...joined.value });
   const isRemoved = stored !== undefined && isWithout(stored.vote.chosen.value, id);
-  return start.ok ? start : fail({ message: start.failure, remedy: isRemoved ? rebuild(id) : undefined });
+  return start.ok ? start : fail({ ...start.failure, remedy: isRemoved ? rebuild(id) : undefined });
 }
 
 /**
@@ -128,15 +128,18 @@ async function findCluster(
       // The files of the others may be edited next; the replica is then told when that is agreed.
       if (isListed) return ok(undefined);
       if (newest === undefined) {
-        const message =
-          `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers; ` +
-          `if ${id} is being added, start it again when the cluster runs`;
-        return fail({ message, mayPass: true, remedy: useAgreedFile([id]) });
+        const problem = advised(
+          `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
+          `if ${id} is being added, start it again when the cluster runs`,
+        );
+        return fail({ ...problem, mayPass: true, remedy: useAgreedFile([id]) });
       }
       if (members.clock.nowMs() > endMs) {
-        const message =
-          `the cluster has no replica ${id}; add it with quartet client member add ${id}, and start it again`;
-        return fail({ message, mayPass: true });
+        const problem = advised(
+          `the cluster has no replica ${id}`,
+          `add it with quartet client member add ${id}, and start it again`,
+        );
+        return fail({ ...problem, mayPass: true });
       }
       if (isFirst) onWait(ADDED_WITHIN_MS);
       await pause(members.clock, ASK_INTERVAL_MS);

@@ -52,16 +52,6 @@ export function causeAndFix(problem: Problem, otherwise: string): [text: string,
   return [causeOf(problem), problem.advice ?? otherwise];
 }
 
-/** Splits an error message at the last `; ` or `. ` into problem and fix. `otherwise` is the default fix. */
-export function splitWayOut(sentence: string, otherwise: string): [text: string, mend: string] {
-  const at = Math.max(sentence.lastIndexOf("; "), sentence.lastIndexOf(". "));
-  if (at < 0) return [sentence, otherwise];
-  const mend = sentence.slice(at + 2);
-  // The fix is printed after a semicolon and so starts in lower case, except for names like QUARTET_SECRET.
-  const isSentence = sentence[at] === "." && /^[A-Z][a-z]/.test(mend);
-  return [sentence.slice(0, at), isSentence ? mend[0]!.toLowerCase() + mend.slice(1) : mend];
-}
-
 /** The overall exit code: 0 if no check failed, otherwise the code of the most serious failure. */
 export function exitOf(findings: readonly Finding[]): number {
   const exits = new Set(findings.map(({ exit }) => exit));

@@ -60,10 +60,9 @@ export async function openView(
   const afterLeaving = async (): Promise<ConfigurationStart> => {
     onLeft(await emptyOut(dataDirectory));
     const first = firstWith([self]);
-    const alone = first.ok
-      ? startOf({ id, file, stored: undefined, isNew: true, joined: first.value })
-      : first;
-    if (!alone.ok) throw new TypeError(alone.failure);
+    if (!first.ok) throw new TypeError(first.failure);
+    const alone = startOf({ id, file, stored: undefined, isNew: true, joined: first.value });
+    if (!alone.ok) throw new TypeError(alone.failure.message);
     return alone.value;
   };
   await finishEmptying(dataDirectory);

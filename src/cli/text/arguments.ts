@@ -3,18 +3,24 @@
  * `--`, and a word that starts with `-` and a digit is a value, so `put 7 -1` works.
  * @module
  */
+import type { Problem } from "../../base/problem.ts";
 import { parseArgs } from "node:util";
 import { nearestOf } from "../../base/nearest.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import { plainWord, ungrouped } from "../../base/typed_text.ts";
-import { withoutSecrets } from "../../protocol/secret_text.ts";
+import { problemWithoutSecrets } from "../../protocol/secret_text.ts";
 
 /** An error that the user can correct, for example in the command line or in an input file. */
 export class UsageError extends TypeError {
   override readonly name = "UsageError";
+  readonly advice: string | undefined;
 
-  constructor(message: string) {
-    super(withoutSecrets(message));
+  constructor(problem: string | Problem) {
+    const { message, advice } = problemWithoutSecrets(
+      typeof problem === "string" ? { message: problem } : problem,
+    );
+    super(message);
+    this.advice = advice;
   }
 }
 

@@ -541,7 +541,7 @@ export class Configuration {
     const config = configOf(next.value);
     if (!config.ok) return refuse(problemsText(config.failure));
     const problem = checksAddresses && addressProblem(value, next.value, (id) => this.#isUp(id)) ||
-      keysProblem(store.get(KEYS_KEY), config.value);
+      keysProblem(store.get(KEYS_KEY), config.value)?.message;
     if (problem) return refuse(problem);
     const others = this.#core.peers.ids().map((id) => factsIn(id, this.#reportOf(id) ?? {}, this.#isUp(id)));
     const objection = changeProblem(value, next.value, [this.#facts, ...others]);
@@ -628,7 +628,7 @@ export class Configuration {
     const next = runningConfig(durable);
     // Only a start deletes the data of a purge that this directory has missed.
     if (Object.keys(purgedIn(store, next)).length > 0) return this.#end("restart");
-    const problem = keysProblem(store.get(KEYS_KEY), next);
+    const problem = keysProblem(store.get(KEYS_KEY), next)?.message;
     if (problem !== undefined) {
       return warnings.set("configuration", `cannot use configuration ${chosen.number}: ${problem}`);
     }

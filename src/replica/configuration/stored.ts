@@ -7,6 +7,7 @@
  * *wish*, which has no effect until it is agreed. All other edits take effect on this replica when it starts.
  * @module
  */
+import { advised, type Problem } from "../../base/problem.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
@@ -99,7 +100,7 @@ export function startOf(
     /** Whether the members look for this replica at the address in its file, which is then an edit. */
     readonly isReaddressed?: boolean | undefined;
   },
-): Result<ConfigurationStart, string> {
+): Result<ConfigurationStart, Problem> {
   const { content } = file;
   const start = {
     file,
@@ -113,20 +114,28 @@ export function startOf(
   const problem = startProblem(start.stored.vote.chosen.value, id);
   if (problem !== undefined) return fail(problem);
   const config = configOf(start.stored.vote.chosen.value);
-  return config.ok ? ok(start) : fail(problemsText(config.failure));
+  return config.ok ? ok(start) : fail({ message: problemsText(config.failure) });
 }
 
 /** Why this release cannot run a replica with this configuration; undefined if it can. */
-export function startProblem(agreed: Agreed, id: ReplicaId): string | undefined {
+export function startProblem(agreed: Agreed, id: ReplicaId): Problem | undefined {
   if ((agreed.format ?? 0) > FORMAT) {
-    return `the cluster has format ${agreed.format}, from a newer release of quartet; this one reads up to ${FORMAT}`;
+    return advised(
+      `the cluster has format ${agreed.format}, from a newer release of quartet`,
+      `this one reads up to ${FORMAT}`,
+    );
   }
   if (agreed.format === undefined && agreed.step !== undefined) {
-    return "an earlier release of quartet is moving keys; let that release finish the move, and upgrade afterwards";
+    return advised(
+      "an earlier release of quartet is moving keys",
+      "let that release finish the move, and upgrade afterwards",
+    );
   }
   if (!isWithout(agreed, id)) return undefined;
-  return `${id} was removed from the cluster, and its data directory is outdated; ` +
-    "add it again with quartet client member add, and start it with --rebuild";
+  return advised(
+    `${id} was removed from the cluster, and its data directory is outdated`,
+    "add it again with quartet client member add, and start it with --rebuild",
+  );
 }
 
 /** For flags that accept a loss, and have acted before. */
@@ -199,7 +208,7 @@ export function startKeysProblem(
   store: Pick<StoreReader, "get">,
   config: ClusterConfig,
   start: ConfigurationStart | undefined,
-): string | undefined {
+): Problem | undefined {
   const kinds = Object.keys(purgedIn(store, config)).reduce(
     (left, name) => kindRemoval(left, name)!.value,
     store.get(KEYS_KEY),

@@ -2,15 +2,7 @@
 import { assertEquals } from "@std/assert";
 import pc from "picocolors";
 import { clockFindings } from "../../../src/cli/replica/clock_check.ts";
-import {
-  exitOf,
-  FAIL_EXIT,
-  failing,
-  findingLines,
-  fine,
-  splitWayOut,
-  warning,
-} from "../../../src/cli/replica/finding.ts";
+import { exitOf, FAIL_EXIT, failing, findingLines, fine, warning } from "../../../src/cli/replica/finding.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments
 const PLAIN = pc.createColors(false);
@@ -76,11 +68,4 @@ Deno.test("findings are lines with the fix, and control characters are escaped",
     "r1 is not ready to start: 1 of 1 checks failed",
   );
   assertEquals(findingLines(findings.slice(0, 2), "r1", PLAIN).at(-1), "r1 can start, 1 warning");
-  assertEquals(splitWayOut("a; b; c", "d"), ["a; b", "c"]);
-  assertEquals(splitWayOut("a", "d"), ["a", "d"]);
-  assertEquals(splitWayOut("Nothing was changed. Copy it", "d"), ["Nothing was changed", "copy it"]);
-  assertEquals(splitWayOut("no secret. QUARTET_SECRET has one", "d"), [
-    "no secret",
-    "QUARTET_SECRET has one",
-  ]);
 });
