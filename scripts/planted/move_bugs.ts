@@ -178,7 +178,7 @@ export const MOVE_BUGS = {
   },
   /** A copy from the time when a replica was alone takes its cluster for another one. */
   old_copy_stays_alone: {
-    changes: [{ file: CONFIGURATION, find: " || isNamed && isKnown", put: "" }],
+    changes: [{ file: "replica/directory/belonging.ts", find: 'knew === "this directory"', put: "false" }],
     test: "tests/sim/changes_test.ts",
     testName: "joins the cluster again",
   },
