@@ -628,6 +628,8 @@ export class Replica {
         this.#positions.onHeartbeat(from, message);
         this.#core.peers.onHeartbeat(from, message);
         this.#forwards.onHeard(from);
+        // The floors of another cluster would leave this directory out.
+        if (this.#configuration?.mayBeForeign(from)) return;
         if (this.#core.peers.isRecovered) this.#collecting.onHeartbeat(from, message);
         return this.#directory.onHeartbeat(from, message);
       case "vote":

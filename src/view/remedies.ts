@@ -108,13 +108,15 @@ function replaceMachine(id: string): Remedy {
 }
 
 function lostMajorities(statuses: readonly Status[]): Remedy[] {
-  return [...groupsOf(statuses)]
-    .filter(([, members]) => isMajorityLost(members, (voter) => members.some(({ id }) => id === voter)))
-    .map(([keyspace, members]) => {
-      // A member that has only a part of a snapshot cannot go on from it.
-      const whole = members.filter(({ group: { last, applied, commit } }) =>
-        last > 0 && (applied > 0 || commit === 0)
-      );
-      return whole.length > 0 ? acceptLoss(longestLog(whole).id, keyspace) : rebuild(longestLog(members).id);
-    });
+  return [...groupsOf(statuses)].flatMap(([keyspace, members]) => {
+    const joined = members.filter(({ group }) => group.role !== "outside");
+    const hasNoVoter = joined.length > 0 &&
+      joined.every(({ group }) => !group.voter && group.role !== "leader");
+    if (!hasNoVoter && !isMajorityLost(members, (voter) => members.some(({ id }) => id === voter))) return [];
+    // A member without a log, or with only a part of a snapshot, cannot go on. It also keeps a new group from forming.
+    const whole = joined.filter(({ group: { last, applied, commit } }) =>
+      last > 0 && (applied > 0 || commit === 0)
+    );
+    return whole.length > 0 ? acceptLoss(longestLog(whole).id, keyspace) : rebuild(longestLog(joined).id);
+  });
 }

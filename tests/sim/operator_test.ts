@@ -644,3 +644,21 @@ story("a move without a file goes on although a server has died with a newer con
   await changePeers(lab, first, "remove", third);
   assertEquals([lab.members.length, lab.newest.value.step], [2, undefined]);
 });
+
+story("a wiped member that has founded a cluster alone cannot add the others to it", {
+  founderCount: 3,
+  keyspaces: { items: 1 },
+}, async (lab, [r1, , r3]) => {
+  replaceDirectory(lab, r3, "is wiped");
+  r3.file = fileOf({ ...lab.file.content, replica: memberTables(lab.file.content).slice(2) })!;
+  r3.start();
+  await lab.pause(3000);
+  for (const op of ["put", "delete"] as const) {
+    await ask(lab, r3, { op, key: "own", ...op === "put" && { value: "1" } } as Request);
+  }
+  await lab.pause(8000);
+  r3.file = lab.file;
+  r3.start();
+  await lab.pause(3000);
+  assertEquals([r1.replica.status?.directory, r1.replica.status?.identity], ["complete", undefined]);
+});

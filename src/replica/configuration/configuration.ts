@@ -257,6 +257,12 @@ export class Configuration {
       number >= (heard.report.settled ?? 0);
   }
 
+  /** Whether a member has an identity, and this replica has yet to find out if it is that of their common cluster. */
+  mayBeForeign(from: ReplicaId): boolean {
+    return this.#voter.chosen.value.identity === undefined && this.#reportOf(from)?.identity !== undefined &&
+      this.#options.directory.knowsFounders;
+  }
+
   /** Whether a replica of a keyspace has reported that this group goes on there, without its former replicas. */
   isHandedOver(keyspace: string, [id, generation]: GroupName): boolean {
     return this.#core.peers.ids().some((peer) => {
@@ -438,7 +444,7 @@ export class Configuration {
       own: this.#voter.chosen.value,
       theirs: chosen.value,
       isUnjoined: this.#isUnjoined,
-      hasRunChange: directory.hasRunChange,
+      knowsFounders: directory.knowsFounders,
       hasPredecessor: directory.lineage.hasPredecessor,
       knew: first === undefined
         ? "none"

@@ -13,8 +13,8 @@ export interface Meeting {
   readonly theirs: Agreed;
   /** Whether the directory is new, and has only its own file. */
   readonly isUnjoined: boolean;
-  /** See `Directory.hasRunChange`. */
-  readonly hasRunChange: boolean;
+  /** See `Directory.knowsFounders`. */
+  readonly knowsFounders: boolean;
   /** Whether its present peers have known an earlier directory of this replica, and so have an equal claim. */
   readonly hasPredecessor: boolean;
   /** The first directory of this replica that the sender has known. */
@@ -43,11 +43,13 @@ export function belongingOf(meeting: Meeting): Belonging {
   return own.identity === undefined ? "unrelated" : "rival";
 }
 
-function isOwn({ selfId, from, own, theirs, isUnjoined, hasRunChange, knew }: Meeting): boolean {
+function isOwn({ selfId, from, own, theirs, isUnjoined, knowsFounders, knew }: Meeting): boolean {
   if (own.identity !== undefined) return (theirs.identity ?? own.identity) === own.identity;
   if (isUnjoined) return true;
-  // A sender that knows this directory has joined in a time that the directory has forgotten.
-  if (knew === "this directory" && !isWithout(theirs, selfId)) return true;
-  // A directory that has lost its configuration runs by its file, which need not list the founders.
-  return !isWithout(own, from) && (hasRunChange || mayStemFrom(theirs, own));
+  const mayFollow = !knowsFounders || mayStemFrom(theirs, own);
+  if (!isWithout(own, from) && mayFollow) return true;
+  // A sender that knows this directory has joined in a time that the directory has forgotten, unless it is only now
+  // adding this replica to a cluster of its own.
+  return knew === "this directory" &&
+    (mayFollow ? !isWithout(theirs, selfId) : votersOf(theirs).includes(selfId));
 }

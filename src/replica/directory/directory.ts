@@ -129,9 +129,12 @@ export class Directory {
     return this.#hasChanged;
   }
 
-  /** Whether it has ever run an agreed change. It may have lost the file with the configuration since. */
-  get hasRunChange(): boolean {
-    return highestRun(this.#stored.durable) > 0;
+  /**
+   * Whether the members in its file are the founders of its cluster. A directory that has never been complete does not
+   * know that, and one that has run a change may since have lost its configuration, and run by a later file.
+   */
+  get knowsFounders(): boolean {
+    return this.#stored.durable !== undefined && highestRun(this.#stored.durable) === 0;
   }
 
   /** Whether it is known to have all writes that it has ever coordinated in a keyspace, as far as any peer has them. */
