@@ -190,7 +190,6 @@ export const STATUS = record({
   "configuration?": record({
     number: count(),
     hash: text("equal on all replicas that run this number"),
-    "founders?": list(word(), "the members before the first change"),
   }, "the agreed configuration that the replica runs; absent before the first change"),
   version: text("the version of the program"),
   "commit?": text("the commit of the program, with + if its files differed from it"),

@@ -9,7 +9,7 @@
  * @module
  */
 import type { Stamp } from "./stamp.ts";
-import type { Origin, Vector } from "./version.ts";
+import { directoryOrigin, type Origin, type Vector } from "./version.ts";
 
 /** Maximum number of `origin@after` entries for one origin. */
 const NAMED_MAX = 4;
@@ -25,11 +25,11 @@ export function nameOf({ origin, after }: Dependence): string {
   return after === 0 ? origin : `${origin}@${after.toString(36)}`;
 }
 
-/** Splits the name of a vector entry into `origin` and `after`. Requires: the name is valid. */
+/** Splits a valid name into `origin` and `after`. A replica of version 0.2.0 may have put the origin of a start there. */
 export function partsOf(name: string): Dependence {
   const at = name.indexOf("@");
-  if (at < 0) return { origin: name, after: 0 };
-  return { origin: name.slice(0, at), after: parseInt(name.slice(at + 1), 36) };
+  if (at < 0) return { origin: directoryOrigin(name), after: 0 };
+  return { origin: directoryOrigin(name.slice(0, at)), after: parseInt(name.slice(at + 1), 36) };
 }
 
 /**

@@ -61,38 +61,48 @@ export function straysAmong(statuses: readonly Status[]): string[] {
   const listsAll = ({ peers }: Status): boolean =>
     peers.length + 1 === statuses.length && peers.every((peer) => statuses.some(({ id }) => id === peer.id));
   // A replica without an identity joins a cluster with one by itself, unless it belongs to one of its own.
-  const isFounder = ({ id, peers }: Status): boolean => {
-    const members = [id, ...peers.map((peer) => peer.id)].sort().join();
-    return statuses.some(({ identity, configuration }) =>
-      identity && (configuration?.founders?.join() ?? members) === members
+  const isApart = (status: Status): boolean =>
+    status.warnings?.some(({ name }) => name === "second_cluster") ||
+    !status.recovering && !listsAll(status) ||
+    !statuses.some(({ identity, peers }) =>
+      identity !== undefined && peers.some(({ id }) => id === status.id)
     );
-  };
-  const decided = statuses.filter((status) =>
-    !isChanged || status.identity !== undefined || status.directory !== "new" && !isFounder(status)
-  );
+  const decided = statuses.filter((status) => !isChanged || status.identity !== undefined || isApart(status));
   const sides = Map.groupBy(decided, ({ identity, digest }) => identity ?? JSON.stringify(digest));
   const rankOf = (side: readonly Status[]): number[] => [
     Number(side.some(({ identity, directory }) => identity !== undefined || directory !== "new")),
     Number(listsAll(side[0]!)),
     Number(side.some(({ identity, recovering }) => identity !== undefined || !recovering)),
     side.length,
+    // It was founded with all these replicas, while the other one has only added them.
+    Number(side[0]!.identity === undefined),
   ];
-  const ranked = [...sides.values()].sort((a, b) =>
-    rankOf(b).map((rank, at) => rank - rankOf(a)[at]!).find(Boolean) ?? 0
-  );
-  return ranked.slice(1).flat().map(({ id }) => id);
+  return losersOf(sides.values(), rankOf).map(({ id }) => id);
 }
 
-/** The replicas that have another configuration than most of those with the same number. */
+/** The replicas of all sides but the best. The first rank in which two sides differ decides. */
+function losersOf(
+  sides: Iterable<readonly Status[]>,
+  rankOf: (side: readonly Status[]) => number[],
+): Status[] {
+  return [...sides].sort((a, b) => rankOf(b).map((rank, at) => rank - rankOf(a)[at]!).find(Boolean) ?? 0)
+    .slice(1).flat();
+}
+
+/** The replicas that have another configuration than most of those with the same number, or than those that ran first. */
 export function forksAmong(statuses: readonly Status[]): Status[] {
   const known = statuses.filter(({ configuration }) => configuration !== undefined);
-  return [
-    ...Map.groupBy(known, ({ identity, configuration }) => `${identity} ${configuration!.number}`).values(),
-  ]
-    .flatMap((same) =>
-      [...Map.groupBy(same, ({ configuration }) => configuration!.hash).values()]
-        .sort((a, b) => b.length - a.length).slice(1).flat()
-    );
+  const byNumber = Map.groupBy(
+    known,
+    ({ identity, configuration }) => `${identity} ${configuration!.number}`,
+  );
+  return [...byNumber.values()].flatMap((same) =>
+    losersOf(Map.groupBy(same, ({ configuration }) => configuration!.hash).values(), (side) => [
+      side.filter(({ recovering }) => !recovering).length,
+      side.length,
+      Math.max(...side.map(({ uptime_ms }) => uptime_ms)),
+    ])
+  );
 }
 
 function startAgain(id: string): Remedy {

@@ -662,3 +662,52 @@ story("a wiped member that has founded a cluster alone cannot add the others to 
   await lab.pause(3000);
   assertEquals([r1.replica.status?.directory, r1.replica.status?.identity], ["complete", undefined]);
 });
+
+story("a client whose file lists a server that has left finds the cluster", {
+  founderCount: 2,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first, second, third]) => {
+  third.file = lab.viewOf(third, [third]);
+  third.start();
+  await lab.pause(500);
+  await changePeers(lab, second, "add", third);
+  await changePeers(lab, second, "remove", first);
+  await lab.pause(1000);
+  await assertHealthy(lab);
+  await must(lab, "setting request_timeout_ms 1500");
+  assertEquals(second.replica.config.settings.requestTimeoutMs, 1500);
+});
+
+story("a server that was declared gone is not taken back", {
+  founderCount: 3,
+  copies: 2,
+  keyspaces: {},
+}, async (lab, [first]) => {
+  first.stop();
+  await must(lab, `member remove ${first.id} --gone --yes`);
+  const { number } = lab.newest;
+  first.start();
+  await lab.pause(3000);
+  assertEquals(lab.newest.number, number);
+});
+
+story("a context that is cut still replaces the siblings of earlier starts", {
+  founderCount: 3,
+  keyspaces: { items: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  await must(lab, "keyspace create carts keys=text siblings=true");
+  await must(lab, "setting clock_entries_max 4");
+  const cart = { keyspace: "carts", key: "own", level: "QUORUM" } as const;
+  const replace = async (machine: Machine): Promise<void> => {
+    const { context } = JSON.parse(await ask(lab, machine, { op: "get", ...cart })).value?.receipt ?? {};
+    await ask(lab, machine, { op: "put", ...cart, value: "merged", context });
+  };
+  for (const machine of [r1, r2, r3]) await replace(machine);
+  r3.stop();
+  for (const machine of [r1, r2]) machine.start();
+  await lab.pause(2000);
+  for (const machine of [r1, r2]) await ask(lab, machine, { op: "put", ...cart, value: "blind" });
+  await replace(r1);
+  assertEquals((await ask(lab, r1, { op: "get", ...cart })).match(/blind/), null);
+});

@@ -1,6 +1,6 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { configOf, mayStemFrom, membersOf } from "../../config/agreed.ts";
+import { type Agreed, configOf, isWithout, mayStemFrom } from "../../config/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
@@ -23,7 +23,7 @@ export async function newestConfiguration(call: Call): Promise<Result<ConfigStat
 
 /**
  * The configuration with the highest number. A replica that has not joined yet reports only its own file. The numbers
- * of two clusters of one name cannot be compared, so the cluster counts whose members are most like `asked`.
+ * of two clusters of one name cannot be compared, so the cluster counts that knows more of the replicas in `asked`.
  */
 export function newestOf(
   known: readonly ConfigStatus[],
@@ -32,19 +32,17 @@ export function newestOf(
   const latest = known.filter((one) =>
     !known.some((other) => rankOf(other) > rankOf(one) && mayLeadTo(one, other))
   );
-  return latest.sort((a, b) => distanceOf(a, asked) - distanceOf(b, asked) || b.number - a.number)[0];
+  return latest.sort((a, b) => strangerCount(a, asked) - strangerCount(b, asked) || b.number - a.number)[0];
 }
 
-/** The number of replicas that are either members or asked, but not both. */
-export function distanceOf(config: ConfigStatus, asked: readonly string[]): number {
-  return [...membersOf(config), ...asked].filter((id, _, all) => all.indexOf(id) === all.lastIndexOf(id))
-    .length;
+/** The number of replicas in `asked` that are neither members nor founders. */
+export function strangerCount(config: Agreed, asked: readonly string[]): number {
+  return asked.filter((id) => isWithout(config, id) && !config.founders?.includes(id)).length;
 }
 
 function mayLeadTo(one: ConfigStatus, other: ConfigStatus): boolean {
-  return one.identity === undefined
-    ? one.unjoined || mayStemFrom(other, one)
-    : one.identity === other.identity;
+  if (one.identity !== undefined) return one.identity === other.identity;
+  return one.unjoined || mayStemFrom(other, one) || strangerCount(other, [one.replica]) === 0;
 }
 
 function rankOf({ number, unjoined }: ConfigStatus): number {

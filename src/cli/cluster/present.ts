@@ -11,7 +11,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
-import { distanceOf, newestOf } from "./newest.ts";
+import { newestOf, strangerCount } from "./newest.ts";
 
 /** Timeout of the request to each replica. */
 const ANSWER_MS = 1000;
@@ -23,7 +23,7 @@ const ANSWER_MS = 1000;
 const OTHERS_MS = 100;
 
 /**
- * The newest configuration that these replicas report. Waits for a majority that has just these members, or else for
+ * The newest configuration that these replicas report. Waits for a majority that knows all of them, or else for
  * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica reports a change, or none answers.
  */
 export function changedConfig(
@@ -45,7 +45,7 @@ export function changedConfig(
           known.push(result.value.config);
           cancel ??= caller.clock.after(OTHERS_MS, end);
         } else failed++;
-        const fitting = known.filter((config) => distanceOf(config, replicas) === 0);
+        const fitting = known.filter((config) => strangerCount(config, replicas) === 0);
         if (fitting.length > replicas.length / 2 || known.length + failed === replicas.length) end();
       });
     }

@@ -219,10 +219,8 @@ export class Configuration {
   }
 
   status(): Pick<Status, "identity" | "configuration"> {
-    const { number, value, value: { identity, founders } } = this.#running;
-    return identity === undefined
-      ? {}
-      : { identity, configuration: { number, hash: branchOf(value), ...(founders && { founders }) } };
+    const { number, value, value: { identity } } = this.#running;
+    return identity === undefined ? {} : { identity, configuration: { number, hash: branchOf(value) } };
   }
 
   /** The field of a heartbeat. */
@@ -417,7 +415,8 @@ export class Configuration {
 
   #canVote(id: ReplicaId): boolean {
     const report = id === this.#core.selfId ? this.report : this.#reportOf(id);
-    return this.#isUp(id) && report !== undefined && !report.abstains;
+    // The previous release does not report that it abstains.
+    return this.#isUp(id) && report !== undefined && !report.abstains && !this.#core.peers.older.includes(id);
   }
 
   #isUp(id: ReplicaId): boolean {
@@ -495,7 +494,8 @@ export class Configuration {
    * A server without a file sets its data aside when it leaves. If it has joined on a branch that lost, the winners do
    * not know that it has any.
    */
-  #isOrphanedBy({ absent = {} }: Agreed): boolean {
+  #isOrphanedBy({ absent = {}, forced }: Agreed): boolean {
+    if ((forced?.number ?? 0) <= this.#voter.chosen.number) return false;
     const { core: { selfId, config }, isEmpty } = this.#options;
     const isStaying = !isWithout({ content: this.#voter.chosen.value.content }, selfId);
     return config.isFromEnvironment === true && isStaying && !Object.hasOwn(absent, selfId) && !isEmpty();

@@ -1,10 +1,9 @@
 /** Creates the version for a client's write, and checks whether there is room for another sibling. @module */
 import type { ByteString } from "../../base/bytes.ts";
 import { siblingBytesMax } from "../../config/cluster.ts";
-import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { encodeRecord, ttlField } from "../../versions/record.ts";
+import { decodeRecord, encodeRecord, ttlField } from "../../versions/record.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import { type Origin, originOf, startOrigin, type Version } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
@@ -48,7 +47,7 @@ export class NewVersions {
       origin,
       ...(value === undefined ? {} : { value }),
       ...(ttlMs === undefined ? {} : this.#deadlineOf(ttlMs, causal, stamp)),
-      ...(keyspace.config.siblings ? this.#seenOf(keyspace.replicasOf(key), causal) : {}),
+      ...(keyspace.config.siblings ? this.#seenOf(keyspace, key, causal) : {}),
       ...depsOf(causal),
     };
   }
@@ -92,12 +91,16 @@ export class NewVersions {
    * The versions that the writer has seen, according to its context. The session is ignored. Why: a session
    * covers all keys, so the write would replace siblings that the client has not read (HAZARD H11).
    */
-  #seenOf(replicas: readonly ReplicaId[], { context }: Causal): Pick<Version, "seen"> {
-    const { peers, selfId, config } = this.#core;
+  #seenOf(keyspace: Keyspace, key: ByteString, { context }: Causal): Pick<Version, "seen"> {
+    const { peers, selfId, config, store } = this.#core;
     return seenOf(context, {
       entriesMax: config.settings.clockEntriesMax,
+      stored: () => {
+        const record = store.get(keyspace.storeKey(key));
+        return record === undefined ? [] : decodeRecord(record);
+      },
       isCurrent: (origin) =>
-        replicas.some((id) => (id === selfId ? this.#origin : peers.originOf(id)) === origin),
+        keyspace.replicasOf(key).some((id) => (id === selfId ? this.#origin : peers.originOf(id)) === origin),
     });
   }
 }

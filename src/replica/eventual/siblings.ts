@@ -95,13 +95,19 @@ function besideOf(found: Uint8Array, context: Vector): { readonly count: number;
  */
 export function seenOf(
   context: Vector | undefined,
-  { entriesMax, isCurrent }: { readonly entriesMax: number; readonly isCurrent: (origin: Origin) => boolean },
+  { entriesMax, isCurrent, stored = () => [] }: {
+    readonly entriesMax: number;
+    readonly isCurrent: (origin: Origin) => boolean;
+    /** The local versions of the key. Their origins are kept first, or no write could ever replace them. */
+    readonly stored?: () => Held;
+  },
 ): Pick<Version, "seen"> {
   const entries = Object.entries(context ?? {});
   if (entries.length === 0) return {};
   if (entries.length <= entriesMax) return { seen: context! };
   mark("siblings: context cut to the allowed entries");
-  const rank = (origin: Origin): number => isCurrent(origin) ? 1 : 0;
+  const live = stored().map(({ origin }) => origin);
+  const rank = (origin: Origin): number => live.includes(origin) ? 2 : isCurrent(origin) ? 1 : 0;
   entries.sort(([a, x], [b, y]) => rank(b) - rank(a) || y - x);
   return { seen: Object.fromEntries(entries.slice(0, entriesMax)) };
 }
