@@ -66,6 +66,8 @@ export interface StageOptions {
   readonly file?: ClusterTable;
   /** The configuration that the members have reported to a new directory. */
   readonly joined?: Known;
+  /** Whether `file` stands for the environment of a server without a cluster file. */
+  readonly isFromEnvironment?: true;
   readonly disk?: StageDisk;
   /** The number of earlier starts with this id. Each start has different random numbers. */
   readonly lifeCount?: number;
@@ -104,6 +106,7 @@ export class ReplicaStage {
   /** The members that the host would dial. */
   #dialled: readonly string[] = [];
   readonly #joined: Known | undefined;
+  readonly #isFromEnvironment: true | undefined;
   #replica!: Replica;
   #runner!: Runner;
 
@@ -115,6 +118,7 @@ export class ReplicaStage {
     this.config = configOf(options);
     this.file = options.file;
     this.#joined = options.joined;
+    this.#isFromEnvironment = options.isFromEnvironment;
     this.restart();
   }
 
@@ -135,7 +139,12 @@ export class ReplicaStage {
    * Restarts the replica with the same disk. Writes that were not synced are lost. The replica is not ready
    * before its first tick.
    */
-  restart({ acceptLoss = [] }: { readonly acceptLoss?: readonly string[] } = {}): void {
+  restart(
+    { acceptLoss = [], isRestored = false }: {
+      readonly acceptLoss?: readonly string[];
+      readonly isRestored?: boolean;
+    } = {},
+  ): void {
     this.disk.losePower();
     this.#present.clear();
     this.#replies.clear();
@@ -161,6 +170,7 @@ export class ReplicaStage {
       store: this.disk.reader,
       version: "stage",
       acceptLoss,
+      isRestored,
       memory: () => this.memory,
     });
     this.#runner = new Runner(this.#replica, this.#store(), {
@@ -192,7 +202,11 @@ export class ReplicaStage {
   #startWith(content: ClusterTable): ConfigurationStart {
     const { id, stored } = this;
     const isNew = this.disk.entries.size === 0;
-    const start = startOf({ id, file: configOf({ file: content }), stored, isNew, joined: this.#joined });
+    const file = {
+      ...configOf({ file: content }),
+      ...this.#isFromEnvironment && { isFromEnvironment: true as const },
+    };
+    const start = startOf({ id, file, stored, isNew, joined: this.#joined });
     assert(start.ok, JSON.stringify(start));
     return start.value;
   }

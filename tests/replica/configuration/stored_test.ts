@@ -87,3 +87,12 @@ Deno.test("A removed replica that may still hand over writes starts as the membe
   assert(!startOf({ id: "r1", file: FIRST.file, stored: removed, isNew: false }).ok);
   assertEquals(start({ ...removed, lastAsMember: chosen }, table(3)).stored.vote, { chosen, abstains: true });
 });
+
+Deno.test("A cluster file that was copied between two changes undoes neither", () => {
+  assertEquals(shown(start(after(FIRST, table(4), table(3)), table(4))), [3, 5000, ""]);
+});
+
+Deno.test("A stored configuration that is invalid is not read, even with the right checksum", () => {
+  const vote = { chosen: { number: 1, value: { content: {} } } };
+  assertEquals(decodeStored(encodeStored({ ...FIRST.stored, vote })), undefined);
+});
