@@ -21,6 +21,8 @@ export interface Layout {
   readonly keyspaces: Readonly<Record<string, Placed>>;
   /** Set on the layout with which the cluster was bootstrapped. */
   readonly founding?: true;
+  /** Set from the time when the directory went back until it is complete: it may lack keyspaces that it does not know. */
+  readonly partial?: true;
   /** The number of the last configuration that the directory has run. */
   readonly number?: number;
   /** The highest such number, if the directory has since lost its configuration and runs an earlier one. */
@@ -56,7 +58,11 @@ export function leftOf(before: Layout, now: Layout): Layout {
     const isSame = isPlacedSo(placedIn(before, placed), placedIn(now, present));
     return [name, isSame ? present : { ...placed, replication: 0 }];
   });
-  return { members: now.members, keyspaces: Object.fromEntries(entries) };
+  return {
+    members: now.members,
+    keyspaces: Object.fromEntries(entries),
+    ...(before.partial && { partial: true }),
+  };
 }
 
 /**
@@ -78,7 +84,7 @@ export function followed(
   const { number = 0 } = before;
   const isMissed = number < settled ||
     forced !== undefined && number > forced.after && number < forced.number;
-  const hasAll = isWhole &&
+  const hasAll = isWhole && !before.partial &&
     Object.keys(now.keyspaces).every((name) => before.keyspaces[name]?.replication !== 0);
   const entries = Object.entries(now.keyspaces).map(([name, placed]) => {
     const was = Object.hasOwn(before.keyspaces, name) ? before.keyspaces[name]! : undefined;
@@ -93,6 +99,7 @@ export function followed(
     members: now.members,
     keyspaces: Object.fromEntries([...dropped, ...entries]),
     ...(isFounding && { founding: true }),
+    ...(before.partial && { partial: true }),
   };
 }
 
@@ -104,9 +111,9 @@ export function outdate(layout: Layout, outdated: ReadonlySet<string>): Layout {
   return { ...layout, keyspaces: Object.fromEntries(placed) };
 }
 
-/** Whether `now` has the same members as `before`, and each of its keyspaces has the same placement. */
+/** Whether a directory with the layout `before` is complete for `now`, which has the same members. */
 export function isLaidOutSo(before: Layout, now: Layout): boolean {
-  return before.members.join() === now.members.join() &&
+  return !before.partial && before.members.join() === now.members.join() &&
     Object.keys(now.keyspaces).every((name) => hasKeysOf(name, before, now));
 }
 

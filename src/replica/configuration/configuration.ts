@@ -141,6 +141,7 @@ export class Configuration {
   /** The configuration for which the store is being prepared, and the last one for which it is. */
   #preparing: Known | undefined;
   #prepared: Known | undefined;
+  #isJoining = false;
   #isOver = false;
   #reported = "";
   #reportedMs = -Infinity;
@@ -203,7 +204,7 @@ export class Configuration {
   }
 
   #isBehindAny(peers: readonly ReplicaId[]): boolean {
-    return this.#voter.chosen !== this.#running ||
+    return this.#isJoining || this.#voter.chosen !== this.#running ||
       peers.some((id) => (this.#reportOf(id)?.number ?? 0) > this.#running.number);
   }
 
@@ -302,23 +303,22 @@ export class Configuration {
   ): void {
     const chosen = message.type === "vote" ? message.chosen : message.answer.chosen;
     if (!isChecked && !isWithout(chosen.value, this.#core.selfId)) return;
+    this.#abstainIfGoneBack();
     const isOwn = this.#learn(from, chosen);
     const { value } = this.#running;
     if (isOwn && this.#mover === undefined && this.#mayHandOver(value, from)) {
       this.#returned = value.absent![from]!.member;
     }
     if (message.type === "vote") {
-      const isVoter = isOwn && isChecked && this.#core.peers.has(from) && !this.#hasGoneBack;
+      const isVoter = isOwn && this.#core.peers.has(from);
       return this.#answer(from, message.round, isVoter ? message.question : undefined);
     }
-    if (isChecked) {
-      this.#proposals.onVoted(from, isOwn ? message : { ...message, answer: { chosen, isGranted: false } });
-    }
+    this.#proposals.onVoted(from, isOwn ? message : { ...message, answer: { chosen, isGranted: false } });
     // The answer to a heartbeat, from a replica that may not know this one.
     if (message.round === 0 && (chosen.number < this.#voter.chosen.number || this.#isForeign(chosen.value))) {
       this.#core.queue.send([from], { type: "vote", round: 1, chosen: this.#voter.chosen });
     }
-    this.#leaveIfKnown(from, chosen.number);
+    if (isOwn) this.#leaveIfKnown(from, chosen.number);
   }
 
   onRequest(id: RequestId, request: ConfigRequest): void {
@@ -376,7 +376,8 @@ export class Configuration {
       this.#rival = undefined;
       this.#core.warnings.clear("second_cluster");
     }
-    this.#checkVote();
+    this.#abstainIfGoneBack();
+    this.#takeFirstVote();
     this.#voter.tick();
     this.#proposals.tick();
     this.#follow();
@@ -454,17 +455,26 @@ export class Configuration {
     if (belonging === "unrelated") return false;
     if (belonging === "own") return this.#learnOwn(chosen);
     if (belonging !== "rival" && isEmpty()) {
-      mark("configuration: an empty cluster joins another one");
-      directory.beginAgain();
-      this.#voter.learn(chosen, { isForeign: true });
-      this.#voter.change({ mayFound: undefined });
-      return true;
+      if (!this.#isJoining) this.#join(chosen);
+      return false;
     }
     const members = membersOf(chosen.value).join(" ");
     warnings.set("second_cluster", `another cluster of the same name lists ${selfId} too: ${members}`);
     this.#rival = { id: from, heardMs: queue.now.monotonicMs };
     if (belonging === "earlier") directory.onAstray();
     return false;
+  }
+
+  /** The directory first forgets that it was complete. After a crash it would otherwise count there, without keys. */
+  #join(chosen: Known): void {
+    mark("configuration: an empty cluster joins another one");
+    this.#isJoining = true;
+    this.#options.directory.beginAgain((isStored) => {
+      this.#isJoining = false;
+      if (!isStored) return;
+      this.#voter.learn(chosen, { isForeign: true });
+      this.#voter.change({ mayFound: undefined });
+    });
   }
 
   /** Returns false for a configuration of another branch, on which no vote may build. */
@@ -506,22 +516,23 @@ export class Configuration {
     return this.#voter.chosen.number === 0 && this.#options.directory.isNew;
   }
 
-  get #hasGoneBack(): boolean {
-    return this.#voter.latest.voter !== this.#options.directory.lineage.incarnation;
+  /** Gives up a vote that the directory may have forgotten. */
+  #abstainIfGoneBack(): void {
+    const { incarnation } = this.#options.directory.lineage;
+    if (this.#voter.latest.voter === incarnation) return;
+    mark("configuration: an old copy gives up its vote");
+    this.#voter.change({
+      vote: { chosen: this.#voter.chosen, abstains: true },
+      voter: incarnation,
+      mayFound: undefined,
+    });
+    this.#proposals.pollAgain();
   }
 
-  /** Gives up a vote that the directory may have forgotten, and takes one where there was nothing to forget. */
-  #checkVote(): void {
+  /** Takes a vote where there was nothing to forget. */
+  #takeFirstVote(): void {
     const { core: { selfId, peers }, directory } = this.#options;
     const { vote: { chosen, abstains }, mayFound } = this.#voter.latest;
-    if (this.#hasGoneBack) {
-      mark("configuration: an old copy gives up its vote");
-      return this.#voter.change({
-        vote: { chosen, abstains: true },
-        voter: directory.lineage.incarnation,
-        mayFound: undefined,
-      });
-    }
     const isFounder = mayFound && directory.isFounder;
     if (mayFound && !directory.isNew) this.#voter.change({ mayFound: undefined });
     if (!abstains) return;

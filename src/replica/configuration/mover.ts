@@ -161,13 +161,12 @@ export class Mover {
   }
 
   #ownProblem(): string | undefined {
-    const { core: { selfId, peers, queue, isRecovering }, isComplete, compareWith, hasHintsFor, reportOf } =
-      this.#options;
+    const { core: { selfId, peers, queue }, isComplete, compareWith, hasHintsFor, reportOf } = this.#options;
     const { step, joint } = this.#running.value;
     const awaited = this.#awaited;
     // A replica that fetches its keys waits for every member, but the passes below bring it what the live ones have.
     const mayBeComplete = awaited.length === peers.ids().length;
-    if (mayBeComplete && (isRecovering() || !isComplete())) return `${selfId} copies its keys`;
+    if (mayBeComplete && !isComplete()) return `${selfId} copies its keys`;
     if (this.#uncompared === undefined) {
       const isBarrier = joint || step === "hand over";
       const busy = !this.#isDrained ? selfId : awaited.find((id) => !reportOf(id)?.drained);

@@ -68,6 +68,11 @@ export class Proposals {
     this.tick();
   }
 
+  /** Forgets the answers so far, because the one of this replica came from a directory that has gone back. */
+  pollAgain(): void {
+    this.#open = undefined;
+  }
+
   onVoted(from: ReplicaId, { round, answer }: VotedMessage): void {
     const open = this.#open;
     if (open?.round !== round || answer.chosen.number !== open.base.number) return;

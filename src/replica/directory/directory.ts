@@ -76,7 +76,6 @@ export class Directory {
   #attempt = 0;
   /** The peers that know neither another directory of this replica, nor a change of the cluster. */
   readonly #witnesses = new Set<ReplicaId>();
-  #hasFounded = false;
   #hasChanged = false;
 
   constructor(options: DirectoryOptions) {
@@ -111,7 +110,7 @@ export class Directory {
 
   /** Whether the cluster was founded with it, so that no earlier directory can have voted. */
   get isFounder(): boolean {
-    return !this.isNew && (this.#hasFounded || this.#stored.durable?.founding === true);
+    return this.#stored.durable?.founding === true;
   }
 
   /** Whether it knows which replicas hold a keyspace, and so may create a Raft group or choose among restored copies. */
@@ -199,9 +198,8 @@ export class Directory {
     const { latest } = this.#stored;
     this.#layout = this.#presentLayout();
     this.#attempt++;
-    if (this.#state === "new") return;
     if (latest !== undefined) this.#follow(latest, { isWhole: this.#state === "complete" });
-    else if (this.#state === "founding") this.#enter("new");
+    else if (this.isNew) this.#enter("new");
     else this.#fill(this.#held);
   }
 
@@ -226,11 +224,14 @@ export class Directory {
   }
 
   /** Makes it fetch all keys and floors, like a directory that was lost. Requires: it has no data. */
-  beginAgain(): void {
+  beginAgain(done: (isStored: boolean) => void): void {
     this.#before = undefined;
     this.#cause = "joined";
     this.#fill(this.#held);
-    this.#core.queue.apply([this.#stored.forget(), this.#core.kept.forget()], () => {});
+    this.#core.queue.apply(
+      [this.#stored.forget(), this.#core.kept.forget()],
+      ({ kind }) => done(kind === "applied"),
+    );
   }
 
   /** Called when the cluster of an earlier directory turns up, and this one has data of its own. */
@@ -309,10 +310,12 @@ export class Directory {
     const known = this.#withDropped();
     // Dropped keyspaces are outdated too, in case they are created again.
     const dropped = Object.keys(known.keyspaces).filter((name) => !this.#options.keyspaces.has(name));
-    const layout = outdate(known, new Set([...this.#held.map(({ name }) => name), ...dropped]));
+    const layout = outdate(
+      { ...known, partial: true },
+      new Set([...this.#held.map(({ name }) => name), ...dropped]),
+    );
     const write = this.#stored.writeOf(layout);
     this.#cause = cause;
-    this.#fill([]);
     this.#goOnFrom(layout);
     return write;
   }
@@ -340,11 +343,13 @@ export class Directory {
     this.#core.collecting.settle({ isFilled: from === "filling" }, (begun) => {
       if (attempt !== this.#attempt) return;
       if (begun === "open") return this.#enter(from);
-      this.#hasFounded ||= from === "new";
+      const { latest } = this.#stored;
       this.#stored.keep({ ...this.#withDropped(), ...(from === "new" && { founding: true }) }, (isKept) => {
         if (attempt !== this.#attempt) return;
-        if (!isKept) mark("rebuild: result could not be stored");
-        this.#enter(isKept ? "complete" : from);
+        if (isKept) return this.#enter("complete");
+        mark("rebuild: result could not be stored");
+        this.#stored.latest = latest;
+        this.#enter(from);
       });
     });
   }

@@ -277,7 +277,6 @@ export class Lineage {
     this.#wentBack = number;
     this.#doubt("went back");
     this.#overtaken.clear();
-    this.#skipPast(known.ceiling, wallMs);
     this.#storeWith(this.#options.onWentBack);
   }
 
@@ -290,13 +289,13 @@ export class Lineage {
     this.#overtaken.add(peer);
     const { queue, config } = this.#options.core;
     const isFarAhead = wall_ms > queue.now.wallMs + config.settings.clockSkewMaxMs;
-    this.#skipPast(Math.max(known?.ceiling ?? 0, start?.ceiling ?? 0), isFarAhead ? 0 : wall_ms);
-  }
-
-  /** If a wall clock went back too, the forgotten stamps may be higher still. So the clock goes on at a random point. */
-  #skipPast(ceiling: Stamp, wallMs: number): void {
-    const skipped = this.#starts.at(-1)!.token % stampOf(SKIPPED_MS_MAX);
-    this.#options.onForgotten(Math.max(ceiling, stampOf(Math.floor(wallMs))) + skipped);
+    const latest = Math.max(
+      known?.ceiling ?? 0,
+      start?.ceiling ?? 0,
+      isFarAhead ? 0 : stampOf(Math.floor(wall_ms)),
+    );
+    // If a wall clock went back too, the forgotten stamps may be higher still. So the clock goes on at a random point.
+    this.#options.onForgotten(latest + this.token % stampOf(SKIPPED_MS_MAX));
   }
 
   #doubt(cause: Doubt): void {

@@ -11,7 +11,7 @@ const NEXT: Readonly<Record<DirectoryState, readonly DirectoryState[]>> = {
   new: ["founding", "filling", ...FINAL],
   /** Most peers have confirmed that the cluster is new too. It stores that it lacks nothing. */
   founding: ["new", "filling", "complete", ...FINAL],
-  /** It fetches keys. It is complete at once if the keyspaces that it lacks are dropped. */
+  /** It fetches keys. It may be complete at once if the keyspaces that it lacks are dropped. */
   filling: ["filled", "complete", ...FINAL],
   /** It has fetched its keys, and stores that. */
   filled: ["filling", "complete", ...FINAL],

@@ -6,18 +6,14 @@ import type { StoreWrite } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
 
 export class StoredLayout {
+  /** The last layout that was read, or handed to the store. */
+  latest: Layout | undefined;
   readonly #core: Pick<Core, "selfId" | "config" | "queue" | "store">;
-  #latest: Layout | undefined;
   #durable: Layout | undefined;
   #isWriting = false;
 
   constructor(core: Pick<Core, "selfId" | "config" | "queue" | "store">) {
     this.#core = core;
-  }
-
-  /** The last layout that was read, or handed to the store. */
-  get latest(): Layout | undefined {
-    return this.#latest;
   }
 
   /** The last layout that is known to be on disk. */
@@ -31,7 +27,7 @@ export class StoredLayout {
     const bytes = store.get(FILLED_KEY);
     if (bytes === undefined) return;
     const stored = decodeLayout(bytes) as Layout | readonly string[];
-    this.#latest = this.#durable = "keyspaces" in stored
+    this.latest = this.#durable = "keyspaces" in stored
       ? stored
       : held.every((keyspace) => stored.includes(keyspace.holdingOf(selfId)))
       ? present
@@ -39,7 +35,7 @@ export class StoredLayout {
   }
 
   keep(layout: Layout, done: (isKept: boolean) => void = () => {}): void {
-    const [write, numbered] = [this.writeOf(layout), this.#latest];
+    const [write, numbered] = [this.writeOf(layout), this.latest];
     this.#isWriting = true;
     this.#core.queue.apply([write], ({ kind }) => {
       this.#isWriting = false;
@@ -50,8 +46,8 @@ export class StoredLayout {
 
   /** Repeats a write that a full disk has refused. */
   retry(): void {
-    if (this.#durable === this.#latest || this.#isWriting || this.#core.queue.isDiskFull) return;
-    this.keep(this.#latest!);
+    if (this.#durable === this.latest || this.#isWriting || this.#core.queue.isDiskFull) return;
+    this.keep(this.latest!);
   }
 
   /** The write of a layout with the number of the present configuration, for the caller to store. */
@@ -59,13 +55,13 @@ export class StoredLayout {
     const { agreement } = this.#core.config;
     const now = agreement?.identity === undefined ? {} : { number: agreement.number };
     const highest = highestRun(this.#durable);
-    this.#latest = { ...layout, ...now, highest: highest > highestRun(now) ? highest : undefined };
-    return { key: FILLED_KEY, value: encodeLayout(this.#latest) };
+    this.latest = { ...layout, ...now, highest: highest > highestRun(now) ? highest : undefined };
+    return { key: FILLED_KEY, value: encodeLayout(this.latest) };
   }
 
   /** The write that removes the record, for the caller to store. */
   forget(): StoreWrite {
-    this.#latest = this.#durable = undefined;
+    this.latest = this.#durable = undefined;
     return { key: FILLED_KEY, value: new Uint8Array() };
   }
 }

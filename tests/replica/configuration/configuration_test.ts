@@ -75,8 +75,11 @@ Deno.test("H17: a new directory votes unasked only while it is being added, and 
 });
 
 Deno.test("H32: a vote is not restored with answers from before the directory went back", () => {
-  const r1 = new MemberStage(table("r1 r2")).hear("r2", LOST).hear("r2", WENT_BACK);
-  grant(r1);
+  const r1 = new MemberStage(table("r1 r2")).hear("r2", LOST);
+  const answer = { chosen: r1.chosen, isGranted: true };
+  r1.deliver("r2", { type: "voted", round: r1.takeSent("vote").at(-1)!.message.round, answer });
+  const { round } = r1.takeSent("vote").at(-1)!.message;
+  r1.hear("r2", WENT_BACK).deliver("r2", { type: "voted", round, answer });
   assert(r1.shown.abstains);
   grant(r1.after(0));
   assert(!r1.shown.abstains);

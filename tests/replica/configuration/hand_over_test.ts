@@ -169,7 +169,7 @@ Deno.test("A replica keeps a group that has not moved away, and an old copy of i
   const content = table("r1 r2", { ...STRONG, replication: 1 });
   const r1 = handingOver(founder(content).after(500), content).hear("r2", {}, DRAINED);
   assert(r1.learn(known(3, content, MOVED)).after(300).disk.entries.has(groupKey("main", "m")));
-  handingOver(r1, content, 4).hear("r2", WENT_BACK, DRAINED);
+  handingOver(r1, content, 4).hear("r2", WENT_BACK, DRAINED).after(100);
   assertEquals(r1.shown.waits_for, "r1 has no vote in the group of main yet");
 });
 

@@ -265,3 +265,44 @@ Deno.test("H14: the floors of a cluster that may be another one do not leave a f
     ["complete", "left out"],
   );
 });
+
+Deno.test("H32: an old copy without eventual keys fetches a keyspace from the time that it has forgotten", () => {
+  const r1 = founder(table("r1 r2 r3", STRONG)).restarted().hear("r2 r3", WENT_BACK, { number: 1 });
+  const later = known(1, table("r1 r2 r3", STRONG, { carts: {} }));
+  assertEquals(r1.learn(later).status().recovering, true);
+});
+
+Deno.test("H32: a proposer that turns out to be an old copy does not count its own promise", () => {
+  const r1 = founder().restarted();
+  r1.request({ op: "configure", number: 0, content: { ...table(), settings: { hints_per_second: 7 } } });
+  const { round } = r1.takeSent("vote").at(-1)!.message;
+  r1.hear("r3", WENT_BACK).deliver("r3", {
+    type: "voted",
+    round,
+    answer: { chosen: r1.chosen, isGranted: true },
+  });
+  assertEquals(r1.takeSent("vote").filter(({ message }) => message.question?.kind === "accept"), []);
+});
+
+Deno.test("H7: a layout that a full disk has refused completes no directory later", () => {
+  const r1 = new MemberStage(table("r1 r2 r3 r4"));
+  r1.disk.isHeld = true;
+  r1.hear("r2 r3").disk.sync();
+  Object.assign(r1.disk, { roomBytes: 0, isHeld: false }).sync();
+  r1.hear("r4", LOST).mended().after(600);
+  assertEquals(r1.learn(known(1, table("r1 r2 r3 r4"))).state, "filling");
+});
+
+Deno.test("H7: an empty directory joins another cluster only when it has stored that it lacks its keys", () => {
+  const r1 = founder().learn(known(1)).hear("r2", LOST, { identity: "other" });
+  r1.disk.isHeld = true;
+  assertEquals(r1.learn(known(1, table(), { identity: "other" })).shown.identity, "ours");
+  assertEquals([r1.mended().after(0).shown.identity, r1.state], ["other", "filling"]);
+});
+
+Deno.test("A removed replica does not leave on the word of another cluster", () => {
+  const r1 = founder().learn(known(2, table("r2 r3")));
+  const chosen = known(5, table("r2"), { identity: "other" });
+  r1.deliver("r2", { type: "voted", round: 1, answer: { chosen, isGranted: false } });
+  assertEquals(r1.ending, undefined);
+});
