@@ -268,6 +268,7 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
     for (const machine of lab.machines) if (!copies.has(machine)) copies.set(machine, machine.snapshot());
     await aWhile(lab, random);
     restoreAll(lab, copies, { isLeft: random.chance(300) });
+    await aWhile(lab, random);
   },
   async swap(lab, random): Promise<void> {
     const [one, other] = [any(lab, random), any(lab, random)];
@@ -323,7 +324,9 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
       await runClient(lab, `member remove ${id} --yes${random.pick(["", " --gone", " --gone", " --gone"])}`);
     }
   },
-  create: (lab, random) => create(lab, random, random.pick(Object.keys(KINDS))),
+  async create(lab, random): Promise<void> {
+    for (const name of Object.keys(KINDS)) if (random.chance(600)) await create(lab, random, name);
+  },
   async drop(lab, random): Promise<void> {
     for (const name of keyspaces(lab, random)) {
       await runClient(lab, `keyspace drop ${name} --yes${random.chance(700) ? " --purge" : ""}`);
