@@ -94,8 +94,6 @@ export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[]
   const { mode, readRepair, antiEntropy } = config.keyspaces.get(keyspace) ?? {};
   if (ttlsIn(run, keyspace).size > 0) return ["expiry", "read_values"];
   if (mode === "strong") return ["linearizability", "convergence", "read_values"];
-  // The availability checker knows only the final placement.
-  const isMoved = scenario.cluster.spares > 0 || scenario.faults.some(({ kind }) => kind === "move");
   const isMended = antiEntropy === true || scenario.phases.readsMs > 0 && readRepair !== "off";
   const { sessions } = scenario.clients;
   return [
@@ -103,7 +101,7 @@ export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[]
     ...(sessions || isMonotonic(run, keyspace) ? ["sessions"] as const : []),
     ...(sessions ? ["causality"] as const : []),
     "read_values",
-    ...(isMoved ? [] : ["availability"] as const),
+    "availability",
   ];
 }
 

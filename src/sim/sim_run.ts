@@ -63,6 +63,9 @@ export class SimRun {
   readonly #meter: RunMeter | undefined;
   readonly #configurations: ConfigurationWatch;
   #changedMs = -Infinity;
+  /** The placement of each configuration so far; none while keys move. */
+  readonly #placements: { readonly fromMs: number; readonly keyspaces?: ReadonlyMap<string, Keyspace> }[] =
+    [];
   /** The keyspaces whose data an operator has deleted. */
   readonly #purged = new Set<string>();
   /** The highest replication factor so far, by keyspace. */
@@ -170,6 +173,8 @@ export class SimRun {
   }
 
   #onConfig(config: ClusterConfig): void {
+    const isStable = this.#configurations.newest.value.step === undefined;
+    this.#placements.push({ fromMs: this.#changedMs, ...isStable && { keyspaces: keyspacesOf(config) } });
     this.#requestTimeoutsMs.push(config.settings.requestTimeoutMs);
     for (const { name, replication } of config.keyspaces.values()) {
       this.#copies.set(name, Math.max(replication, this.#copies.get(name) ?? 0));
@@ -228,7 +233,9 @@ export class SimRun {
       }));
       histories.set(keyspace, {
         keyspace,
-        operations: this.#withoutRolledBack(operations, placed).map((each) => this.#withLive(each, placed)),
+        operations: this.#withoutRolledBack(operations, placed).map((each) =>
+          this.#withLive(each, this.#placedDuring(each, placed))
+        ),
         // The history records the highest replication factor so far. Why: with a lower factor, checkers would
         // expect an overlap between read and write quorums that did not overlap.
         copies: this.#copies.get(keyspace)!,
@@ -262,8 +269,17 @@ export class SimRun {
     });
   }
 
+  /** The placement under which an operation ran; undefined during a move, and until it has settled. */
+  #placedDuring({ invokedMs, endedMs, gaveUpMs = endedMs }: Operation, last: Keyspace): Keyspace | undefined {
+    const { cluster, faults } = this.scenario;
+    if (cluster.spares === 0 && !faults.some(({ kind }) => kind === "move")) return last;
+    const { fromMs, keyspaces } = this.#placements.findLast(({ fromMs }) => fromMs <= gaveUpMs)!;
+    return fromMs + SETTLE_MS <= invokedMs ? keyspaces?.get(last.name) : undefined;
+  }
+
   /** Adds the number of replicas that could have served the operation, if the number is known. */
-  #withLive(operation: Operation, placed: Keyspace): Operation {
+  #withLive(operation: Operation, placed: Keyspace | undefined): Operation {
+    if (placed === undefined) return operation;
     // Strong keyspaces are skipped, because this method cannot tell whether there was a leader. The final
     // reads check their availability instead.
     if (this.workload.traced.has(operation) || placed.config.mode === "strong") return operation;
