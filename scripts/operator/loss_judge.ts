@@ -6,7 +6,7 @@
  *   person has accepted that loss.
  * - At the end, every other acknowledged write can be read.
  *
- * `tests/README.md` lists what the judge does not demand, with the sentences of the manual that allow it.
+ * `tests/EXEMPTIONS.md` lists what the judge does not demand, with the sentences of the manual that allow it.
  * @module
  */
 import type { Keyspace } from "../../src/placement/keyspace.ts";

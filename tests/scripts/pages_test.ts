@@ -11,6 +11,7 @@ const PAGES = [
   "src/README.md",
   "src/DESIGN.md",
   "tests/README.md",
+  "tests/EXEMPTIONS.md",
   "scripts/bench/README.md",
   ...manualPaths(),
 ];
