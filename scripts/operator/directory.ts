@@ -16,6 +16,8 @@ export class Directory {
   chosen: Known | undefined;
   /** Whether it has ever known more of its cluster than its own file. */
   hasJoined = false;
+  /** The identity of the cluster that existed when it founded another one. */
+  foundedBeside: string | undefined;
   /** For each value, the number of entries that have it. */
   #counts = new Map<string, number>();
   #groups = new Map<string, MemberRecord>();
@@ -36,6 +38,7 @@ export class Directory {
   copy(): Directory {
     const copy = new Directory();
     copy.chosen = this.chosen;
+    copy.foundedBeside = this.foundedBeside;
     copy.hasJoined = this.hasJoined;
     copy.#counts = new Map(this.#counts);
     copy.#groups = new Map(this.#groups);

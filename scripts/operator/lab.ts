@@ -102,8 +102,9 @@ export class Lab implements Scene {
   }
 
   directories(): Map<string, Directory> {
-    const isOwn = ({ directory: { chosen } }: Machine): boolean =>
-      chosen === undefined || isSameCluster(chosen, this.newest);
+    const isOwn = ({ directory: { chosen, foundedBeside = "" } }: Machine): boolean =>
+      chosen === undefined ||
+      isSameCluster(chosen, this.newest) && foundedBeside !== this.newest.value.identity;
     const orphans = this.machines.filter(({ directory }) => this.#orphans.has(directory));
     return new Map(
       [...this.members, ...orphans].filter((machine) => !machine.isLost && isOwn(machine)).map((

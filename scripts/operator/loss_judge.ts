@@ -148,9 +148,10 @@ export class LossJudge {
       !this.#isAccepted(write);
   }
 
+  /** The configuration of a purge has no such keyspace, so a write that ends under it has begun before. */
   #isPurged({ keyspace, acknowledged }: Write): boolean {
     return this.purges.some((purge) =>
-      purge.keyspace === keyspace && (acknowledged?.number ?? Infinity) < purge.number
+      purge.keyspace === keyspace && (acknowledged?.number ?? Infinity) <= purge.number
     );
   }
 

@@ -65,6 +65,10 @@ export class Machine implements Supervisor {
       isMember: () => true,
       isAbsent: () => false,
       onVote: ({ chosen, abstains }) => {
+        if (chosen.number > 0) this.directory.foundedBeside = undefined;
+        else if (!abstains && !this.directory.hasJoined) {
+          this.directory.foundedBeside = lab.newest.value.identity;
+        }
         this.directory.hasJoined ||= chosen.number > 0 || !abstains;
         this.directory.chosen = chosen;
         lab.onChosen("product");

@@ -105,6 +105,8 @@ export class Surplus {
   readonly #purging: readonly string[];
   /** The strong keyspaces that have moved away, and whose copies stay until `release`. */
   readonly #kept: Set<string>;
+  /** Keys that were found, but did not fit into the last message. */
+  readonly #ungiven: Foreign[] = [];
   #isChecked = false;
   #isDeleting = false;
   #isClosed = false;
@@ -182,12 +184,12 @@ export class Surplus {
   tick(): void {
     if (this.#isDeleting || this.#queue.isDiskFull || this.#queue.isOverloaded) return;
     if (this.#queue.now.monotonicMs < this.#restUntilMs) return;
-    const keys = this.#foreignKeys();
+    const keys = this.#ungiven.length > 0 ? this.#ungiven.splice(0) : this.#foreignKeys();
     if (keys.length > 0 && !this.#options.isConfirmed) return this.#give(keys);
     this.#delete(keys.length > 0 ? dropsOf(keys) : this.#entries(), { isPaced: keys.length > 0 });
   }
 
-  /** Sends keys to their replicas, and deletes them when all have acknowledged. The next search finds the others. */
+  /** Sends keys to their replicas, and deletes them when all have acknowledged. */
   #give(found: readonly Foreign[]): void {
     const { core: { questions, warnings }, config: { settings } } = this.#options;
     const [keys, byHolder] = [[] as Foreign[], new Map<ReplicaId, NamedEntry[]>()];
@@ -195,9 +197,11 @@ export class Surplus {
     for (const { keyspace, key } of found) {
       const record = this.#store.get(keyspace.storeKey(key));
       bytes += key.length + (record?.length ?? 0);
-      if (
-        record === undefined || keys.length > 0 && bytes > Math.min(GIVEN_BYTES_MAX, settings.valueBytesMax)
-      ) continue;
+      if (record === undefined) continue;
+      if (keys.length > 0 && bytes > Math.min(GIVEN_BYTES_MAX, settings.valueBytesMax)) {
+        this.#ungiven.push({ keyspace, key });
+        continue;
+      }
       keys.push({ keyspace, key });
       const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: decodeRecord(record) };
       for (const id of keyspace.replicasOf(key)) byHolder.set(id, [...byHolder.get(id) ?? [], entry]);

@@ -177,3 +177,13 @@ Deno.test("Keys of other replicas stay in a keyspace that no move has ended for"
   const r3 = founder(TWO, R3).withKey().learn(known(1, TWO)).after(100);
   assertEquals([r3.values(7), r3.takeSent("write")], [["a"], []]);
 });
+
+Deno.test("Large values that are given once more follow each other without a new search", () => {
+  const r3 = founder(TWO, R3);
+  for (const key of [1, 2, 3]) r3.plant(key, [{ stamp: 1, origin: "r2.e2", value: "a".repeat(200_000) }]);
+  r3.learn(known(3, TWO, MOVED)).hear("r1 r2");
+  for (let count = 0; count < 6; count++) {
+    for (const { to, message } of r3.after(50).takeSent("write")) r3.ack(to, message.round);
+  }
+  assertEquals([1, 2, 3].map((key) => r3.values(key).length), [0, 0, 0]);
+});
