@@ -194,13 +194,13 @@ export class Surplus {
     const { core: { questions, warnings }, config: { settings } } = this.#options;
     const [keys, byHolder] = [[] as Foreign[], new Map<ReplicaId, NamedEntry[]>()];
     let bytes = 0;
-    for (const { keyspace, key } of found) {
+    for (const [index, { keyspace, key }] of found.entries()) {
       const record = this.#store.get(keyspace.storeKey(key));
       bytes += key.length + (record?.length ?? 0);
       if (record === undefined) continue;
       if (keys.length > 0 && bytes > Math.min(GIVEN_BYTES_MAX, settings.valueBytesMax)) {
-        this.#ungiven.push({ keyspace, key });
-        continue;
+        this.#ungiven.push(...found.slice(index));
+        break;
       }
       keys.push({ keyspace, key });
       const entry = { keyspace: keyspace.name, key: keyspace.wireKey(key), versions: decodeRecord(record) };
