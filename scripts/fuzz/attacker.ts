@@ -6,7 +6,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { Random } from "../../src/base/random.ts";
 import type { ClusterConfig, Member } from "../../src/config/cluster.ts";
-import { parseJson } from "../../src/transport/codec/fields.ts";
+import { parseJson } from "../../src/protocol/fields.ts";
 import { parseServerHello } from "../../src/transport/hello.ts";
 import { ATTACKS } from "./attacks.ts";
 import { Budget, sleep } from "./budget.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 import { FAULT_DELAY_MS_MAX, FAULT_MS_MAX, FAULT_SKEW_MS_MAX } from "../../src/protocol/limits.ts";
-import { isFields, parseJson } from "../../src/transport/codec/fields.ts";
+import { isFields, parseJson } from "../../src/protocol/fields.ts";
 import { between, draw, type Fields, oneOf, type Pattern, text } from "./pattern.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { byteString, decodeText } from "../../src/base/bytes.ts";
 import { groupKey } from "../../src/placement/store_keys.ts";
 import type { StoreChange, StoreReader, StoreWrite } from "../../src/ports.ts";
-import type { Known } from "../../src/replica/messages/configuration.ts";
+import type { Known } from "../../src/messages/configuration.ts";
 import type { MemberRecord } from "../../src/replica/strong/state/raft_store.ts";
 import { EVERYTHING } from "../../src/sim/world/sim_store.ts";
 

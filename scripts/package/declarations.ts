@@ -1,13 +1,15 @@
 /** Generates the type declarations of the npm package with `deno pack`. @module */
 import { join } from "@std/path";
 import { cpSync } from "node:fs";
-import { STATUS } from "../../src/protocol/status.ts";
 import deno from "../../deno.json" with { type: "json" };
 import { runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
 
 /** The sources that `deno pack` reads. */
 const SOURCES = ["src", "tests", "scripts", "main.ts"];
+
+/** The files of `src/protocol` whose public types follow from shapes. */
+const DESCRIBED = ["agreed.ts", "reply.ts", "status.ts"];
 
 /** `deno pack` leaves out this method, without which `await using` is a type error. */
 const DISPOSE = "[Symbol.asyncDispose](): Promise<void>;";
@@ -21,10 +23,7 @@ export async function writeDeclarations(directory: string): Promise<string | und
   const copy = await Deno.makeTempDir({ prefix: "quartet-types-" });
   try {
     for (const source of SOURCES) cpSync(join(ROOT, source), join(copy, source), { recursive: true });
-    // `deno pack` infers no types, so the one that follows from the description of the status is written out.
-    const status = join(copy, "src/protocol/status.ts");
-    const described = await Deno.readTextFile(status);
-    await Deno.writeTextFile(status, described.replace("TypeOf<typeof STATUS>", typeText(STATUS.schema)));
+    for (const name of DESCRIBED) await writeOutTypes(name, copy);
     await Deno.copyFile(join(ROOT, "LICENSE"), join(copy, "LICENSE"));
     await Deno.copyFile(join(ROOT, "deno.lock"), join(copy, "deno.lock"));
     // The copy gets another package name. Why: `deno pack` accepts only names with a scope.
@@ -41,6 +40,17 @@ export async function writeDeclarations(directory: string): Promise<string | und
   } finally {
     await Deno.remove(copy, { recursive: true });
   }
+}
+
+/** `deno pack` infers no types, so those that follow from shapes are written out. */
+async function writeOutTypes(name: string, copy: string): Promise<void> {
+  const shapes = await import(`../../src/protocol/${name}`);
+  const path = join(copy, "src/protocol", name);
+  const text = await Deno.readTextFile(path);
+  await Deno.writeTextFile(
+    path,
+    text.replace(/TypeOf<typeof (\w+)>/g, (_, shape) => typeText(shapes[shape].schema)),
+  );
 }
 
 /** The TypeScript type of a JSON Schema. */

@@ -14,7 +14,7 @@ import { lineBytesMin, TRANSACTIONS_VERSION, VALUE_BYTES_CEILING } from "../prot
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
 import { parseToken, TOKEN_PREFIX } from "../protocol/rights.ts";
-import { show } from "../transport/codec/fields.ts";
+import { show } from "../protocol/fields.ts";
 import type { Line } from "../transport/codec/ndjson.ts";
 import { decodeReply } from "../transport/codec/reply.ts";
 import { ReplyReader } from "../transport/codec/reply_line.ts";

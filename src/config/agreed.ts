@@ -10,9 +10,8 @@
 import { utf8ByteString } from "../base/bytes.ts";
 import { ok, type Result } from "../base/failure.ts";
 import { hash64, hexOf } from "../base/hash64.ts";
+import type { Agreed } from "../protocol/agreed.ts";
 import { requiredCount } from "../protocol/level.ts";
-import type { Grant } from "../protocol/request.ts";
-import type { Dropped } from "../protocol/reply.ts";
 import { type ClusterConfig, parseClusterConfig, parseMembers } from "./cluster.ts";
 import type { KeyspaceConfig, Placed } from "./keyspace.ts";
 import type { ConfigProblem } from "./table.ts";
@@ -25,55 +24,6 @@ export const FORMAT = 5;
 
 /** The steps of a change that moves keys. */
 export type MoveStep = "copy" | "hand over";
-
-/** An agreed configuration. This type is a disk and wire format, so fields may only be added. */
-export interface Agreed {
-  readonly content: ClusterTable;
-  /** The content before the change. Present only during a move. */
-  readonly former?: ClusterTable;
-  readonly step?: MoveStep;
-  /** Set in the last part of the step `copy`. It is no step of its own, because earlier clients would reject that. */
-  readonly joint?: true;
-  /** The tables of members that an interrupted move has not removed yet. */
-  readonly leaving?: readonly ClusterTable[];
-  /** Replicas that are permanently lost. They are no members, even if the former placement names them. */
-  readonly gone?: readonly string[];
-  /**
-   * The keyspaces whose move has ended. A replica may delete the keys of these keyspaces that now belong only
-   * to other replicas.
-   */
-  readonly moved?: readonly string[];
-  /**
-   * The dropped keyspaces, whose data stays on disk. If such a keyspace is created again, its keys move from
-   * their old placement, and its entry stays until the move has ended.
-   */
-  readonly dropped?: Readonly<Record<string, Dropped>>;
-  /** The keyspaces that got their old data back, so that a directory that does not know them lacks keys. */
-  readonly revived?: readonly string[];
-  /**
-   * For each name that was purged: the configuration in which that happened, and which every member has run. What a
-   * directory from before has under that name belongs to a keyspace that no longer exists.
-   */
-  readonly purged?: Readonly<Record<string, number>>;
-  /** The number of the last joint step that was completed. Lower numbers have an outdated placement. */
-  readonly settled?: number;
-  /** The last change that was made without a majority, and the number on which it was based. */
-  readonly forced?: { readonly number: number; readonly after: number; readonly by: string };
-  /** Members that were removed while they were silent, and may come back with writes of their own. */
-  readonly absent?: Readonly<Record<string, { readonly at_ms: number; readonly member: ClusterTable }>>;
-  /** The keyspaces with an incomplete restore, each with a name that the client has chosen for it. */
-  readonly restores?: Readonly<Record<string, string>>;
-  /** The tokens, by name. */
-  readonly tokens?: Readonly<Record<string, Grant>>;
-  /** For each change of the secret: the old authority's own certificate, and its certificate for the new one, as PEM. */
-  readonly certificates?: readonly string[];
-  /** Absent until the first change. */
-  readonly format?: number;
-  /** Random, and chosen together with `format`. */
-  readonly identity?: string;
-  /** The members before the first change. Until then they are all that tells a cluster from another of its name. */
-  readonly founders?: readonly string[];
-}
 
 /** A placement with the ids of its replicas. */
 type FullyPlaced = Required<Placed>;

@@ -6,6 +6,7 @@
 import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import type { Grant } from "../protocol/agreed.ts";
 import {
   KEYSPACES_MAX,
   LINE_BYTES_CEILING,
@@ -14,7 +15,6 @@ import {
   VALUE_BYTES_CEILING,
   VALUE_BYTES_DEFAULT,
 } from "../protocol/limits.ts";
-import type { Grant } from "../protocol/request.ts";
 import { TOKEN_ORIGINS_MAX } from "../protocol/tokens.ts";
 import { type KeyspaceConfig, NAME, parseKeyspace } from "./keyspace.ts";
 import { stalenessProblem } from "./staleness.ts";

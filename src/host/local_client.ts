@@ -4,8 +4,7 @@ import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { HTTP_REQUESTS_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
-import type { Request } from "../protocol/request.ts";
-import type { RequestId } from "../replica/core/event.ts";
+import type { Request, RequestId } from "../protocol/request.ts";
 
 /** Sends requests to the replica of this process. */
 export class LocalClient {

@@ -8,10 +8,11 @@ import { Caller } from "../client/caller.ts";
 import { TcpLink } from "../client/tcp_link.ts";
 import { type ClusterConfig, credentialsOf } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import { agreedIn, type ConfigStatus } from "../protocol/agreed.ts";
 import type { Failure } from "../protocol/failure.ts";
-import type { ConfigStatus, Reply } from "../protocol/reply.ts";
+import type { Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
-import type { Known } from "../replica/messages/configuration.ts";
+import type { Known } from "../messages/configuration.ts";
 
 /** Connections are closed this long after the timeout of the last request. */
 const IDLE_MS = 10_000;
@@ -76,18 +77,6 @@ export function configIn(reply: Result<Reply, Failure>): ConfigStatus | undefine
   return reply.ok && reply.value.kind === "config" ? reply.value.config : undefined;
 }
 
-/** Leaves out what a replica reports only about itself. */
 export function knownIn(status: ConfigStatus): Known {
-  const {
-    number,
-    replica: _id,
-    running: _running,
-    waits_for: _waits,
-    older: _older,
-    file_differs: _file,
-    unjoined: _unjoined,
-    abstains: _abstains,
-    ...value
-  } = status;
-  return { number, value };
+  return { number: status.number, value: agreedIn(status) };
 }

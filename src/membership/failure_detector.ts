@@ -10,8 +10,7 @@
  * a Raft leader thus relay the gossip of all members.
  * @module
  */
-import { Gossip, roundMs } from "./gossip.ts";
-import type { Lives } from "./messages.ts";
+import { Gossip, type Lives, roundMs } from "./gossip.ts";
 import type { ReplicaId } from "./replica_id.ts";
 
 /** With at most this many peers, heartbeats go to all of them, and gossip is not needed. */

@@ -10,8 +10,17 @@
  * counts two members could confirm each other's old reports forever.
  * @module
  */
-import type { Lives } from "./messages.ts";
 import type { ReplicaId } from "./replica_id.ts";
+
+/**
+ * The newest heartbeat count of each member in `ids`, and its age in milliseconds.
+ * Invariant: all three lists have the same length.
+ */
+export interface Lives {
+  readonly ids: readonly string[];
+  readonly counts: readonly number[];
+  readonly ages: readonly number[];
+}
 
 /**
  * The number of peers that a member sends heartbeats to in each interval. On average a member receives as

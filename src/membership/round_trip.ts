@@ -3,7 +3,6 @@
  * time, and returns the other side's last time plus how long the sender has kept it. The clocks need not agree.
  * @module
  */
-import type { Heartbeat } from "./messages.ts";
 
 /** The shortest of this many trips counts, so that one pause of a process does not. */
 const TRIPS = 3;
@@ -18,11 +17,11 @@ export class RoundTrip {
     return this.#tripsMs.length === 0 ? undefined : rounded(Math.min(...this.#tripsMs));
   }
 
-  tell(nowMs: number): NonNullable<Heartbeat["times"]> {
+  tell(nowMs: number): readonly number[] {
     return (this.#offsetMs === undefined ? [nowMs] : [nowMs, nowMs + this.#offsetMs]).map(rounded);
   }
 
-  hear([sentMs, returnedMs]: NonNullable<Heartbeat["times"]>, nowMs: number): void {
+  hear([sentMs, returnedMs]: readonly number[], nowMs: number): void {
     this.#offsetMs = sentMs === undefined ? undefined : sentMs - nowMs;
     // A time in the future is from before a restart.
     if (returnedMs === undefined || returnedMs > nowMs + 1) return;

@@ -3,19 +3,12 @@
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
-import {
-  type Agreed,
-  type ClusterTable,
-  configOf,
-  isWithout,
-  membersOf,
-  memberTables,
-} from "../config/agreed.ts";
+import { type ClusterTable, configOf, isWithout, membersOf, memberTables } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig, placeText } from "../config/cluster.ts";
 import { problemsText } from "../config/table.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import type { Agreed, Grant } from "../protocol/agreed.ts";
 import { TOKENS_MAX } from "../protocol/limits.ts";
-import type { Grant } from "../protocol/request.ts";
 import { droppedAfter, droppedProblem, stillDropped, withDropped } from "./dropped.ts";
 import { keyspacesOf } from "./keyspace.ts";
 

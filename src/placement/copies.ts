@@ -3,9 +3,9 @@
  * of a change and the progress of a move use the same numbers.
  * @module
  */
-import type { Agreed } from "../config/agreed.ts";
 import { type ClusterConfig, parseClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import type { Agreed } from "../protocol/agreed.ts";
 import type { Status } from "../protocol/status.ts";
 import { type Keyspace, keyspacesOf } from "./keyspace.ts";
 

@@ -8,11 +8,11 @@
  * keyspace, and could mistake it for a new keyspace.
  * @module
  */
-import { type Agreed, type ClusterTable, configOf, droppedPlace } from "../config/agreed.ts";
+import { type ClusterTable, configOf, droppedPlace } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
+import type { Agreed, Dropped } from "../protocol/agreed.ts";
 import { requiredCount } from "../protocol/level.ts";
-import type { Dropped } from "../protocol/reply.ts";
 import { kindOf, settingsOf } from "./key_kinds.ts";
 import { Keyspace, keyspacesOf } from "./keyspace.ts";
 

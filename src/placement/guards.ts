@@ -4,7 +4,7 @@
  * @module
  */
 import { advised } from "../base/problem.ts";
-import { type Agreed, configOf, memberTables, votersOf } from "../config/agreed.ts";
+import { configOf, memberTables, votersOf } from "../config/agreed.ts";
 import {
   type ClusterConfig,
   SEGMENT_BYTES_MIN,
@@ -12,7 +12,8 @@ import {
   type Settings,
   TLS_MODES,
 } from "../config/cluster.ts";
-import type { ConfigurationReport } from "../membership/messages.ts";
+import type { ConfigurationReport } from "../messages/heartbeat.ts";
+import type { Agreed } from "../protocol/agreed.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { startWith } from "../protocol/remedy.ts";
 import { keyspacesOf } from "./keyspace.ts";

@@ -1,9 +1,13 @@
 /** The types of the replies that replicas send. Wire format: only append. @module */
 import type { Result } from "../base/failure.ts";
+import type { ConfigStatus } from "./agreed.ts";
 import type { Failure } from "./failure.ts";
 import type { ActiveFault } from "./fault.ts";
+import { isName, isWireKey } from "./fields.ts";
 import type { Level } from "./level.ts";
-import type { Grant, WireKey } from "./request.ts";
+import { MEMBERS_MAX } from "./limits.ts";
+import type { WireKey } from "./request.ts";
+import { count, flag, guarded, list, number, oneOf, record, text, type TypeOf, upTo, word } from "./shape.ts";
 import type { Status } from "./status.ts";
 import type { TraceStep } from "./trace.ts";
 import type { VersionName } from "./version_name.ts";
@@ -115,85 +119,36 @@ export interface Changes {
 }
 
 /** The result of one anti-entropy pass with one peer. */
-export interface RepairedPeer {
-  readonly id: string;
+export type RepairedPeer = TypeOf<typeof REPAIRED_PEER>;
+export const REPAIRED_PEER = record({
+  id: word(),
   /**
    * The outcome of the pass. `agreed`: all differences that the pass found were repaired. `compared`: a dry
    * run ended. `unmended`: some differences could not be repaired. `failed`: the pass was aborted, or did not
    * begin. `busy`: one of the replicas was busy.
    */
-  readonly end: "agreed" | "compared" | "unmended" | "failed" | "busy";
-  readonly reason?: string;
+  end: oneOf(["agreed", "compared", "unmended", "failed", "busy"]),
+  "reason?": text(),
   /** Number of keys that differed. `keys` lists the first ones, up to a limit. */
-  readonly differing: number;
-  readonly keys: readonly { readonly keyspace: string; readonly key: WireKey }[];
+  differing: count(),
+  keys: list(record({ keyspace: word(), key: guarded(isWireKey, "string | number") })),
   /** The first ranges of cells in which the Merkle trees differed, from `begin` to before `end`. */
-  readonly cells?: readonly { readonly keyspace: string; readonly begin: number; readonly end: number }[];
+  "cells?": list(record({ keyspace: word(), begin: count(), end: count() })),
   /** Keys sent to the peer, and local keys that changed because of versions from the peer. */
-  readonly sent: number;
-  readonly received: number;
+  sent: count(),
+  received: count(),
   /** Approximate bytes of messages in both directions. */
-  readonly bytes: number;
-}
+  bytes: count(),
+});
 
-/** The last placement of a dropped keyspace. Disk and wire format: only append. */
-export interface Dropped {
-  readonly partitioner: "all" | "byte-ordered" | "consistent-hash";
-  readonly replication: number;
-  /** The replicas that the partitioner could choose from. */
-  readonly on: readonly string[];
-  /** The replicas in `on` that have left the cluster since the drop. */
-  readonly left?: readonly string[];
-  /** The kind of the keyspace, such as `strong text` or `byte siblings`. */
-  readonly kind: string;
-  /** Set if other replicas may have copies too, because the keyspace was dropped while it moved. */
-  readonly stray?: true;
-  /** Set while the replicas delete the data. */
-  readonly purge?: true;
-}
+/** The result of `repair` on one replica. */
+export const REPAIRED = record({ replica: word(), dry_run: flag(), peers: upTo(MEMBERS_MAX, REPAIRED_PEER) });
 
-/** The agreed configuration that one replica knows. */
-export interface ConfigStatus {
-  readonly replica: string;
-  /** The number of the configuration, which increases with each change. */
-  readonly number: number;
-  /** The number of the configuration that the replica uses. */
-  readonly running: number;
-  /** The content of a cluster file as JSON, without the secret. */
-  readonly content: Readonly<Record<string, unknown>>;
-  /** During a move: the configuration before the change, and the current step. */
-  readonly former?: Readonly<Record<string, unknown>>;
-  readonly step?: "copy" | "hand over";
-  /** Set at the end of the step `copy`, while requests need their level among the old and the new replicas. */
-  readonly joint?: true;
-  /** The format of the cluster; absent until the first change. */
-  readonly format?: number;
-  /** Tells clusters of one name apart; absent until the first change. */
-  readonly identity?: string;
-  /** The members that ran an earlier release when this replica last connected to them. */
-  readonly older?: readonly string[];
-  /** What the cluster file of this replica had at its start that differs from `content`. */
-  readonly file_differs?: string;
-  /** The replica has a new directory, and has not met enough members to know whether its file is right. */
-  readonly unjoined?: true;
-  /** The replica cannot vote on changes yet. */
-  readonly abstains?: true;
-  /** Former replicas that are permanently lost. */
-  readonly gone?: readonly string[];
-  /** The keyspaces whose move has ended. */
-  readonly moved?: readonly string[];
-  /** The dropped keyspaces whose data is still on disk, by name. */
-  readonly dropped?: Readonly<Record<string, Dropped>>;
-  /** The keyspaces with an incomplete restore, each with a name for what is being restored. */
-  readonly restores?: Readonly<Record<string, string>>;
-  /** For a token: the default keyspace of the cluster, if the token has no right for it, so that `content` lacks it. */
-  readonly foreign_default?: string;
-  /** Only with `whole`; see `Agreed`. */
-  readonly tokens?: Readonly<Record<string, Grant>>;
-  readonly certificates?: readonly string[];
-  /** The reason why the current step of the move is not finished. */
-  readonly waits_for?: string;
-}
+/** The result of `compact` on one replica: the size of its tables and its log, before and after. */
+export const COMPACTED = record({ replica: word(), before_bytes: count(), after_bytes: count() });
+
+/** The leader of a strong keyspace after a transfer. */
+export const LED = record({ keyspace: guarded(isName, "string"), leader: word(), term: count() });
 
 /** The result of one operation of a transaction. */
 export interface OperationResult {
@@ -242,24 +197,11 @@ export type Reply =
   | { readonly kind: "page"; readonly page: Page }
   | { readonly kind: "changes"; readonly changes: Changes }
   | { readonly kind: "status"; readonly status: Status }
-  /** The result of `repair` on one replica. */
-  | {
-    readonly kind: "repaired";
-    readonly replica: string;
-    readonly dry_run: boolean;
-    readonly peers: readonly RepairedPeer[];
-  }
-  /** The result of `compact` on one replica: the size of its tables and its log, before and after. */
-  | {
-    readonly kind: "compacted";
-    readonly replica: string;
-    readonly before_bytes: number;
-    readonly after_bytes: number;
-  }
+  | { readonly kind: "repaired" } & TypeOf<typeof REPAIRED>
+  | { readonly kind: "compacted" } & TypeOf<typeof COMPACTED>
+  | { readonly kind: "led" } & TypeOf<typeof LED>
   /** The client is registered and can use `once`. */
   | { readonly kind: "registered"; readonly client: string }
-  /** The leader of a strong keyspace after a transfer. */
-  | { readonly kind: "led"; readonly keyspace: string; readonly leader: string; readonly term: number }
   /** The agreed configuration, as one replica knows it. */
   | { readonly kind: "config"; readonly config: ConfigStatus }
   /** The active faults of one replica after the request. */

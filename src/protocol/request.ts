@@ -1,4 +1,5 @@
 /** Client requests, as types. `transport/codec/request.ts` parses them. @module */
+import type { Grant } from "./agreed.ts";
 import type { Fault } from "./fault.ts";
 import type { Level } from "./level.ts";
 
@@ -7,16 +8,6 @@ import type { Level } from "./level.ts";
  * may also have byte keys as decimal text.
  */
 export type WireKey = number | string;
-
-/** What a token allows. Disk and wire format: only append. */
-export interface Grant {
-  /** SHA-256 of the random part of the token, in hex. */
-  readonly hash: string;
-  /** Keyspaces. `write` includes `read`. */
-  readonly read: readonly string[];
-  readonly write: readonly string[];
-  readonly monitor: boolean;
-}
 
 /** The condition of a compare-and-set in a strong keyspace: the current value, its version, or no value. */
 export type Expectation =
@@ -286,3 +277,6 @@ export type FaultRequest =
   }
   /** `heal` ends all faults. */
   | { readonly op: "fault"; readonly action: "list" | "heal" };
+
+/** Identifies a request in flight. The host chooses the ids of client requests, `EffectQueue` all others. */
+export type RequestId = number;

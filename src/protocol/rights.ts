@@ -7,10 +7,11 @@
  * The fingerprint identifies the authority of the cluster, and `tls` says that the cluster requires TLS.
  * @module
  */
+import type { ConfigStatus, Grant } from "./agreed.ts";
 import type { Failure } from "./failure.ts";
-import type { ConfigStatus, Reply } from "./reply.ts";
+import type { Reply } from "./reply.ts";
 import type { Status } from "./status.ts";
-import { type Grant, isWrite, type Request } from "./request.ts";
+import { isWrite, type Request } from "./request.ts";
 
 export const TOKEN_PREFIX = "quartet-token.";
 
@@ -35,14 +36,6 @@ export function parseToken(text: string): Token | undefined {
   const [, name = "", random = "", fingerprint, tls] =
     /^quartet-token\.([^.]+)\.([0-9a-f]{64})(?:\.([0-9a-f]{32})(\.tls)?)?$/.exec(text) ?? [];
   return TOKEN_NAME.test(name) ? { name, random, fingerprint, requiresTls: tls !== undefined } : undefined;
-}
-
-/** Whether untrusted JSON is a grant. */
-export function isGrant(value: unknown): value is Grant {
-  const { hash, read, write, monitor } = Object(value);
-  const isNames = (names: unknown): boolean =>
-    Array.isArray(names) && names.every((name) => typeof name === "string");
-  return typeof hash === "string" && isNames(read) && isNames(write) && typeof monitor === "boolean";
 }
 
 /** Whoever has shown a token. The token may be revoked at any time afterwards. */

@@ -1,7 +1,9 @@
-/** Describes JSON once, for its type, its validator, its schema in the OpenAPI document, and its metrics. @module */
+/** Describes JSON once, for its type, its parser, its schema in the OpenAPI document, and its metrics. @module */
 
 export interface Shape<T> {
   is(value: unknown): value is T;
+  /** Turns a valid value into what the program uses. Without it, the value is used as it is. */
+  readonly clean?: (value: never) => T | undefined;
   /** The JSON Schema. */
   readonly schema: Readonly<Record<string, unknown>>;
   /** The names under which `/metrics` shows a number or a boolean. */
@@ -66,7 +68,7 @@ export function list<T>(
 }
 
 /** An object with any names. */
-export function table<T>(item: Shape<T>, description: string): Shape<Readonly<Record<string, T>>> {
+export function table<T>(item: Shape<T>, description?: string): Shape<Readonly<Record<string, T>>> {
   return scalar<Record<string, T>>(
     { type: "object", additionalProperties: item.schema },
     (value) => isObject(value) && Object.values(value).every((each) => item.is(each)),
@@ -75,18 +77,73 @@ export function table<T>(item: Shape<T>, description: string): Shape<Readonly<Re
 
 /** An object with these fields. It may have others, from a later version. */
 export function record<F extends Fields>(fields: F, description?: string): Shape<ObjectOf<F>> {
-  const all = Object.entries(fields).map(([name, shape]) => [name.replace("?", ""), shape] as const);
-  const required = Object.keys(fields).filter((name) => !name.endsWith("?"));
-  const properties = Object.fromEntries(all.map(([name, { schema }]) => [name, schema]));
+  const all = Object.entries(fields).map(([name, shape]) => ({
+    name: name.replace("?", ""),
+    shape,
+    isOptional: name.endsWith("?"),
+  }));
   return {
     is: (value): value is ObjectOf<F> =>
       isObject(value) &&
-      all.every(([name, shape]) =>
-        value[name] === undefined ? !required.includes(name) : shape.is(value[name])
+      all.every(({ name, shape, isOptional }) =>
+        value[name] === undefined ? isOptional : shape.is(value[name])
       ),
-    schema: { type: "object", properties, required, description },
-    fields: Object.fromEntries(all),
+    schema: {
+      type: "object",
+      properties: Object.fromEntries(all.map(({ name, shape }) => [name, shape.schema])),
+      required: all.filter(({ isOptional }) => !isOptional).map(({ name }) => name),
+      description,
+    },
+    fields: Object.fromEntries(all.map(({ name, shape }) => [name, shape])),
   };
+}
+
+/** Any object. */
+export const object: Shape<Readonly<Record<string, unknown>>> = guarded(
+  isObject,
+  "Readonly<Record<string, unknown>>",
+);
+
+/** An optional flag, which is true or absent. `parse` drops a false one. */
+export const marker: Shape<true> = {
+  is: flag().is as Shape<true>["is"],
+  clean: (value) => value || undefined,
+  schema: { enum: [true] },
+};
+
+/** The shape of a type guard. `title` is its type in the declarations of the package. */
+export function guarded<T>(is: (value: unknown) => value is T, title = "unknown"): Shape<T> {
+  return { is, schema: { title } };
+}
+
+/** The same shape with a further condition. */
+export function where<T>(shape: Shape<T>, holds: (value: T) => boolean): Shape<T> {
+  return { ...shape, is: (value): value is T => shape.is(value) && holds(value) };
+}
+
+/** A list of at most `max` items. */
+export function upTo<T>(max: number, item: Shape<T>): Shape<readonly T[]> {
+  const all = list(item);
+  return {
+    ...all,
+    is: (value): value is T[] => Array.isArray(value) && value.length <= max && all.is(value),
+  };
+}
+
+export function either<A, B>(one: Shape<A>, other: Shape<B>): Shape<A | B> {
+  return { is: (value) => one.is(value) || other.is(value), schema: { anyOf: [one.schema, other.schema] } };
+}
+
+/** The known fields of a `record`, in the order of its description; undefined if the input is malformed. */
+export function parse<T>(shape: Shape<T>, input: unknown): T | undefined {
+  if (!shape.is(input)) return undefined;
+  const parsed: Record<string, unknown> = {};
+  for (const name in shape.fields) {
+    const [given, { clean }] = [(input as never)[name], shape.fields[name]!];
+    const value = given === undefined || clean === undefined ? given : clean(given);
+    if (value !== undefined) parsed[name] = value;
+  }
+  return parsed as T;
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

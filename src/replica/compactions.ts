@@ -1,7 +1,7 @@
 /** Answers `compact` requests. The store does the work. @module */
 import type { CompactResult } from "../ports.ts";
+import type { RequestId } from "../protocol/request.ts";
 import type { Core } from "./core/core.ts";
-import type { RequestId } from "./core/event.ts";
 import * as failures from "./core/failures.ts";
 import type { Group } from "./strong/group.ts";
 

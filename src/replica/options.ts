@@ -8,7 +8,7 @@ import type { Status } from "../protocol/status.ts";
 import type { ConfigurationStart } from "./configuration/stored.ts";
 import type { MemoryUse } from "./core/memory_guard.ts";
 import type { Leaves } from "./merkle/leaves.ts";
-import type { Command } from "./messages/command.ts";
+import type { Command } from "../messages/command.ts";
 
 /** The configuration of a replica, and the services of its host. */
 export interface ReplicaOptions {

@@ -17,6 +17,7 @@ import {
   type KeyRequest,
   type PutManyRequest,
   type Request,
+  type RequestId,
   type StrongRequest,
   type WatchRequest,
   type WireKey,
@@ -26,7 +27,6 @@ import { Compactions } from "./compactions.ts";
 import type { Configuration } from "./configuration/configuration.ts";
 import type { Clock } from "./core/clock.ts";
 import type { Core } from "./core/core.ts";
-import type { RequestId } from "./core/event.ts";
 import * as failures from "./core/failures.ts";
 import type { Trace } from "./core/trace.ts";
 import type { Copies } from "./eventual/copies.ts";

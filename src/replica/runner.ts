@@ -8,8 +8,9 @@ import type { Result } from "../base/failure.ts";
 import type { Now, Store, StoreResult } from "../ports.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
-import type { Envelope } from "./core/envelope.ts";
-import type { Effect, Event, HostNews, RequestId } from "./core/event.ts";
+import type { Envelope } from "../messages/envelope.ts";
+import type { RequestId } from "../protocol/request.ts";
+import type { Effect, Event, HostNews } from "./core/event.ts";
 
 /** The services that the host provides to a runner. */
 export interface RunnerPorts {

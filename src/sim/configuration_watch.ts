@@ -1,11 +1,12 @@
 /** Checks that the configurations in use form one chain, and that keys get other replicas only by a move. @module */
-import { type Agreed, configOf, isSameContent, votersOf } from "../config/agreed.ts";
+import { configOf, isSameContent, votersOf } from "../config/agreed.ts";
 import type { VoterState } from "../consensus/register.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import { keyspacesOf } from "../placement/keyspace.ts";
-import type { Known } from "../replica/messages/configuration.ts";
+import type { Known } from "../messages/configuration.ts";
 import { digestOf } from "../config/digest.ts";
+import type { Agreed } from "../protocol/agreed.ts";
 
 export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();

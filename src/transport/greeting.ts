@@ -1,7 +1,7 @@
 /** The beginning of a connection for the side that has dialled: the replica's hello, and any change to TLS. @module */
 import { ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { parseJson } from "./codec/fields.ts";
+import { parseJson } from "../protocol/fields.ts";
 import type { Line } from "./codec/ndjson.ts";
 import type { LineChannel, Socket } from "./connection/line_channel.ts";
 import { parseServerHello, type ServerHello } from "./hello.ts";

@@ -18,7 +18,7 @@ import {
   REPLICA_PROTOCOL_VERSION,
   REPLICA_PROTOCOL_VERSION_MIN,
 } from "../protocol/limits.ts";
-import { present, show } from "./codec/fields.ts";
+import { present, show } from "../protocol/fields.ts";
 import { type Digest, isReconcilable, type Standing } from "../config/digest.ts";
 import type { ClientHello, KnownVersions, PeerHello, ProcessClaim, ServerHello, Welcome } from "./hello.ts";
 

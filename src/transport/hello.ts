@@ -22,7 +22,7 @@ import {
   present,
   refuseField,
   show,
-} from "./codec/fields.ts";
+} from "../protocol/fields.ts";
 
 /**
  * Identifies the process, because two processes may run with the same replica id. Earlier versions do not

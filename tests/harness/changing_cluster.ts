@@ -1,10 +1,10 @@
 /** A staged cluster whose replicas vote on changes and take them, as in production. @module */
 import { assert, assertEquals } from "@std/assert";
-import { type Agreed, type ClusterTable, membersOf, votersOf } from "../../src/config/agreed.ts";
+import { type ClusterTable, membersOf, votersOf } from "../../src/config/agreed.ts";
 import { afterStep, type Change } from "../../src/placement/changes.ts";
-import type { ConfigStatus } from "../../src/protocol/reply.ts";
+import type { Agreed, ConfigStatus } from "../../src/protocol/agreed.ts";
 import type { Request } from "../../src/protocol/request.ts";
-import type { Known } from "../../src/replica/messages/configuration.ts";
+import type { Known } from "../../src/messages/configuration.ts";
 import { type Carried, StagedCluster } from "./staged_cluster.ts";
 
 /** A part of a move. */

@@ -1,5 +1,5 @@
 /** Three tokens for the keyspace `carts`, in a cluster whose keyspace `payroll` none of them may see. @module */
-import type { Grant } from "../../src/protocol/request.ts";
+import type { Grant } from "../../src/protocol/agreed.ts";
 import type { Bearer, Rules } from "../../src/protocol/rights.ts";
 import type { Status } from "../../src/protocol/status.ts";
 import { bearerOf } from "../../src/transport/secret_proof.ts";

@@ -5,7 +5,7 @@
  */
 import { Random } from "../../src/base/random.ts";
 import { FailureDetector } from "../../src/membership/failure_detector.ts";
-import type { Lives } from "../../src/membership/messages.ts";
+import type { Lives } from "../../src/membership/gossip.ts";
 
 const TICK_MS = 25;
 const DELAY_MS_MAX = 3;

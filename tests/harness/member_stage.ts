@@ -1,9 +1,9 @@
 /** One replica that votes and takes changes. The test plays its peers, and so needs no time to pass. @module */
 import { assert } from "@std/assert";
-import { type Agreed, type ClusterTable, FORMAT } from "../../src/config/agreed.ts";
-import type { ConfigurationReport, Heartbeat } from "../../src/membership/messages.ts";
-import type { ConfigStatus } from "../../src/protocol/reply.ts";
-import type { Known } from "../../src/replica/messages/configuration.ts";
+import { type ClusterTable, FORMAT } from "../../src/config/agreed.ts";
+import type { ConfigurationReport, Heartbeat } from "../../src/messages/heartbeat.ts";
+import type { Known } from "../../src/messages/configuration.ts";
+import type { Agreed, ConfigStatus } from "../../src/protocol/agreed.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "./replica_stage.ts";
 
 export const STRONG = { mode: "strong" };

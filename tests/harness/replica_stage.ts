@@ -6,16 +6,12 @@
 import { assert } from "@std/assert";
 import type { Result } from "../../src/base/failure.ts";
 import { Random } from "../../src/base/random.ts";
-import {
-  type Agreed,
-  type ClusterTable,
-  configOf as agreedConfigOf,
-  type MoveStep,
-} from "../../src/config/agreed.ts";
+import { type ClusterTable, configOf as agreedConfigOf, type MoveStep } from "../../src/config/agreed.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import { dataKey } from "../../src/placement/store_keys.ts";
 import type { Log, Store } from "../../src/ports.ts";
+import type { Agreed } from "../../src/protocol/agreed.ts";
 import { type Failure, isDefinite } from "../../src/protocol/failure.ts";
 import type { Level } from "../../src/protocol/level.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
@@ -28,12 +24,12 @@ import {
   startOf,
   type StoredConfiguration,
 } from "../../src/replica/configuration/stored.ts";
-import type { Envelope, Message } from "../../src/replica/core/envelope.ts";
+import type { Envelope, Message } from "../../src/messages/envelope.ts";
 import type { Event, HostNews } from "../../src/replica/core/event.ts";
 import type { MemoryUse } from "../../src/replica/core/memory_guard.ts";
 import type { ReplicaMetrics } from "../../src/replica/core/request_meter.ts";
 import { leavesOf } from "../../src/replica/merkle/leaves.ts";
-import type { Known } from "../../src/replica/messages/configuration.ts";
+import type { Known } from "../../src/messages/configuration.ts";
 import { Replica } from "../../src/replica/replica.ts";
 import { Runner } from "../../src/replica/runner.ts";
 import { encodeMessage, fitsLine } from "../../src/transport/codec/message.ts";

@@ -1,5 +1,5 @@
 /** Several replicas in a test, which delivers the messages between them. @module */
-import type { Message } from "../../src/replica/core/envelope.ts";
+import type { Message } from "../../src/messages/envelope.ts";
 import { configOf, ReplicaStage, type StageOptions } from "./replica_stage.ts";
 
 /** A message in transit. */

@@ -8,7 +8,7 @@ import { Random } from "../../src/base/random.ts";
 import { isDefinite } from "../../src/protocol/failure.ts";
 import type { GroupStatus } from "../../src/protocol/status.ts";
 import type { Request } from "../../src/protocol/request.ts";
-import type { Message } from "../../src/replica/core/envelope.ts";
+import type { Message } from "../../src/messages/envelope.ts";
 import { ReplicaStage } from "./replica_stage.ts";
 
 const STEP_MS = 10;

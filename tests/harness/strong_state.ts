@@ -2,7 +2,7 @@
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import type { StoreReader } from "../../src/ports.ts";
 import type { WireKey } from "../../src/protocol/request.ts";
-import type { HeldValue } from "../../src/replica/messages/command.ts";
+import type { HeldValue } from "../../src/messages/command.ts";
 import { type FrozenState, StateMachine } from "../../src/replica/strong/state/state_machine.ts";
 import { encodeRecord } from "../../src/versions/record.ts";
 import { configOf } from "./replica_stage.ts";

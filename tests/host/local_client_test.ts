@@ -4,7 +4,7 @@ import { ok } from "../../src/base/failure.ts";
 import { LocalClient } from "../../src/host/local_client.ts";
 import { HTTP_REQUESTS_MAX } from "../../src/protocol/limits.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
-import type { RequestId } from "../../src/replica/core/event.ts";
+import type { RequestId } from "../../src/protocol/request.ts";
 
 const REPLY: Reply = { kind: "faults", replica: "r1", faults: [] };
 

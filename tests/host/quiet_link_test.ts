@@ -1,7 +1,7 @@
 /** Tests of a host's link to a peer that it hears only on the peer's own connection. @module */
 import { assertEquals } from "@std/assert";
 import { Host } from "../../src/host/host.ts";
-import type { Heartbeat } from "../../src/membership/messages.ts";
+import type { Heartbeat } from "../../src/messages/heartbeat.ts";
 import { TcpTransport } from "../../src/transport/tcp_transport.ts";
 import { configOf, freePorts } from "../transport/fake_replica.ts";
 

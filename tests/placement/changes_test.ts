@@ -1,7 +1,8 @@
 /** Tests of `src/placement/changes.ts`: the steps from one agreed configuration to the next. @module */
 import { assert, assertEquals } from "@std/assert";
-import { type Agreed, type ClusterTable, configOf, membersOf, votersOf } from "../../src/config/agreed.ts";
+import { type ClusterTable, configOf, membersOf, votersOf } from "../../src/config/agreed.ts";
 import { afterChange, afterForce, type Change } from "../../src/placement/changes.ts";
+import type { Agreed } from "../../src/protocol/agreed.ts";
 import { layoutNameOf } from "../../src/replica/tombstones/collected_space.ts";
 import { handingOver, settled } from "../harness/changing_cluster.ts";
 

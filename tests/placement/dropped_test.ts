@@ -1,8 +1,9 @@
 /** Tests of keyspaces that are dropped and created again: `src/placement/changes.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Agreed, ClusterTable } from "../../src/config/agreed.ts";
+import type { ClusterTable } from "../../src/config/agreed.ts";
 import { afterChange } from "../../src/placement/changes.ts";
-import { isKnown } from "../../src/replica/messages/configuration.ts";
+import { KNOWN } from "../../src/messages/configuration.ts";
+import type { Agreed } from "../../src/protocol/agreed.ts";
 import { ChangingCluster, handingOver, settled } from "../harness/changing_cluster.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, index) => `key ${index}`);
@@ -169,7 +170,7 @@ Deno.test("A configuration is malformed if a dropped keyspace has more copies th
     step: "copy",
     dropped: { carts: { partitioner: "all", replication, on: ["r1", "r2"], kind: "text single" } },
   });
-  assertEquals([0, 1, 2, 3].map((count) => isKnown({ number: 1, value: agreedWith(count) })), [
+  assertEquals([0, 1, 2, 3].map((count) => KNOWN.is({ number: 1, value: agreedWith(count) })), [
     false,
     true,
     true,

@@ -1,8 +1,8 @@
 /** Tests of `src/placement/guards.ts`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { Agreed } from "../../src/config/agreed.ts";
 import { afterChange } from "../../src/placement/changes.ts";
 import { changeProblem } from "../../src/placement/guards.ts";
+import type { Agreed } from "../../src/protocol/agreed.ts";
 
 function contentOf(ids: string): Agreed["content"] {
   return {

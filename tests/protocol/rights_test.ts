@@ -1,10 +1,9 @@
 /** Tests of `src/protocol/rights.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { ConfigStatus } from "../../src/protocol/reply.ts";
+import { type ConfigStatus, isGrant } from "../../src/protocol/agreed.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import {
   grantOf,
-  isGrant,
   isLimited,
   requestProblem,
   rightProblem,

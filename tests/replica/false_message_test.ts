@@ -3,7 +3,7 @@
  * @module
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { GroupMessage } from "../../src/replica/messages/group.ts";
+import type { GroupMessage } from "../../src/messages/group.ts";
 import { originOf } from "../../src/versions/version.ts";
 import { StagedCluster } from "../harness/staged_cluster.ts";
 

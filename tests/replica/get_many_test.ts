@@ -3,7 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { GET_MANY_CHARS_MAX } from "../../src/protocol/limits.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { GetManyRequest } from "../../src/protocol/request.ts";
-import type { Message } from "../../src/replica/core/envelope.ts";
+import type { Message } from "../../src/messages/envelope.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { parseRequestLine } from "../../src/transport/codec/request.ts";
 

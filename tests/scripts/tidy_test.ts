@@ -43,7 +43,7 @@ Deno.test("Tidy allows a file the additional imports in its own row", () => {
 });
 
 Deno.test("Tidy allows an inner folder to import the files next to it that its row names", () => {
-  assertEquals(broken("src/replica/core/peers.ts", 'import { M } from "../messages/copies.ts";'), []);
+  assertEquals(broken("src/replica/feed/floors.ts", 'import { M } from "../core/clock.ts";'), []);
   assertEquals(broken("src/replica/core/peers.ts", 'import { M } from "../../protocol/reply.ts";'), []);
   const [first, ...others] = broken(
     "src/replica/strong/group.ts",

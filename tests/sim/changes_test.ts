@@ -1,7 +1,7 @@
 /** What clients notice of a change of the configuration, in simulated clusters with the default settings. @module */
 import { assert, assertEquals } from "@std/assert";
 import { type ClusterTable, memberTables } from "../../src/config/agreed.ts";
-import type { ConfigStatus } from "../../src/protocol/reply.ts";
+import type { ConfigStatus } from "../../src/protocol/agreed.ts";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";

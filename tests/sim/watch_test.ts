@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
 import type { WatchOptions } from "../../src/client/watch.ts";
-import type { Command } from "../../src/replica/messages/command.ts";
+import type { Command } from "../../src/messages/command.ts";
 import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { Watcher } from "../harness/watcher.ts";
 import { sized } from "../harness/sized.ts";

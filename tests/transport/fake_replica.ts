@@ -6,7 +6,7 @@ import { type ClusterConfig, parseClusterConfig } from "../../src/config/cluster
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Reply } from "../../src/protocol/reply.ts";
 import type { Request } from "../../src/protocol/request.ts";
-import { isAnswer, type Message } from "../../src/replica/core/envelope.ts";
+import { isAnswer, type Message } from "../../src/messages/envelope.ts";
 import type { LineFaults } from "../../src/transport/connection/obstruction.ts";
 import { TcpTransport } from "../../src/transport/tcp_transport.ts";
 

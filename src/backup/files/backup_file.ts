@@ -6,7 +6,7 @@ import { encodeText } from "../../base/bytes.ts";
 import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { problemsText } from "../../config/table.ts";
-import { isFields, parseJson } from "../../transport/codec/fields.ts";
+import { isFields, parseJson } from "../../protocol/fields.ts";
 import {
   compareKeys,
   encodeFields,

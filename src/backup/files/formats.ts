@@ -1,7 +1,7 @@
 /** The formats of `export` and `import`, and how a file shows which one it has. @module */
 import { Buffer } from "node:buffer";
 import { encodeText } from "../../base/bytes.ts";
-import { isFields, parseJson } from "../../transport/codec/fields.ts";
+import { isFields, parseJson } from "../../protocol/fields.ts";
 import { encodeFields, type Entry, keyText } from "../entry.ts";
 import type { Sink } from "../read.ts";
 import { CSV_HEAD, csvLine, csvRows } from "./csv.ts";

@@ -1,7 +1,7 @@
 /** Reads NDJSON, and a JSON object or array of any size, for `import`. All functions throw `InputError`. @module */
 import { parseJsonInput } from "../../base/json_input.ts";
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
-import { type Fields, isFields } from "../../transport/codec/fields.ts";
+import { type Fields, isFields } from "../../protocol/fields.ts";
 import { parseValues } from "../entry.ts";
 import { namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, tooLong } from "./text.ts";

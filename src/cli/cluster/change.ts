@@ -7,7 +7,6 @@ import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { pause } from "../../client/clock.ts";
 import {
-  type Agreed,
   type ClusterTable,
   configOf,
   FORMAT,
@@ -18,9 +17,9 @@ import {
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Edit, editsBetween, editsText, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
+import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
 import { FORCE } from "../../protocol/remedy.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";

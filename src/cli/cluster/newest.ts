@@ -1,8 +1,8 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type Agreed, configOf, isWithout, mayStemFrom } from "../../config/agreed.ts";
+import { configOf, isWithout, mayStemFrom } from "../../config/agreed.ts";
+import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
 import { unexpectedAnswer } from "../view/cluster.ts";
 

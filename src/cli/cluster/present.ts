@@ -8,8 +8,8 @@ import type { Caller } from "../../client/caller.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import type { ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
 import type { Call } from "../text/verb.ts";
 import { newestOf, strangerCount } from "./newest.ts";
 

@@ -16,7 +16,7 @@ import {
   startOf,
   type StoredConfiguration,
 } from "../../replica/configuration/stored.ts";
-import type { Known } from "../../replica/messages/configuration.ts";
+import type { Known } from "../../messages/configuration.ts";
 import { readConfiguration } from "../../replica/configuration_file.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
 import { MANIFEST } from "../../storage/manifest.ts";

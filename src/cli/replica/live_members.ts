@@ -9,8 +9,8 @@ import { type ClusterTable, isWithout, memberTables } from "../../config/agreed.
 import { withEdits } from "../../config/edits.ts";
 import { configIn, knownIn } from "../../host/member_client.ts";
 import type { Backend, ChangedView, LiveView } from "../../http/routes/route.ts";
+import type { ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
 import { NO_ADDRESS, type SeenServer, type ViewRequests } from "./view_requests.ts";
 import { isAnyAddress, isLinkLocal } from "./view_start.ts";
 

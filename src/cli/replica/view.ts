@@ -5,7 +5,7 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ProcessOptions } from "../../host/process.ts";
 import { type ConfigurationStart, startOf } from "../../replica/configuration/stored.ts";
-import type { Known } from "../../replica/messages/configuration.ts";
+import type { Known } from "../../messages/configuration.ts";
 import type { Starting } from "./find_cluster.ts";
 import { LiveMembers } from "./live_members.ts";
 import { emptyOut, finishEmptying } from "./set_aside.ts";

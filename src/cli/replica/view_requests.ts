@@ -5,7 +5,7 @@ import type { ClusterTable } from "../../config/agreed.ts";
 import { UPDATE_PATH, VIEW_PATH } from "../../http/routes/members.ts";
 import type { ChangedView } from "../../http/routes/route.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { isFields, isName } from "../../transport/codec/fields.ts";
+import { isFields, isName } from "../../protocol/fields.ts";
 import { isAnyAddress } from "./view_start.ts";
 
 const LOOK_MS = 2000;

@@ -1,6 +1,7 @@
 /** `member`: adds, removes and replaces replicas of the running cluster. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import type { Agreed, ClusterTable } from "../../config/agreed.ts";
+import type { ClusterTable } from "../../config/agreed.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
 import { withAddresses, withMember, withoutMember } from "../cluster/edits.ts";
 import { parseAddress, parseCommand, wordCountError } from "../text/arguments.ts";

@@ -2,9 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { ok, type Result } from "../../base/failure.ts";
 import { configOf, membersOf } from "../../config/agreed.ts";
+import type { ConfigStatus, Grant } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
-import type { Grant } from "../../protocol/request.ts";
 import { encodeToken, TOKEN_NAME } from "../../protocol/rights.ts";
 import { bearerOf } from "../../transport/secret_proof.ts";
 import { parseCertificate } from "../../transport/tls/certificate.ts";

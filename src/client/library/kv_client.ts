@@ -17,7 +17,7 @@ import type {
   WireKey,
 } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
-import { show, unknownField, wrongField } from "../../transport/codec/fields.ts";
+import { show, unknownField, wrongField } from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { changeExpiry } from "../expire.ts";
 import { CallQueue, type Send } from "./call_queue.ts";

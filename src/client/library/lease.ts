@@ -3,7 +3,7 @@ import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { Condition, Operation, WireKey } from "../../protocol/request.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
+import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
 import { type Calls, isTemporary } from "./calls.ts";
 import type { OnceWrites } from "./once_writes.ts";

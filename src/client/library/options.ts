@@ -1,6 +1,6 @@
 /** Checks the options of calls, which programs without type checks may get wrong. @module */
 import { nearestOf } from "../../base/nearest.ts";
-import { show } from "../../transport/codec/fields.ts";
+import { show } from "../../protocol/fields.ts";
 
 /** The options of all calls. Each call accepts them all, so that a program can use one object for several calls. */
 const KNOWN: ReadonlySet<string> = new Set([

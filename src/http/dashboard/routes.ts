@@ -5,7 +5,7 @@
  */
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
+import { wrongField } from "../../protocol/fields.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { MECHANISMS, show } from "../../view/mechanisms.ts";
 import { parametersOf } from "../pages/openapi_fields.ts";

@@ -4,7 +4,7 @@ import type { Failure } from "../../protocol/failure.ts";
 import { BATCH_COUNT_MAX, TOKEN_CHARS_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { joinSessions, parseSession } from "../../protocol/tokens.ts";
-import { type Fields, isFields, show, wrongField } from "../../transport/codec/fields.ts";
+import { type Fields, isFields, show, wrongField } from "../../protocol/fields.ts";
 import { isWireId } from "../../transport/codec/request.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { BATCH_AS, KEYSPACE, LEVEL, parametersOf, SESSION } from "../pages/openapi_fields.ts";

@@ -4,7 +4,7 @@
  */
 import { changeExpiry } from "../../client/expire.ts";
 import type { KeyRequest } from "../../protocol/request.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
+import { wrongField } from "../../protocol/fields.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { parseTtl } from "../../transport/codec/ttl.ts";
 import { AS, LEVEL, parametersOf, SESSION, TTL, TTL_MS } from "../pages/openapi_fields.ts";

@@ -1,7 +1,7 @@
 /** `/v1/keyspaces/{keyspace}/keys`: lists the keys of a keyspace, one page at a time. @module */
 import { fail, type Result } from "../../base/failure.ts";
 import type { Request } from "../../protocol/request.ts";
-import { wrongField } from "../../transport/codec/fields.ts";
+import { wrongField } from "../../protocol/fields.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
 import { PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
 import { NO_KEYSPACE, readResponses } from "../pages/openapi_responses.ts";

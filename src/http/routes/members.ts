@@ -1,7 +1,7 @@
 /** The routes that change the members of a cluster that was started without a cluster file. @module */
 import { fail, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { refuseField } from "../../transport/codec/fields.ts";
+import { refuseField } from "../../protocol/fields.ts";
 import { responsesWith } from "../pages/openapi_responses.ts";
 import { errorResponse, jsonResponse } from "../server/exchange.ts";
 import { type FieldRules, readFields } from "../server/fields.ts";

@@ -7,7 +7,7 @@ import { bytesOfBase64 } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import { binaryFailure, type Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import { parseJson } from "../../transport/codec/fields.ts";
+import { parseJson } from "../../protocol/fields.ts";
 import { CONTEXT, SESSION } from "../pages/openapi_fields.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
 import { jsonTextOf, type RequestFields } from "../server/fields.ts";

@@ -8,7 +8,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { jsonProblemText, parseJsonInput } from "../../base/json_input.ts";
 import { parseTextInput } from "../../base/text_input.ts";
 import { HTTP_JSON_DEPTH_MAX } from "../../protocol/limits.ts";
-import { type Fields, isFields, isTooDeep, parseJson, show } from "../../transport/codec/fields.ts";
+import { type Fields, isFields, isTooDeep, parseJson, show } from "../../protocol/fields.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "./exchange.ts";
 
 /** Fields by name. Values from the query, a header or a form are text; values from JSON have any type. */

@@ -21,7 +21,6 @@ import { assert } from "../../base/assert.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import {
-  type Agreed,
   branchOf,
   type ClusterTable,
   configOf,
@@ -36,7 +35,7 @@ import type { ClusterConfig } from "../../config/cluster.ts";
 import { editsBetween, editsText, placingEdits, withEdits } from "../../config/edits.ts";
 import { needsRestart } from "../../config/live.ts";
 import { problemsText } from "../../config/table.ts";
-import type { ConfigurationReport, GroupName, Heartbeat } from "../../membership/messages.ts";
+import type { ConfigurationReport, GroupName, Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import {
   addressProblem,
@@ -55,16 +54,15 @@ import {
 import { keysProblem, keysWrite, purgedIn } from "../../placement/key_kinds.ts";
 import { KEYS_KEY, PROBE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, Log } from "../../ports.ts";
+import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Remedy, startWith, stopForeign, useAgreedFile } from "../../protocol/remedy.ts";
-import type { ConfigStatus } from "../../protocol/reply.ts";
-import type { ConfigRequest } from "../../protocol/request.ts";
+import type { ConfigRequest, RequestId } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
-import type { RequestId } from "../core/event.ts";
 import { belongingOf } from "../directory/belonging.ts";
 import type { Directory } from "../directory/directory.ts";
-import type { Known, VotedMessage, VoteMessage } from "../messages/configuration.ts";
+import type { Known, VotedMessage, VoteMessage } from "../../messages/configuration.ts";
 import { Mover, type MoverOptions } from "./mover.ts";
 import { changedMeanwhile, Proposals } from "./proposals.ts";
 import { type ConfigurationStart, openEdits, runningConfig, spentText, startProblem } from "./stored.ts";

@@ -23,15 +23,16 @@
  * writes.
  * @module
  */
-import { type Agreed, isWithout } from "../../config/agreed.ts";
-import type { ConfigurationReport } from "../../membership/messages.ts";
+import { isWithout } from "../../config/agreed.ts";
+import type { ConfigurationReport } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import type { Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
-import type { Known } from "../messages/configuration.ts";
+import type { Known } from "../../messages/configuration.ts";
 
 /** The parts of the replica that a move involves. */
 export interface MoverOptions {

@@ -1,14 +1,15 @@
 /** Runs the proposals of one replica, and the recovery of its vote, one at a time. @module */
 import { mark } from "../../base/mark.ts";
-import { type Agreed, isSameContent, votersOf } from "../../config/agreed.ts";
+import { isSameContent, votersOf } from "../../config/agreed.ts";
 import { isDecided, type Poll, type Polls, propose, recoverVote } from "../../consensus/proposer.ts";
 import type { Answer, Proposal } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Entropy } from "../../ports.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { FORCE } from "../../protocol/remedy.ts";
 import type { Core } from "../core/core.ts";
-import type { Known, VotedMessage } from "../messages/configuration.ts";
+import type { Known, VotedMessage } from "../../messages/configuration.ts";
 import type { Voter } from "./voter.ts";
 
 /** A proposal without a majority is repeated for about this long. By default, clients wait longer. */

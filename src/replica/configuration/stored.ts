@@ -12,7 +12,6 @@ import { decodeText, encodeText } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import {
-  type Agreed,
   type ClusterTable,
   configOf,
   contentHash,
@@ -28,7 +27,8 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keysProblem, kindRemoval, purgedIn } from "../../placement/key_kinds.ts";
 import { KEYS_KEY } from "../../placement/store_keys.ts";
 import type { StoreReader } from "../../ports.ts";
-import { isKnown, type Known } from "../messages/configuration.ts";
+import { KNOWN, type Known } from "../../messages/configuration.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 
 export const CONFIGURATION_FILE = "configuration.json";
 
@@ -78,7 +78,7 @@ export function decodeStored(bytes: Uint8Array): StoredConfiguration | undefined
     const isUnchecked = crc === undefined &&
       Object.keys(stored).every((name) => /^(vote|file|past)$/.test(name));
     const isIntact = isUnchecked || crc === crc32(encodeText(JSON.stringify(stored)));
-    const isValid = stored.vote.chosen.value.format > FORMAT || isKnown(stored.vote.chosen);
+    const isValid = stored.vote.chosen.value.format > FORMAT || KNOWN.is(stored.vote.chosen);
     return isIntact && isValid && typeof stored.file === "object" ? stored : undefined;
   } catch {
     // The file is not valid JSON, or lacks the required fields.

@@ -24,7 +24,7 @@ import { decodeRecord } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import type { NamedEntry } from "../messages/copies.ts";
+import type { NamedEntry } from "../../messages/copies.ts";
 import { deletedLogWrite } from "../strong/state/deleted_log.ts";
 
 /** A batch ends after this many keys, but never within a cell. */

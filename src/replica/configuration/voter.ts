@@ -1,10 +1,10 @@
 /** The vote of one replica on the configuration. Nothing is answered or used before it is on disk. @module */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import type { Agreed } from "../../config/agreed.ts";
 import { type Answer, answerTo, type Question, type VoterState } from "../../consensus/register.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import type { Known } from "../messages/configuration.ts";
+import type { Known } from "../../messages/configuration.ts";
 import { type ConfigurationStart, encodeStored, type StoredConfiguration, withLearned } from "./stored.ts";
 
 /** The pause after a full disk has refused the file. */

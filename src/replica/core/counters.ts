@@ -1,7 +1,7 @@
 /** The counters and gauges that `status` reports. Counters begin at zero at startup. @module */
-import type { WriteMessage } from "../messages/copies.ts";
-import type { GroupMessage } from "../messages/group.ts";
-import type { Message } from "./envelope.ts";
+import type { WriteMessage } from "../../messages/copies.ts";
+import type { GroupMessage } from "../../messages/group.ts";
+import type { Message } from "../../messages/envelope.ts";
 
 /** Counters and gauges by name. Names that were never used are absent. */
 export class Counters {

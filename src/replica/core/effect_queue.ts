@@ -13,11 +13,12 @@ import type { CompactResult, Now, StoreChange, StoreResult, StoreWrite } from ".
 import type { Failure } from "../../protocol/failure.ts";
 import { STORE_BYTES_WAITING_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import { hasValue } from "../../versions/record.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
 import { DiskGuard } from "./disk_guard.ts";
-import type { Message } from "./envelope.ts";
-import type { Effect, HostNews, RequestId, Ticket } from "./event.ts";
+import type { Message } from "../../messages/envelope.ts";
+import type { Effect, HostNews, Ticket } from "./event.ts";
 import { MemoryGuard } from "./memory_guard.ts";
 import { RequestMeter } from "./request_meter.ts";
 import { Traces } from "./traces.ts";

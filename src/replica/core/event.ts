@@ -4,11 +4,8 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { CompactResult, StoreResult, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { Request } from "../../protocol/request.ts";
-import type { Arrival, Envelope } from "./envelope.ts";
-
-/** Identifies a request in flight. The host chooses the ids of client requests, `EffectQueue` all others. */
-export type RequestId = number;
+import type { Request, RequestId } from "../../protocol/request.ts";
+import type { Arrival, Envelope } from "../../messages/envelope.ts";
 
 /** Identifies a pending call of the store. */
 export type Ticket = number;

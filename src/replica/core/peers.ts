@@ -4,7 +4,7 @@ import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import { type ClusterConfig, type Member, placeText } from "../../config/cluster.ts";
 import { FailureDetector } from "../../membership/failure_detector.ts";
-import type { CompleteFields, FloorReport, Heartbeat, LineageFields } from "../../membership/messages.ts";
+import type { CompleteFields, FloorReport, Heartbeat, LineageFields } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { RoundTrip } from "../../membership/round_trip.ts";
 import { memberKey } from "../../placement/store_keys.ts";

@@ -6,24 +6,26 @@
  */
 import { PassingMap } from "../../base/passing_map.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { ErrorCode } from "../../protocol/error_codes.ts";
 import type {
-  AnswerMessage,
   ComparedMessage,
   CompareMessage,
-  ForwardedMessage,
-  ForwardMessage,
   GiveMessage,
   GivenMessage,
   ListedMessage,
   ListMessage,
+} from "../../messages/anti_entropy.ts";
+import type { ErrorCode } from "../../protocol/error_codes.ts";
+import type {
+  AnswerMessage,
+  ForwardedMessage,
+  ForwardMessage,
   ReadMessage,
   RefusedMessage,
   ScanMessage,
   ScannedMessage,
   WriteMessage,
   WrittenMessage,
-} from "../messages/copies.ts";
+} from "../../messages/copies.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 
 /** The answer type of each kind of request. */

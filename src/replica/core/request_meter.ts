@@ -10,9 +10,8 @@ import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, LEVELS } from "../../protocol/level.ts";
 import type { RequestStatus, Status } from "../../protocol/status.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { Request, RequestId } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
-import type { RequestId } from "./event.ts";
 
 /** The outcome of a request: `ok`, or its error code. */
 export type Outcome = "ok" | ErrorCode;

@@ -4,8 +4,8 @@ import { mark } from "../../base/mark.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { TRACES_MAX } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import type { TraceStep } from "../../protocol/trace.ts";
-import type { RequestId } from "./event.ts";
 import { Trace } from "./trace.ts";
 
 /** At most one request in this time is traced although its client has not asked, in case it turns out slow. */

@@ -3,8 +3,9 @@
  * tell: a wiped replica with the file of its first days founds a second cluster of the same name.
  * @module
  */
-import { type Agreed, isWithout, mayStemFrom, membersOf, votersOf } from "../../config/agreed.ts";
+import { isWithout, mayStemFrom, membersOf, votersOf } from "../../config/agreed.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 
 export interface Meeting {
   readonly selfId: ReplicaId;

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
-import type { Heartbeat } from "../../membership/messages.ts";
+import type { Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import {
@@ -23,7 +23,7 @@ import { rebuild, type Remedy } from "../../protocol/remedy.ts";
 import type { DirectoryState } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import { leftOut } from "../core/failures.ts";
-import type { FilledMessage } from "../messages/copies.ts";
+import type { FilledMessage } from "../../messages/copies.ts";
 import type { Filling } from "../repair/filling.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import { Lineage } from "./lineage.ts";

@@ -28,13 +28,13 @@
 import { assert } from "../../base/assert.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
-import type { Heartbeat, LineageFields, Start } from "../../membership/messages.ts";
+import type { Heartbeat, LineageFields, Start } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, decodeStamp, FILLED_KEY, LINEAGE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, StoreWrite } from "../../ports.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
-import type { Message } from "../core/envelope.ts";
+import type { Message } from "../../messages/envelope.ts";
 
 /** A peer that has missed more starts than this cannot tell whether the directory has gone back. */
 const STARTS_MAX = 32;

@@ -11,13 +11,13 @@ import { feedLogKey } from "../../placement/store_keys.ts";
 import type { StoreWrite } from "../../ports.ts";
 import type { Level } from "../../protocol/level.ts";
 import { WRITE_ENTRIES_MAX } from "../../protocol/limits.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Version } from "../../versions/version.ts";
-import type { RequestId } from "../core/event.ts";
 import type { Trace } from "../core/trace.ts";
 import { encodeLogged } from "../feed/log_record.ts";
-import type { RefusedEntry } from "../messages/copies.ts";
+import type { RefusedEntry } from "../../messages/copies.ts";
 import type { Causal } from "../sessions/tokens.ts";
 import type { BatchEntry } from "./put_batch.ts";
 

@@ -13,14 +13,13 @@ import type { Log, StoreChange, StoreWrite } from "../../ports.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { BATCH_BYTES_MAX, PAGE_COUNT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
-import type { WireKey } from "../../protocol/request.ts";
+import type { RequestId, WireKey } from "../../protocol/request.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { decodeRecord, encodeRecord, firstDot, hasOtherTwin, isSameFirst } from "../../versions/record.ts";
 import { withoutExpired } from "../../versions/expiry.ts";
 import type { Version } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
-import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import type {
@@ -30,7 +29,7 @@ import type {
   RefusedEntry,
   Superseded,
   WriteMessage,
-} from "../messages/copies.ts";
+} from "../../messages/copies.ts";
 import type { Positions } from "../feed/positions.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { Leaves } from "../merkle/leaves.ts";

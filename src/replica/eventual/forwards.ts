@@ -21,14 +21,13 @@ import { isDefinite } from "../../protocol/failure.ts";
 import { requiredCount } from "../../protocol/level.ts";
 import { FORWARD_ROOM_MS, FORWARDS_REMEMBERED } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
-import type { KeyRequest } from "../../protocol/request.ts";
+import type { KeyRequest, RequestId } from "../../protocol/request.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
-import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { Trace } from "../core/trace.ts";
-import type { ForwardedMessage, ForwardMessage } from "../messages/copies.ts";
+import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
 import { ForwardWindow } from "./forward_window.ts";
 
 /** A write is forwarded without a prior heartbeat if the coordinator was heard from within this time. */

@@ -1,11 +1,11 @@
 /** The state of one coordinated read, and of its reply while the reply waits for read repair. @module */
 import type { ByteString } from "../../base/bytes.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import type { Vector } from "../../versions/version.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Level } from "../../protocol/level.ts";
 import type { Held } from "../../versions/resolve.ts";
-import type { RequestId } from "../core/event.ts";
 import type { Trace } from "../core/trace.ts";
 import type { Causal } from "../sessions/tokens.ts";
 import { isSame, type ReadRound } from "./read_round.ts";

@@ -3,8 +3,8 @@ import { ok, type Result } from "../../base/failure.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { PutAnswer, Receipt, Reply } from "../../protocol/reply.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import type { RequestId } from "../core/event.ts";
 import type { Measure } from "../core/request_meter.ts";
 
 interface Written {

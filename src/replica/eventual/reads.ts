@@ -18,7 +18,7 @@ import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
-import type { AnswerMessage } from "../messages/copies.ts";
+import type { AnswerMessage } from "../../messages/copies.ts";
 import type { Coverage } from "../sessions/coverage.ts";
 import { type Causal, UNTOLD } from "../sessions/tokens.ts";
 import {

@@ -11,10 +11,9 @@ import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX, SCANS_MAX, SCANS_WAITING_MAX } from "../../protocol/limits.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { Request, RequestId } from "../../protocol/request.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
-import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
 import {
   type HeldPage,
@@ -27,7 +26,7 @@ import {
   type ScanRange,
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
-import type { ScanMessage, ScannedMessage } from "../messages/copies.ts";
+import type { ScanMessage, ScannedMessage } from "../../messages/copies.ts";
 import { ScanRound } from "./scan_round.ts";
 
 interface Scan {

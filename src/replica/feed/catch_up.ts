@@ -17,7 +17,7 @@ import type { Core } from "../core/core.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import { noteDroppedHints } from "../core/piles.ts";
 import type { NoAnswer } from "../core/questions.ts";
-import type { NamedEntry, WrittenMessage } from "../messages/copies.ts";
+import type { NamedEntry, WrittenMessage } from "../../messages/copies.ts";
 import type { FeedLog, LogRecord } from "./feed_log.ts";
 
 /** The maximum number of keys in a batch. Why: a returning replica must not slow down client requests. */

@@ -34,13 +34,13 @@
 import { TraceHash } from "../../base/hash.ts";
 import { mark } from "../../base/mark.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import type { FloorReport, Heartbeat } from "../../membership/messages.ts";
+import type { Closing } from "../../messages/anti_entropy.ts";
+import type { FloorReport, Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Clock } from "../core/clock.ts";
 import type { EffectQueue } from "../core/effect_queue.ts";
-import type { Closing } from "../messages/copies.ts";
 import type { KeptFloors } from "./kept_floors.ts";
 import type { Positions } from "./positions.ts";
 

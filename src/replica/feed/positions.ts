@@ -24,7 +24,7 @@
 import { assert } from "../../base/assert.ts";
 import { decodeText, encodeText } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
-import type { CompleteFields, Heartbeat } from "../../membership/messages.ts";
+import type { CompleteFields, Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CURSORS_KEY, SPANS_KEY } from "../../placement/store_keys.ts";
 import type { StoreReader } from "../../ports.ts";

@@ -3,6 +3,8 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { isWithout } from "../../config/agreed.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { CompareMessage, GiveMessage, ListMessage } from "../../messages/anti_entropy.ts";
+import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { REPAIR_KEYS_MAX, REPAIR_LIST_BYTES_MAX } from "../../protocol/limits.ts";
@@ -10,7 +12,6 @@ import { firstDot } from "../../versions/record.ts";
 import * as failures from "../core/failures.ts";
 import { digestOf } from "../merkle/leaves.ts";
 import { hashText } from "../merkle/tree.ts";
-import type { CompareMessage, Entry, GiveMessage, ListMessage } from "../messages/copies.ts";
 import type { RepairCore } from "./exchange.ts";
 import { comparePlaces, listBytesOf, type Place, placeOf, placesIn } from "./page.ts";
 

@@ -7,6 +7,8 @@ import { type ByteString, equalBytes } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { AntiEntropyMessage } from "../../messages/anti_entropy.ts";
+import type { Entry } from "../../messages/entry.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Log, StoreWrite } from "../../ports.ts";
 import { REPAIR_PAGE_BYTES_MAX } from "../../protocol/limits.ts";
@@ -16,7 +18,6 @@ import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import { MerkleTree } from "../merkle/tree.ts";
-import type { AntiEntropyMessage, Entry } from "../messages/copies.ts";
 import type { Copied } from "./copied.ts";
 
 /**

@@ -21,7 +21,7 @@ import type { Log } from "../../ports.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { encodeRecord } from "../../versions/record.ts";
 import type { Clock } from "../core/clock.ts";
-import type { FilledMessage } from "../messages/copies.ts";
+import type { FilledMessage } from "../../messages/copies.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import { Copied } from "./copied.ts";
 import type { PassEnd } from "./schedule.ts";

@@ -11,14 +11,6 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { ANSWER_TIMEOUT_MS } from "../../config/staleness.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
-import { lacksRoom } from "../../protocol/error_codes.ts";
-import { REPAIR_KEYS_MAX } from "../../protocol/limits.ts";
-import type { WireKey } from "../../protocol/request.ts";
-import { firstDot } from "../../versions/record.ts";
-import * as failures from "../core/failures.ts";
-import { digestOf } from "../merkle/leaves.ts";
-import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
 import type {
   Closing,
   ComparedMessage,
@@ -27,7 +19,15 @@ import type {
   GivenMessage,
   ListedMessage,
   ListMessage,
-} from "../messages/copies.ts";
+} from "../../messages/anti_entropy.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { lacksRoom } from "../../protocol/error_codes.ts";
+import { REPAIR_KEYS_MAX } from "../../protocol/limits.ts";
+import type { WireKey } from "../../protocol/request.ts";
+import { firstDot } from "../../versions/record.ts";
+import * as failures from "../core/failures.ts";
+import { digestOf } from "../merkle/leaves.ts";
+import { type DifferingSpan, hashText, MerkleWalk } from "../merkle/tree.ts";
 import type { NoAnswer } from "../core/questions.ts";
 import { bytesOf, type RepairCore } from "./exchange.ts";
 import { comparePlaces, type KeyPage, KeyPages, placeOf } from "./page.ts";

@@ -10,7 +10,7 @@ import type { Expectation, LoggedRequest, WireKey } from "../../protocol/request
 import { encodeSession } from "../../protocol/tokens.ts";
 import { type VersionName, versionName } from "../../protocol/version_name.ts";
 import type { Stamp } from "../../versions/stamp.ts";
-import type { HeldValue, Outcome } from "../messages/command.ts";
+import type { HeldValue, Outcome } from "../../messages/command.ts";
 import { type Causal, greatestOf } from "../sessions/tokens.ts";
 import { obstructed } from "./transactions.ts";
 

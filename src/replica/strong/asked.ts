@@ -3,9 +3,8 @@ import type { ByteString } from "../../base/bytes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { parseCursor } from "../../protocol/cursor.ts";
 import type { Level } from "../../protocol/level.ts";
-import type { Request, StrongRequest } from "../../protocol/request.ts";
+import type { Request, RequestId, StrongRequest } from "../../protocol/request.ts";
 import { mayLackLog } from "../../protocol/tokens.ts";
-import type { RequestId } from "../core/event.ts";
 import type { Trace } from "../core/trace.ts";
 import type { Causal } from "../sessions/tokens.ts";
 

@@ -12,7 +12,7 @@ import { EXPIRED_KEYS_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import type { ExpiryIndex } from "../expiry/expiry_index.ts";
-import type { Decision, Proposal } from "../messages/command.ts";
+import type { Decision, Proposal } from "../../messages/command.ts";
 import type { Group } from "./group.ts";
 import type { Groups } from "./groups.ts";
 

@@ -13,7 +13,7 @@
 import type { MemberName, Membership } from "../../consensus/messages.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import type { FoundAnswer } from "../messages/group.ts";
+import type { FoundAnswer } from "../../messages/group.ts";
 import { replicaOf } from "./members.ts";
 
 /** The interval between requests to the other replicas. */

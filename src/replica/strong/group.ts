@@ -13,7 +13,7 @@ import type { RaftEffect } from "../../consensus/effect.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
-import type { GroupName } from "../../membership/messages.ts";
+import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
@@ -22,14 +22,14 @@ import { acceptLoss, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Doubt } from "../directory/lineage.ts";
-import type { Command, Decision, Proposal } from "../messages/command.ts";
+import type { Command, Decision, Proposal } from "../../messages/command.ts";
 import {
   type FoundAnswer,
   type GroupBody,
   type GroupMessage,
   signOfLife,
   type SnapshotPart,
-} from "../messages/group.ts";
+} from "../../messages/group.ts";
 import { CopyWatch } from "./copy_watch.ts";
 import { firstMembership, Founding, replicasToAsk } from "./founding.ts";
 import {

@@ -1,7 +1,7 @@
 /** The groups of all strong keyspaces that one replica holds. @module */
 import { mark } from "../../base/mark.ts";
 import type { RaftWitness } from "../../consensus/raft_options.ts";
-import type { GroupName } from "../../membership/messages.ts";
+import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { groupKey } from "../../placement/store_keys.ts";
@@ -10,8 +10,8 @@ import type { Remedy } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
-import type { Command } from "../messages/command.ts";
-import type { GroupMessage } from "../messages/group.ts";
+import type { Command } from "../../messages/command.ts";
+import type { GroupMessage } from "../../messages/group.ts";
 import { History, historyBytesMax } from "../watch/history.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";

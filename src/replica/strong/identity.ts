@@ -6,9 +6,9 @@ import { utf8ByteString } from "../../base/bytes.ts";
 import { hash64, hexOf } from "../../base/hash64.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { HardState } from "../../consensus/saves.ts";
-import type { GroupName } from "../../membership/messages.ts";
+import type { GroupName } from "../../messages/heartbeat.ts";
 import type { History } from "../watch/history.ts";
-import type { CopyMark, GroupBody, GroupMessage } from "../messages/group.ts";
+import type { CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
 import { lifeOf, memberName } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 

@@ -11,8 +11,8 @@ import { majorityOf } from "../../consensus/quorum.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Core } from "../core/core.ts";
-import type { Command, Proposal } from "../messages/command.ts";
-import type { GroupBody, GroupMessage } from "../messages/group.ts";
+import type { Command, Proposal } from "../../messages/command.ts";
+import type { GroupBody, GroupMessage } from "../../messages/group.ts";
 import { replicaOf } from "./members.ts";
 import { commandChars } from "./state/log_record.ts";
 

@@ -12,7 +12,7 @@ import { ENTRIES_BYTES_MAX, ENTRIES_MAX } from "../../protocol/limits.ts";
 import { originOf } from "../../versions/version.ts";
 import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
-import type { Command } from "../messages/command.ts";
+import type { Command } from "../../messages/command.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { History } from "../watch/history.ts";
 import { entryBytes } from "./state/log_record.ts";

@@ -2,7 +2,7 @@
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
-import type { Decision, Proposal } from "../messages/command.ts";
+import type { Decision, Proposal } from "../../messages/command.ts";
 import { commandChars } from "./state/log_record.ts";
 
 type Listener = (decision: Decision) => void;

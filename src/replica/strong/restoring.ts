@@ -7,7 +7,7 @@
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { RestoredCopy } from "../messages/group.ts";
+import type { RestoredCopy } from "../../messages/group.ts";
 
 /** The interval between two reports to the other replicas. */
 const REPORT_MS = 200;

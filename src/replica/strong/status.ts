@@ -2,10 +2,10 @@
 import type { MemberName } from "../../consensus/messages.ts";
 import type { ElectionCause } from "../../consensus/election_timer.ts";
 import type { Raft } from "../../consensus/raft.ts";
-import type { GroupName } from "../../membership/messages.ts";
+import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
-import type { Command } from "../messages/command.ts";
+import type { Command } from "../../messages/command.ts";
 import { replicaOf } from "./members.ts";
 
 /** An election that this replica has seen. */

@@ -4,7 +4,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { LoggedRequest, Once, Operation, Transaction, WireKey } from "../../protocol/request.ts";
-import type { ExpireCommand, Outcome, Proposal, RegisterCommand } from "../messages/command.ts";
+import type { ExpireCommand, Outcome, Proposal, RegisterCommand } from "../../messages/command.ts";
 import type { StrongAsked } from "./asked.ts";
 
 /** The maximum size of the result of an increment, in bytes. */

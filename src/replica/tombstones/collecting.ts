@@ -16,7 +16,7 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Warnings } from "../../base/warnings.ts";
 import { collectsTombstones } from "../../config/keyspace.ts";
-import type { Heartbeat } from "../../membership/messages.ts";
+import type { Heartbeat } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { TombstoneStatus } from "../../protocol/status.ts";

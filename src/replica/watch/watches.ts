@@ -20,9 +20,8 @@ import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../prot
 import type { Failure } from "../../protocol/failure.ts";
 import { PAGE_COUNT_MAX, WATCH_MS_DEFAULT, WATCH_MS_MAX, WATCHES_MAX } from "../../protocol/limits.ts";
 import type { Change, Changes } from "../../protocol/reply.ts";
-import type { WatchRequest } from "../../protocol/request.ts";
+import type { RequestId, WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
-import type { RequestId } from "../core/event.ts";
 import * as failures from "../core/failures.ts";
 import { pageBounds, parseScanRange } from "../core/pages.ts";
 import { askLatestCursor } from "./first_cursor.ts";

@@ -1,9 +1,9 @@
 /** Counts messages between replicas, duplicate writes, and the time without a leader. @module */
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { StoreView } from "../../ports.ts";
-import type { Message } from "../../replica/core/envelope.ts";
-import type { Command } from "../../replica/messages/command.ts";
-import type { GroupMessage } from "../../replica/messages/group.ts";
+import type { Message } from "../../messages/envelope.ts";
+import type { Command } from "../../messages/command.ts";
+import type { GroupMessage } from "../../messages/group.ts";
 import { StateMachine } from "../../replica/strong/state/state_machine.ts";
 import type { SimRun } from "../sim_run.ts";
 

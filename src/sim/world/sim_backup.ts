@@ -1,6 +1,6 @@
 /** A copy of the data directory of a simulated replica. @module */
 import { decodeText } from "../../base/bytes.ts";
-import type { Start } from "../../membership/messages.ts";
+import type { Start } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, decodeStamp, LINEAGE_KEY } from "../../placement/store_keys.ts";
 import type { Disk, StoreReader } from "../../ports.ts";

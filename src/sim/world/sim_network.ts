@@ -3,7 +3,7 @@ import type { Random } from "../../base/random.ts";
 import { isSameContent } from "../../config/agreed.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Message } from "../../replica/core/envelope.ts";
+import type { Message } from "../../messages/envelope.ts";
 import { carryLine } from "../../transport/codec/message.ts";
 import { joinMessages } from "../../transport/codec/ndjson.ts";
 import { digestOf, isReconcilable, standingOf } from "../../config/digest.ts";

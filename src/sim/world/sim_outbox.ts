@@ -1,7 +1,7 @@
 /** Buffers the messages that a simulated replica sends while handling one batch of events. @module */
 import type { Random } from "../../base/random.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { type Envelope, isAnswer, type Message } from "../../replica/core/envelope.ts";
+import { type Envelope, isAnswer, type Message } from "../../messages/envelope.ts";
 import { encodeCarrying, encodeMessage } from "../../transport/codec/message.ts";
 import type { SimNetwork } from "./sim_network.ts";
 

@@ -2,7 +2,6 @@
 import type { Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { FinalState } from "../../checker/history/history.ts";
-import type { Agreed } from "../../config/agreed.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { digestOf } from "../../config/digest.ts";
@@ -23,10 +22,11 @@ import {
   type StoreReader,
   type StoreWrite,
 } from "../../ports.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import type { GroupStatus, Status } from "../../protocol/status.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { Request, RequestId } from "../../protocol/request.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
@@ -36,11 +36,11 @@ import {
 } from "../../replica/configuration/stored.ts";
 import { keepConfiguration, readConfiguration } from "../../replica/configuration_file.ts";
 import { MANIFEST } from "../../storage/manifest.ts";
-import type { Arrival, Message } from "../../replica/core/envelope.ts";
-import type { Event, HostNews, RequestId } from "../../replica/core/event.ts";
+import type { Arrival, Message } from "../../messages/envelope.ts";
+import type { Event, HostNews } from "../../replica/core/event.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { type Leaves, leavesOf } from "../../replica/merkle/leaves.ts";
-import type { Command } from "../../replica/messages/command.ts";
+import type { Command } from "../../messages/command.ts";
 import type { ReplicaOptions } from "../../replica/options.ts";
 import { Replica } from "../../replica/replica.ts";
 import { Ticker } from "../../replica/ticker.ts";

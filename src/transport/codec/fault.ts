@@ -7,7 +7,7 @@ import { ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault, Fault } from "../../protocol/fault.ts";
 import { FAULT_DELAY_MS_MAX, FAULT_SKEW_MS_MAX, FAULTS_MAX } from "../../protocol/limits.ts";
-import { isCount, isFields, isNameList, isPlain, refuseField } from "./fields.ts";
+import { isCount, isFields, isNameList, isPlain, refuseField } from "../../protocol/fields.ts";
 
 const KINDS_ALLOWED = "cut, delay, drop, pause, skew";
 

@@ -7,8 +7,8 @@
  */
 import { fail, ok } from "../../base/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { ForwardedMessage, ForwardMessage } from "../../replica/messages/copies.ts";
-import { type Fields, isCount, isFields } from "./fields.ts";
+import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
+import { type Fields, isCount, isFields } from "../../protocol/fields.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 import { parseForwardable } from "./request.ts";
 

@@ -8,11 +8,26 @@
 import type { Entry, Membership } from "../../consensus/messages.ts";
 import { ENTRIES_MAX, EXPIRED_KEYS_MAX, MEMBERS_MAX, SNAPSHOT_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Expectation, Once } from "../../protocol/request.ts";
-import type { Command } from "../../replica/messages/command.ts";
-import type { CopyMark, GroupBody, GroupMessage, SnapshotPart } from "../../replica/messages/group.ts";
+import type { Command } from "../../messages/command.ts";
+import {
+  type CopyMark,
+  type GroupBody,
+  type GroupMessage,
+  SMALL_BODIES,
+  type SnapshotPart,
+} from "../../messages/group.ts";
 import { isStamp } from "../../versions/stamp.ts";
 import { isExpiryTime, isOrigin } from "../../versions/version.ts";
-import { type Fields, isCount, isFields, isName, isOptional, isTrue, isWireKey, present } from "./fields.ts";
+import {
+  type Fields,
+  isCount,
+  isFields,
+  isName,
+  isOptional,
+  isTrue,
+  isWireKey,
+  present,
+} from "../../protocol/fields.ts";
 import { isTransaction } from "./transaction.ts";
 
 /** Maximum number of client records in one snapshot chunk. */
@@ -52,22 +67,10 @@ function isBody(body: Fields): body is Fields & GroupBody {
       return isCount(body.term) && typeof body.granted === "boolean" && isOptional(body.pre, isTrue);
     case "timeout_now":
       return isCount(body.term);
-    case "found":
-      return true;
-    case "free":
-      return isOptional(body.doubted, isTrue);
-    case "restored":
-      return isCount(body.term) && isCount(body.index) && isOptional(body.damaged, isTrue);
-    case "snapshot_wanted":
-      return isOptional(body.index, isCount) &&
-        isOptional(body.term, isCount);
     case "snapshot":
       return isSnapshotPart(body);
-    case "snapshot_taken":
-      return isCount(body.id) && isCount(body.part) && isOptional(body.needless, isTrue) &&
-        isOptional(body.index, isCount) && isOptional(body.storing, isTrue);
     default:
-      return false;
+      return SMALL_BODIES.some((shape) => shape.is(body));
   }
 }
 

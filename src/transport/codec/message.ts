@@ -1,46 +1,41 @@
 /**
- * Encodes and parses messages between replicas, with one JSON array of messages per line. The codec runs for
- * every write on every replica of the key, and is therefore hand-written.
+ * Encodes and parses messages between replicas, with one JSON array of messages per line. The messages of
+ * puts and gets are parsed by hand, for speed. All others are parsed by their shapes.
  *
  * Wire format: only append. Most unknown fields are ignored, and messages that cannot be parsed are skipped.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { encodeText } from "../../base/bytes.ts";
-import type { ConfigurationReport, Heartbeat, Lives, Start } from "../../membership/messages.ts";
-import { isErrorCode } from "../../protocol/error_codes.ts";
-import { PAGE_COUNT_MAX, SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
+import { HEARTBEAT, type Heartbeat } from "../../messages/heartbeat.ts";
+import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
+import { parse, type Shape } from "../../protocol/shape.ts";
 import { TOKEN_ORIGINS_MAX } from "../../protocol/tokens.ts";
-import type { Arrival, Message } from "../../replica/core/envelope.ts";
-import { isKnown, isQuestion, isVoterAnswer } from "../../replica/messages/configuration.ts";
-import type { FilledMessage } from "../../replica/messages/copies.ts";
+import { type Arrival, DESCRIBED, type Message } from "../../messages/envelope.ts";
 import { isStamp } from "../../versions/stamp.ts";
 import { isDependence, parseVector } from "../../versions/version.ts";
-import { parseAntiEntropy } from "./anti_entropy.ts";
-import { parseCollection } from "./collection.ts";
-import { parseEntries, parseVersions } from "./entry.ts";
+import { parseVersions } from "../../messages/entry.ts";
 import {
-  type Fields,
   flag,
   isCount,
-  isEpoch,
   isFields,
   isName,
-  isNameList,
   isOptional,
-  isString,
   isWireKey,
   parseJson,
   present,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 import { encodeForwarded, parseForward, parseForwarded } from "./forward.ts";
 import { parseGroupMessage } from "./group.ts";
 import { BYTES_PER_CHAR_MAX, joinMessages, type Line, LineSplitter } from "./ndjson.ts";
-import { parseScanMessage, parseScannedMessage } from "./page.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
-/** Maximum length of `known_epochs` in a heartbeat. */
-const EPOCH_COUNT_MAX = 1024;
+/** The shape of each described message, by its type. */
+const SHAPES = new Map<unknown, Shape<Message>>(
+  DESCRIBED.flatMap((shape) =>
+    (shape.fields!.type!.schema.enum as string[]).map((type) => [type, shape] as const)
+  ),
+);
 
 /** The messages of one line, and the number of messages skipped because this version cannot parse them. */
 export interface ParsedMessages {
@@ -78,7 +73,9 @@ export function parseMessageLine(line: Line): ParsedMessages | undefined {
     const item = input[i];
     if (!isFields(item)) return undefined;
     const message = parseMessage(item);
-    const heartbeat = isFields(item.heartbeat) ? parseHeartbeat("heartbeat_ack", item.heartbeat) : undefined;
+    const heartbeat = isFields(item.heartbeat)
+      ? parse(HEARTBEAT, { ...item.heartbeat, type: "heartbeat_ack" })
+      : undefined;
     if (message === undefined) skippedCount++;
     else messages.push(heartbeat === undefined ? message : { ...message, heartbeat });
   }
@@ -111,7 +108,8 @@ export function carryLine(line: string, lineBytesMax: number, count: number): re
 /** Parses a message from untrusted JSON; undefined if the message is malformed. */
 export function parseMessage(input: unknown): Message | undefined {
   if (!isFields(input)) return undefined;
-  if (input.type === "heartbeat" || input.type === "heartbeat_ack") return parseHeartbeat(input.type, input);
+  const shape = SHAPES.get(input.type);
+  if (shape !== undefined) return parse(shape, input);
   if (input.type === "group") return parseGroupMessage(input);
   const round = input.round;
   if (!isCount(round)) return undefined;
@@ -120,11 +118,6 @@ export function parseMessage(input: unknown): Message | undefined {
       return parseWrite(round, input);
     case "written":
       return parseWritten(round, input);
-    case "refused": {
-      const { code, message } = input;
-      if (!isErrorCode(code) || typeof message !== "string") return undefined;
-      return { type: "refused", round, code, message };
-    }
     case "read": {
       const { keyspace, key } = input;
       if (!isName(keyspace) || !isWireKey(key)) return undefined;
@@ -145,121 +138,15 @@ export function parseMessage(input: unknown): Message | undefined {
         floor: input.floor,
       });
     }
-    case "fill": {
-      const { keyspace, after } = input;
-      if (!isName(keyspace) || !isOptional(after, isWireKey)) return undefined;
-      return present({ type: "fill", round, keyspace, after });
-    }
-    case "filled":
-      return parseFilled(round, input);
-    case "vote": {
-      const { chosen, question } = input;
-      if (!isKnown(chosen) || !isOptional(question, isQuestion) || question?.kind === "learn") {
-        return undefined;
-      }
-      return present({ type: "vote", round, chosen, question });
-    }
-    case "voted":
-      return isVoterAnswer(input.answer) ? { type: "voted", round, answer: input.answer } : undefined;
     case "forward":
       return parseForward(round, input);
     case "forwarded":
       return parseForwarded(round, input);
-    case "scan":
-      return parseScanMessage(round, input);
-    case "scanned":
-      return parseScannedMessage(round, input);
     default:
-      return parseAntiEntropy(round, input);
+      return undefined;
   }
-}
-
-function parseHeartbeat(type: Heartbeat["type"], input: Fields): Heartbeat | undefined {
-  const { epoch, known_epochs, wall_ms, recovering } = input;
-  if (!isEpoch(epoch) || !Number.isFinite(wall_ms) || typeof recovering !== "boolean") return undefined;
-  if (!Array.isArray(known_epochs) || known_epochs.length > EPOCH_COUNT_MAX) return undefined;
-  if (!known_epochs.every(isEpoch)) return undefined;
-  const { complete, run } = input;
-  if (!isOptional(complete, isComplete) || !isOptional(run, isStamp)) return undefined;
-  const collection = input.collection === undefined ? undefined : parseCollection(input.collection);
-  if (input.collection !== undefined && collection === undefined) return undefined;
-  const { lives, unreached, reached } = input;
-  if (!isOptional(lives, isLives)) return undefined;
-  if (!isOptional(unreached, isNameList) || !isOptional(reached, isNameList)) return undefined;
-  const { start, known_start, checked, reason, configuration } = input;
-  if (!isOptional(configuration, isConfigurationReport)) return undefined;
-  if (!isOptional(start, isStart) || !isOptional(known_start, isStart)) return undefined;
-  if (!isOptional(checked, isCount) || !isOptional(reason, isString)) return undefined;
-  return present({
-    type,
-    epoch,
-    known_epochs,
-    start,
-    known_start,
-    checked,
-    reason,
-    configuration,
-    wall_ms: wall_ms as number,
-    recovering,
-    settled: flag(input.settled),
-    complete,
-    run,
-    collection,
-    lives,
-    times: Array.isArray(input.times) && input.times.every(Number.isFinite) ? input.times : undefined,
-    unreached,
-    reached,
-  });
-}
-
-function isConfigurationReport(value: unknown): value is ConfigurationReport {
-  return isFields(value) && isCount(value.number) && isCount(value.running) &&
-    isOptional(value.settled, isCount) &&
-    [value.identity, value.waits, value.edit, value.wish].every((text) => isOptional(text, isString)) &&
-    isOptional(value.orphan, isFields) &&
-    [value.drained, value.no_tls, value.abstains].every((each) => each === undefined || each === true) &&
-    isOptional(value.entry_bytes, isCount) && isOptional(value.keeps, isNameList) &&
-    (value.groups === undefined || isFields(value.groups) && Object.values(value.groups).every(isGroupName));
-}
-
-function isGroupName(value: unknown): boolean {
-  return Array.isArray(value) && isString(value[0]) && isCount(value[1]);
-}
-
-function isLives(value: unknown): value is Lives {
-  if (!isFields(value) || !isNameList(value.ids)) return false;
-  const { length } = value.ids;
-  return [value.counts, value.ages].every((list) =>
-    Array.isArray(list) && list.length === length && list.every(isCount)
-  );
 }
 
 function isIndexes(value: unknown): value is readonly number[] {
   return Array.isArray(value) && value.length <= TOKEN_ORIGINS_MAX && value.every(isCount);
-}
-
-function isStart(value: unknown): value is Start {
-  return isFields(value) && isEpoch(value.epoch) && isCount(value.number) && isCount(value.token) &&
-    isCount(value.ceiling);
-}
-
-function isComplete(value: unknown): value is NonNullable<Heartbeat["complete"]> {
-  return isFields(value) && isEpoch(value.epoch) && isCount(value.after) &&
-    isCount(value.until);
-}
-
-function parseFilled(round: number, input: Fields): FilledMessage | undefined {
-  const { more } = input;
-  const entries = parseEntries(input.entries, PAGE_COUNT_MAX);
-  if (entries === undefined || typeof more !== "boolean") return undefined;
-  return present({
-    type: "filled",
-    round,
-    entries,
-    more,
-    unknown: flag(input.unknown),
-    whole: flag(input.whole),
-    outdated: flag(input.outdated),
-    own: flag(input.own),
-  });
 }

@@ -1,5 +1,5 @@
 /**
- * Parses the pages of a scan, for clients and between replicas, and the changes of a watch. Wire format: only
+ * Parses the pages of a scan, and the changes of a watch. Wire format: only
  * append.
  * @module
  */
@@ -9,9 +9,6 @@ import { LEVELS, parseLevel } from "../../protocol/level.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Change, Changes, Page, PageEntry } from "../../protocol/reply.ts";
 import type { Request } from "../../protocol/request.ts";
-import type { ScanMessage, ScannedMessage } from "../../replica/messages/copies.ts";
-import { isStamp } from "../../versions/stamp.ts";
-import { parseEntries } from "./entry.ts";
 import {
   type Fields,
   flag,
@@ -25,7 +22,7 @@ import {
   isWireKey,
   present,
   refuseField,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 
 /** Parses a client's scan request. A failure names the invalid field. */
 export function parseScanRequest(input: Fields): Result<Request, Failure> {
@@ -84,23 +81,6 @@ export function decodePage(input: Fields): Page | undefined {
   }
   if (!Array.isArray(entries) || !entries.every(isPageEntry)) return undefined;
   return present({ coordinator, keyspace, level, required, copies, entries, more, last, index, total });
-}
-
-/** Parses a peer's request for one page of a scan; undefined if the request is malformed. */
-export function parseScanMessage(round: number, input: Fields): ScanMessage | undefined {
-  const { keyspace, prefix, after, limit, keys_only } = input;
-  if (!isName(keyspace) || !isOptional(prefix, isText) || !isPageCount(limit)) return undefined;
-  if (!isOptional(after, isWireKey)) return undefined;
-  return present({ type: "scan", round, keyspace, prefix, after, limit, keys_only: flag(keys_only) });
-}
-
-/** Parses a page from a peer; undefined if the page is malformed. */
-export function parseScannedMessage(round: number, input: Fields): ScannedMessage | undefined {
-  const { more, recovering, floor } = input;
-  const entries = parseEntries(input.entries, PAGE_COUNT_MAX);
-  if (entries === undefined || typeof more !== "boolean") return undefined;
-  if (!isOptional(floor, isStamp)) return undefined;
-  return present({ type: "scanned", round, entries, more, recovering: flag(recovering), floor });
 }
 
 /** Whether `value` is a valid number of keys for one page. */

@@ -4,12 +4,26 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { CONFIG_STATUS } from "../../protocol/agreed.ts";
 import { ERRORS, isErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { LEVELS } from "../../protocol/level.ts";
 import { PUT_MANY_MAX, SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";
-import type { GetAnswer, Held, PutAnswer, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
+import {
+  COMPACTED,
+  type GetAnswer,
+  type Held,
+  LED,
+  type PutAnswer,
+  type Receipt,
+  REPAIRED,
+  type Reply,
+  type Sibling,
+} from "../../protocol/reply.ts";
+import { parse, type Shape } from "../../protocol/shape.ts";
+import { STATUS, type Status } from "../../protocol/status.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
+import { isDigest } from "../hello.ts";
 import { isActiveFaultList } from "./fault.ts";
 import {
   type Fields,
@@ -27,10 +41,9 @@ import {
   isWireKey,
   present,
   show,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 import { decodeChanges, decodePage } from "./page.ts";
 import { isWireId, type WireId } from "./request.ts";
-import { isConfigStatus, isRepairedList, isStatus } from "./status.ts";
 import { decodeTrace } from "./trace.ts";
 import { areResults } from "./transaction.ts";
 import { REMEDY } from "../../protocol/remedy.ts";
@@ -69,36 +82,14 @@ export function encodeReply(id: WireId | null | undefined, result: Result<Reply,
       const results = JSON.stringify(reply.results);
       return `${head}"succeeded":${reply.succeeded},"results":${results},${encodeReceipt(reply.receipt)}`;
     }
-    case "held": {
-      const { replica, entries, more } = reply;
-      return head + JSON.stringify({ replica, entries, more }).slice(1);
-    }
     case "page":
       return head + JSON.stringify(reply.page).slice(1);
     case "changes":
       return head + JSON.stringify(reply.changes).slice(1);
-    case "status":
-      return `${head}"status":${JSON.stringify(reply.status)}}`;
-    case "repaired": {
-      const { replica, dry_run, peers } = reply;
-      return head + JSON.stringify({ replica, dry_run, peers }).slice(1);
-    }
-    case "compacted": {
-      const { replica, before_bytes, after_bytes } = reply;
-      return head + JSON.stringify({ replica, before_bytes, after_bytes }).slice(1);
-    }
     case "registered":
       return `${head}"registered":${JSON.stringify(reply.client)}}`;
-    case "led": {
-      const { keyspace, leader, term } = reply;
-      return head + JSON.stringify({ keyspace, leader, term }).slice(1);
-    }
-    case "config":
-      return `${head}"config":${JSON.stringify(reply.config)}}`;
-    case "faults": {
-      const { replica, faults } = reply;
-      return head + JSON.stringify({ replica, faults }).slice(1);
-    }
+    default:
+      return head + JSON.stringify({ ...reply, kind: undefined }).slice(1);
   }
 }
 
@@ -303,7 +294,7 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
     return ok({ kind: "held", replica, entries, more });
   }
   if (input.config !== undefined) {
-    return isConfigStatus(input.config) ? ok({ kind: "config", config: input.config }) : undefined;
+    return CONFIG_STATUS.is(input.config) ? ok({ kind: "config", config: input.config }) : undefined;
   }
   if (input.faults !== undefined) {
     const { replica, faults } = input;
@@ -311,25 +302,12 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
       ? ok({ kind: "faults", replica, faults })
       : undefined;
   }
-  if (input.dry_run !== undefined) {
-    const { replica, dry_run, peers } = input;
-    if (!isPlain(replica) || typeof dry_run !== "boolean" || !isRepairedList(peers)) return undefined;
-    return ok({ kind: "repaired", replica, dry_run, peers });
-  }
-  if (input.after_bytes !== undefined) {
-    const { replica, before_bytes, after_bytes } = input;
-    if (!isPlain(replica) || !isCount(before_bytes) || !isCount(after_bytes)) return undefined;
-    return ok({ kind: "compacted", replica, before_bytes, after_bytes });
-  }
+  if (input.dry_run !== undefined) return described("repaired", REPAIRED, input);
+  if (input.after_bytes !== undefined) return described("compacted", COMPACTED, input);
   if (input.registered !== undefined) {
     return isName(input.registered) ? ok({ kind: "registered", client: input.registered }) : undefined;
   }
-  if (input.leader !== undefined) {
-    const { keyspace, leader, term } = input;
-    return isName(keyspace) && isPlain(leader) && isCount(term)
-      ? ok({ kind: "led", keyspace, leader, term })
-      : undefined;
-  }
+  if (input.leader !== undefined) return described("led", LED, input);
   const receipt = decodeReceipt(input);
   if (receipt === undefined) return undefined;
   if (input.succeeded !== undefined) {
@@ -342,6 +320,20 @@ function decodeSuccess(input: Fields): Result<Reply, Failure> | undefined {
   const { siblings } = input;
   if (!isOptional(siblings, isSiblings)) return undefined;
   return ok(present({ kind: "value", value: input.value, siblings, receipt }));
+}
+
+function described<const Kind, T>(
+  kind: Kind,
+  shape: Shape<T>,
+  input: Fields,
+): Result<{ kind: Kind } & T, never> | undefined {
+  const fields = parse(shape, input);
+  return fields === undefined ? undefined : ok({ kind, ...fields });
+}
+
+function isStatus(value: unknown): value is Status {
+  return STATUS.is(value) && isOptional(value.digest, isDigest) &&
+    isOptional(value.faults, isActiveFaultList);
 }
 
 /** The causality fields of a receipt or a failure; undefined if a field is malformed. */

@@ -8,7 +8,7 @@
  */
 import { ok } from "../../base/failure.ts";
 import type { Receipt } from "../../protocol/reply.ts";
-import { parseJson } from "./fields.ts";
+import { parseJson } from "../../protocol/fields.ts";
 import type { Line } from "./ndjson.ts";
 import { decodeReply, type ParsedReply } from "./reply.ts";
 

@@ -7,6 +7,7 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { GRANT, type Grant } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, LEVELS, parseLevel } from "../../protocol/level.ts";
 import {
@@ -19,7 +20,6 @@ import {
 } from "../../protocol/limits.ts";
 import type {
   ForwardedRequest,
-  Grant,
   IncrementRequest,
   KeyRequest,
   PutManyRequest,
@@ -27,7 +27,7 @@ import type {
   TransactionRequest,
   WireKey,
 } from "../../protocol/request.ts";
-import { isGrant, TOKEN_NAME } from "../../protocol/rights.ts";
+import { TOKEN_NAME } from "../../protocol/rights.ts";
 import { parseFault } from "./fault.ts";
 import {
   type Fields,
@@ -46,7 +46,7 @@ import {
   refuseField,
   show,
   wrongField,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 import { isExpectation, isOnce } from "./group.ts";
 import type { Line } from "./ndjson.ts";
 import { isPageCount, parseScanRequest } from "./page.ts";
@@ -358,7 +358,7 @@ function parseConfigure(input: Fields): Result<Request, Failure> {
 
 function isTokenChanges(value: unknown): value is Record<string, Grant | null> {
   return isFields(value) &&
-    Object.entries(value).every(([name, each]) => TOKEN_NAME.test(name) && (each === null || isGrant(each)));
+    Object.entries(value).every(([name, each]) => TOKEN_NAME.test(name) && (each === null || GRANT.is(each)));
 }
 
 function isCertificates(value: unknown): value is string[] {

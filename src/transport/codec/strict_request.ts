@@ -7,7 +7,7 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Request } from "../../protocol/request.ts";
-import { type Fields, isFields, unknownField } from "./fields.ts";
+import { type Fields, isFields, unknownField } from "../../protocol/fields.ts";
 import { parseRequests } from "./request.ts";
 
 const COMMON = ["id", "op", "keyspace", "level", "session", "context", "trace"];

@@ -13,7 +13,7 @@ import {
   isString,
   isVersionName,
   present,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 
 /** Limit on the steps of one trace. Each step takes more than 16 characters. */
 const STEP_COUNT_MAX = TRACE_CHARS_MAX / 16;

@@ -20,7 +20,7 @@ import {
   isWireKey,
   refuseField,
   unknownField,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "./ttl.ts";
 
 const CONDITION_ALLOWED =

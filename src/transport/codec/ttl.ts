@@ -3,7 +3,7 @@ import { fail, ok, type Result } from "../../base/failure.ts";
 import { parseSpan } from "../../base/span_text.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { TTL_MS_MAX } from "../../protocol/limits.ts";
-import { isCount, refuseField } from "./fields.ts";
+import { isCount, refuseField } from "../../protocol/fields.ts";
 
 /** The durations that `ttl` may be, for messages. */
 export const TTL_ALLOWED = `1ms to ${TTL_MS_MAX / 86_400_000}d, such as 60s, 1h30m or 7d`;

@@ -16,10 +16,10 @@ import type {
   Superseded,
   WriteMessage,
   WrittenMessage,
-} from "../../replica/messages/copies.ts";
+} from "../../messages/copies.ts";
 import { isStamp } from "../../versions/stamp.ts";
 import { isOrigin, type Origin } from "../../versions/version.ts";
-import { parseVersions } from "./entry.ts";
+import { parseVersions } from "../../messages/entry.ts";
 import {
   type Fields,
   flag,
@@ -30,7 +30,7 @@ import {
   isOptional,
   isWireKey,
   present,
-} from "./fields.ts";
+} from "../../protocol/fields.ts";
 
 /** Encodes a write. */
 export function encodeWrite({ type, round, cause, entries, after, epoch }: WriteMessage): string {

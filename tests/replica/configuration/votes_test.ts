@@ -1,12 +1,13 @@
 /** Tests of votes on the configuration: `src/replica/configuration/`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { Agreed, ClusterTable } from "../../../src/config/agreed.ts";
+import type { ClusterTable } from "../../../src/config/agreed.ts";
 import type { Answer } from "../../../src/consensus/register.ts";
+import type { Agreed } from "../../../src/protocol/agreed.ts";
 import { REPLICA_PROTOCOL_VERSION_MIN } from "../../../src/protocol/limits.ts";
-import { isKnown, type VoteMessage } from "../../../src/replica/messages/configuration.ts";
+import { KNOWN, type VoteMessage } from "../../../src/messages/configuration.ts";
 import { ChangingCluster } from "../../harness/changing_cluster.ts";
 import { configOf, type ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 
 function table(hints = 5000, memberCount = 3): ClusterTable {
   return configOf({ memberCount, settings: { hints_per_second: hints } }).content;
@@ -66,9 +67,9 @@ Deno.test("A malformed configuration is not taken for a known one", () => {
       { ...moving, dropped: { carts: { partitioner: "all", replication: 1 } } },
     ]
   ) {
-    assert(!isKnown({ number: 1, value }), JSON.stringify(value));
+    assert(!KNOWN.is({ number: 1, value }), JSON.stringify(value));
   }
-  assert(isKnown({ number: 1, value: moving }));
+  assert(KNOWN.is({ number: 1, value: moving }));
 });
 
 Deno.test("A change without a majority names the replicas that voted", () => {

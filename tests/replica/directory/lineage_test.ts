@@ -1,7 +1,7 @@
 /** Tests of `src/replica/directory/lineage.ts`: what a replica does when a peer has started again. @module */
 import { assertEquals } from "@std/assert";
 import { decodeText } from "../../../src/base/bytes.ts";
-import type { Heartbeat, Start } from "../../../src/membership/messages.ts";
+import type { Heartbeat, Start } from "../../../src/messages/heartbeat.ts";
 import type { StoreWrite } from "../../../src/ports.ts";
 import { Lineage, type LineageRecord } from "../../../src/replica/directory/lineage.ts";
 

@@ -5,7 +5,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../../src/protocol/limits.ts";
 import type { WireKey } from "../../../src/protocol/request.ts";
-import type { ReadMessage, WriteMessage } from "../../../src/replica/messages/copies.ts";
+import type { ReadMessage, WriteMessage } from "../../../src/messages/copies.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 

@@ -23,7 +23,7 @@ import { Counters } from "../../../src/replica/core/counters.ts";
 import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { Peers } from "../../../src/replica/core/peers.ts";
 import { Forwards } from "../../../src/replica/eventual/forwards.ts";
-import type { ForwardedMessage } from "../../../src/replica/messages/copies.ts";
+import type { ForwardedMessage } from "../../../src/messages/copies.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
 import { configOf, ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
 

@@ -8,7 +8,7 @@ import type { ByteString } from "../../../src/base/bytes.ts";
 import type { Level } from "../../../src/protocol/level.ts";
 import type { Receipt } from "../../../src/protocol/reply.ts";
 import { parseContext } from "../../../src/protocol/tokens.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { SiblingRoom } from "../../../src/replica/eventual/siblings.ts";
 import { encodeRecord } from "../../../src/versions/record.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";

@@ -1,7 +1,7 @@
 /** Tests of how floors rise, on real replicas: `src/replica/feed/floors.ts` (H14). @module */
 import { assert, assertEquals } from "@std/assert";
 import { FLOORS_KEY } from "../../../src/placement/store_keys.ts";
-import type { WriteMessage } from "../../../src/replica/messages/copies.ts";
+import type { WriteMessage } from "../../../src/messages/copies.ts";
 import { decodeFloors, encodeFloors, type KeyspaceFloors } from "../../../src/replica/feed/floor_record.ts";
 import { parseSession } from "../../../src/protocol/tokens.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";

@@ -1,6 +1,6 @@
 /** Replicas with hints, for the tests of this folder. @module */
 import { assertEquals } from "@std/assert";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { ReplicaStage } from "../../harness/replica_stage.ts";
 
 /** A complete replica whose peer r4 is dead, with a hint for each of these keys. */

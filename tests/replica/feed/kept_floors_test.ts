@@ -3,8 +3,8 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
-import type { FloorReport } from "../../../src/membership/messages.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { FloorReport } from "../../../src/messages/heartbeat.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { stampOf, wallMsOf } from "../../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";

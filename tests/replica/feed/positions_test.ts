@@ -1,6 +1,6 @@
 /** Tests of cursors and gaps: `src/replica/feed/positions.ts` (H12). @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Heartbeat } from "../../../src/membership/messages.ts";
+import type { Heartbeat } from "../../../src/messages/heartbeat.ts";
 import { encodeSession } from "../../../src/protocol/tokens.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";

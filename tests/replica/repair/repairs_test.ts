@@ -1,7 +1,7 @@
 /** Tests of anti-entropy on real replicas: `src/replica/repair/repairs.ts` and its parts. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { RepairedPeer } from "../../../src/protocol/reply.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";

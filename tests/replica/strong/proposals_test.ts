@@ -1,6 +1,6 @@
 /** Tests of `src/replica/strong/proposals.ts`. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Decision, Proposal } from "../../../src/replica/messages/command.ts";
+import type { Decision, Proposal } from "../../../src/messages/command.ts";
 import { Proposals } from "../../../src/replica/strong/proposals.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 

@@ -1,6 +1,6 @@
 /** Tests of rare events in strong keyspaces: forced recovery, slow disks, dead members. @module */
 import { Random } from "../../../src/base/random.ts";
-import { NOTHING_APPLIED, type SnapshotPart } from "../../../src/replica/messages/group.ts";
+import { NOTHING_APPLIED, type SnapshotPart } from "../../../src/messages/group.ts";
 import { GroupWaits, type Waiting } from "../../../src/replica/strong/proposals.ts";
 import { SnapshotReceiver } from "../../../src/replica/strong/state/snapshot_receiver.ts";
 import { SnapshotSender } from "../../../src/replica/strong/state/snapshots.ts";

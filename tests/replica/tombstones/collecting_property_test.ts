@@ -5,7 +5,7 @@
  */
 import { assert } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { compareVersions, type Version } from "../../../src/versions/version.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 import { sized } from "../../harness/sized.ts";

@@ -1,6 +1,6 @@
 /** Tests of tombstone collection on real replicas: `src/replica/tombstones/collecting.ts` (H14). @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { type Stamp, stampOf } from "../../../src/versions/stamp.ts";
 import type { Version } from "../../../src/versions/version.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";

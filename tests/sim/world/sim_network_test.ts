@@ -1,6 +1,6 @@
 /** Tests of `src/sim/world/sim_network.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import type { NetworkProfile } from "../../../src/sim/scenario/scenario.ts";
 import type { EventQueue } from "../../../src/sim/world/event_queue.ts";
 import { type SimEndpoint, SimNetwork } from "../../../src/sim/world/sim_network.ts";

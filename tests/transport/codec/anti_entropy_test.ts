@@ -1,4 +1,4 @@
-/** Tests of `src/transport/codec/anti_entropy.ts`. @module */
+/** Tests of `src/messages/anti_entropy.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { parseMessage } from "../../../src/transport/codec/message.ts";
 

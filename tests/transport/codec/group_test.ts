@@ -2,8 +2,8 @@
 import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import type { Membership } from "../../../src/consensus/messages.ts";
-import type { Command, Outcome } from "../../../src/replica/messages/command.ts";
-import type { GroupBody, GroupMessage } from "../../../src/replica/messages/group.ts";
+import type { Command, Outcome } from "../../../src/messages/command.ts";
+import type { GroupBody, GroupMessage } from "../../../src/messages/group.ts";
 import { parseGroupMessage } from "../../../src/transport/codec/group.ts";
 import { roundTripMessages } from "../../../src/transport/codec/message.ts";
 import { STAMP_MAX } from "../../../src/versions/stamp.ts";

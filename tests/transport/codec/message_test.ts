@@ -9,8 +9,8 @@ import {
   SIBLINGS_TOGETHER_MAX,
   TOKEN_CHARS_MAX,
 } from "../../../src/protocol/limits.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
-import type { ForwardedMessage } from "../../../src/replica/messages/copies.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
+import type { ForwardedMessage } from "../../../src/messages/copies.ts";
 import {
   encodeMessage,
   parseMessage,

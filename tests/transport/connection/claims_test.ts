@@ -1,6 +1,6 @@
 /** Tests of two processes with the same id, and of wrong addresses, over real loopback sockets. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { peerHello, type Self } from "../../../src/transport/handshake.ts";
 import { digestOf } from "../../../src/config/digest.ts";
 import { encodeHello, parseServerHello } from "../../../src/transport/hello.ts";

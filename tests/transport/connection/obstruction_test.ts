@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { Faults } from "../../../src/host/faults.ts";
-import type { Message } from "../../../src/replica/core/envelope.ts";
+import type { Message } from "../../../src/messages/envelope.ts";
 import { settle } from "../../../src/sim/world/settle.ts";
 import { LineChannel } from "../../../src/transport/connection/line_channel.ts";
 import type { LineFaults, Obstacle } from "../../../src/transport/connection/obstruction.ts";

@@ -13,7 +13,7 @@ import type { WireKey } from "../../../protocol/request.ts";
 import { versionName } from "../../../protocol/version_name.ts";
 import { decodeHint } from "../../../replica/feed/old_hint.ts";
 import { decodeLogged } from "../../../replica/feed/log_record.ts";
-import type { Command } from "../../../replica/messages/command.ts";
+import type { Command } from "../../../messages/command.ts";
 import { decodeLogRecord } from "../../../replica/strong/state/log_record.ts";
 import { DELETED } from "../../../storage/deleted.ts";
 import { decodeRecord } from "../../../versions/record.ts";

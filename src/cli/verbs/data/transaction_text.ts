@@ -4,7 +4,7 @@
  */
 import { jsonProblemText, parseJsonInput } from "../../../base/json_input.ts";
 import type { Condition, Operation, Transaction, TransactionRequest } from "../../../protocol/request.ts";
-import { type Fields, isFields, show, wrongField } from "../../../transport/codec/fields.ts";
+import { type Fields, isFields, show, wrongField } from "../../../protocol/fields.ts";
 import { parseStrictRequest } from "../../../transport/codec/strict_request.ts";
 import { commandsOf, COMMENT_ADVICE, refuseDoubtfulBlank, splitLines } from "../../console/commands.ts";
 import { isBlankLine, WordReader } from "../../console/words.ts";

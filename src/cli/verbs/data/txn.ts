@@ -1,7 +1,7 @@
 /** `txn`: a transaction on several keys of a strong keyspace. @module */
 import type { OperationResult } from "../../../protocol/reply.ts";
 import type { TransactionRequest } from "../../../protocol/request.ts";
-import { type Fields, present, show } from "../../../transport/codec/fields.ts";
+import { type Fields, present, show } from "../../../protocol/fields.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { readTextFile } from "../../../config/file/text_file.ts";
 import { orUsageError } from "../../judge/named_file.ts";

@@ -3,7 +3,7 @@ import type { ByteString } from "../../../base/bytes.ts";
 import { endOf } from "../../../placement/store_pages.ts";
 import type { EntryPage, EntryRange, KeyRange, StoreReader, StoreWrite } from "../../../ports.ts";
 import { encodeRecord } from "../../../versions/record.ts";
-import type { HeldValue } from "../../messages/command.ts";
+import type { HeldValue } from "../../../messages/command.ts";
 
 /** Values by store key; null for deleted keys. */
 type Changes = ReadonlyMap<ByteString, HeldValue | null>;

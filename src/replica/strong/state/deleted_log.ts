@@ -11,7 +11,7 @@ import { decodeText, encodeText } from "../../../base/bytes.ts";
 import { groupKey, groupRange } from "../../../placement/store_keys.ts";
 import { entriesOf } from "../../../placement/store_pages.ts";
 import type { StoreReader, StoreWrite } from "../../../ports.ts";
-import { type AppliedRecord, type GroupMessage, NOTHING_APPLIED } from "../../messages/group.ts";
+import { type AppliedRecord, type GroupMessage, NOTHING_APPLIED } from "../../../messages/group.ts";
 import { decodeLogRecord } from "./log_record.ts";
 import { indexOf, type MemberRecord } from "./raft_store.ts";
 

@@ -4,8 +4,8 @@ import type { Keyspace } from "../../../placement/keyspace.ts";
 import { keyOfDataKey } from "../../../placement/store_keys.ts";
 import { endOf } from "../../../placement/store_pages.ts";
 import type { EntryPage, EntryRange, KeyRange, StoreSnapshot } from "../../../ports.ts";
-import type { HeldValue } from "../../messages/command.ts";
-import type { SnapshotValue } from "../../messages/group.ts";
+import type { HeldValue } from "../../../messages/command.ts";
+import type { SnapshotValue } from "../../../messages/group.ts";
 import { scanChanged } from "./changed_pages.ts";
 import { heldOf } from "./stored_values.ts";
 

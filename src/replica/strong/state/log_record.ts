@@ -15,8 +15,8 @@ import { smallCopy } from "../../../base/small_copy.ts";
 import type { Entry } from "../../../consensus/messages.ts";
 import { recordBytesMax, type Settings } from "../../../config/cluster.ts";
 import type { Transaction } from "../../../protocol/request.ts";
-import type { Command, Proposal, TransactionCommand, WriteCommand } from "../../messages/command.ts";
-import type { GroupBody } from "../../messages/group.ts";
+import type { Command, Proposal, TransactionCommand, WriteCommand } from "../../../messages/command.ts";
+import type { GroupBody } from "../../../messages/group.ts";
 
 const HEAD_BYTES = 8;
 

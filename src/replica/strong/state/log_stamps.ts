@@ -5,8 +5,8 @@
 import type { RaftLog } from "../../../consensus/raft_log.ts";
 import { type Stamp, stampOf } from "../../../versions/stamp.ts";
 import type { Core } from "../../core/core.ts";
-import type { Command, ExpireCommand, Proposal, RegisterCommand } from "../../messages/command.ts";
-import type { AppliedRecord } from "../../messages/group.ts";
+import type { Command, ExpireCommand, Proposal, RegisterCommand } from "../../../messages/command.ts";
+import type { AppliedRecord } from "../../../messages/group.ts";
 
 /** The stamps that one replica assigns as leader. */
 export class LogStamps {

@@ -10,8 +10,8 @@ import { mark } from "../../../base/mark.ts";
 import { PassingMap } from "../../../base/passing_map.ts";
 import { ONCE_CLIENTS_MAX, ONCE_OUTCOMES_MAX, ONCE_RESULTS_CHARS_MAX } from "../../../protocol/limits.ts";
 import type { Once } from "../../../protocol/request.ts";
-import type { Outcome } from "../../messages/command.ts";
-import type { ClientRecord, OutcomeRecord } from "../../messages/group.ts";
+import type { Outcome } from "../../../messages/command.ts";
+import type { ClientRecord, OutcomeRecord } from "../../../messages/group.ts";
 import { hashNumber, hashText, StateHash } from "./state_hash.ts";
 import { hashOfTransaction, resultChars } from "./transaction.ts";
 

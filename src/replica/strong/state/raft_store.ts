@@ -27,14 +27,14 @@ import type { StoreReader, StoreWrite } from "../../../ports.ts";
 import { encodeRecord } from "../../../versions/record.ts";
 import type { Core } from "../../core/core.ts";
 import type { EffectQueue } from "../../core/effect_queue.ts";
-import type { Command, HeldValue } from "../../messages/command.ts";
+import type { Command, HeldValue } from "../../../messages/command.ts";
 import {
   type AppliedRecord,
   type ClientRecord,
   NOTHING_APPLIED,
   type OutcomeRecord,
   type SnapshotPart,
-} from "../../messages/group.ts";
+} from "../../../messages/group.ts";
 import type { StateMachine } from "./state_machine.ts";
 import { heldIn } from "./stored_values.ts";
 import { decodeLogRecord, encodeLogRecord, entryBytes, type LogRecord } from "./log_record.ts";

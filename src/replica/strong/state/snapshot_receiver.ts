@@ -1,7 +1,7 @@
 /** Receives a snapshot of a strong keyspace, and stores each part before acknowledging it. @module */
 import { mark } from "../../../base/mark.ts";
 import type { MemberName } from "../../../consensus/messages.ts";
-import type { AppliedRecord, SnapshotPart, SnapshotTaken, SnapshotWanted } from "../../messages/group.ts";
+import type { AppliedRecord, SnapshotPart, SnapshotTaken, SnapshotWanted } from "../../../messages/group.ts";
 
 /** The snapshot is requested again if no part arrives within this time. */
 const PARTS_MS = 2000;

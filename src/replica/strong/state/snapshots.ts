@@ -2,7 +2,7 @@
 import { mark } from "../../../base/mark.ts";
 import type { MemberName } from "../../../consensus/messages.ts";
 import { SNAPSHOT_COUNT_MAX } from "../../../protocol/limits.ts";
-import type { AppliedRecord, SnapshotPart, SnapshotTaken } from "../../messages/group.ts";
+import type { AppliedRecord, SnapshotPart, SnapshotTaken } from "../../../messages/group.ts";
 import type { FrozenState } from "./state_machine.ts";
 import { resultChars } from "./transaction.ts";
 

@@ -16,8 +16,8 @@ import type {
   TransactionCommand,
   TransactionOutcome,
   WriteCommand,
-} from "../../messages/command.ts";
-import type { AppliedRecord, ClientRecord, OutcomeRecord, ValuesRecord } from "../../messages/group.ts";
+} from "../../../messages/command.ts";
+import type { AppliedRecord, ClientRecord, OutcomeRecord, ValuesRecord } from "../../../messages/group.ts";
 import type { History } from "../../watch/history.ts";
 import type { FrozenValues } from "./frozen_values.ts";
 import { type ClientChanges, OnceClients } from "./once.ts";

@@ -1,7 +1,7 @@
 /** Reads values of a strong keyspace from the store and from snapshots. @module */
 import { decodeRecord } from "../../../versions/record.ts";
-import type { HeldValue } from "../../messages/command.ts";
-import type { SnapshotValue } from "../../messages/group.ts";
+import type { HeldValue } from "../../../messages/command.ts";
+import type { SnapshotValue } from "../../../messages/group.ts";
 
 /** Decodes a stored value. */
 export function heldOf(record: Uint8Array): HeldValue {

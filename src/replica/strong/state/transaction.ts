@@ -13,7 +13,7 @@ import type {
   Outcome,
   TransactionCommand,
   TransactionOutcome,
-} from "../../messages/command.ts";
+} from "../../../messages/command.ts";
 import { JSON_BYTES_PER_UNIT_MAX } from "./log_record.ts";
 import { hashNumber, hashText } from "./state_hash.ts";
 

@@ -8,12 +8,8 @@ import { type ByteString, decodeText, encodeText } from "../../../../src/base/by
 import { RaftLog } from "../../../../src/consensus/raft_log.ts";
 import { EffectQueue } from "../../../../src/replica/core/effect_queue.ts";
 import { leavesOf } from "../../../../src/replica/merkle/leaves.ts";
-import type { Command } from "../../../../src/replica/messages/command.ts";
-import {
-  type AppliedRecord,
-  NOTHING_APPLIED,
-  type SnapshotPart,
-} from "../../../../src/replica/messages/group.ts";
+import type { Command } from "../../../../src/messages/command.ts";
+import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../../../src/messages/group.ts";
 import { AppliedState } from "../../../../src/replica/strong/state/applied_state.ts";
 import { GroupStore } from "../../../../src/replica/strong/state/raft_store.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import type { Entry } from "../../../../src/consensus/messages.ts";
-import type { Command } from "../../../../src/replica/messages/command.ts";
+import type { Command } from "../../../../src/messages/command.ts";
 import {
   decodeLogRecord,
   encodeLogRecord,

@@ -1,8 +1,8 @@
 /** Tests of `src/replica/strong/state/log_stamps.ts`. @module */
 import { assertEquals } from "@std/assert";
 import { RaftLog } from "../../../../src/consensus/raft_log.ts";
-import type { Command } from "../../../../src/replica/messages/command.ts";
-import { NOTHING_APPLIED } from "../../../../src/replica/messages/group.ts";
+import type { Command } from "../../../../src/messages/command.ts";
+import { NOTHING_APPLIED } from "../../../../src/messages/group.ts";
 import { LogStamps } from "../../../../src/replica/strong/state/log_stamps.ts";
 import { stampOf } from "../../../../src/versions/stamp.ts";
 

@@ -6,8 +6,8 @@ import {
   ONCE_OUTCOMES_MAX,
   ONCE_RESULTS_CHARS_MAX,
 } from "../../../../src/protocol/limits.ts";
-import type { Outcome } from "../../../../src/replica/messages/command.ts";
-import type { ClientRecord, OutcomeRecord } from "../../../../src/replica/messages/group.ts";
+import type { Outcome } from "../../../../src/messages/command.ts";
+import type { ClientRecord, OutcomeRecord } from "../../../../src/messages/group.ts";
 import { type ClientChanges, OnceClients } from "../../../../src/replica/strong/state/once.ts";
 import { StateHash } from "../../../../src/replica/strong/state/state_hash.ts";
 

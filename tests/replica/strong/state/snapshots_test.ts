@@ -10,7 +10,7 @@ import {
   type SnapshotPart,
   type SnapshotTaken,
   type SnapshotValue,
-} from "../../../../src/replica/messages/group.ts";
+} from "../../../../src/messages/group.ts";
 import { SnapshotReceiver } from "../../../../src/replica/strong/state/snapshot_receiver.ts";
 import { SnapshotSender } from "../../../../src/replica/strong/state/snapshots.ts";
 import { StrongState } from "../../../harness/strong_state.ts";

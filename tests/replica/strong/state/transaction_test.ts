@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { Random } from "../../../../src/base/random.ts";
 import type { Condition, Operation, Transaction } from "../../../../src/protocol/request.ts";
-import type { Outcome, TransactionCommand } from "../../../../src/replica/messages/command.ts";
+import type { Outcome, TransactionCommand } from "../../../../src/messages/command.ts";
 import type { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
 import { resultBytesMax } from "../../../../src/replica/strong/state/transaction.ts";
 import { StrongState, valuesOf } from "../../../harness/strong_state.ts";

@@ -1,41 +1,37 @@
 /** A message between replicas, with its recipients. @module */
-import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Heartbeat } from "../../membership/messages.ts";
-import type { VotedMessage, VoteMessage } from "../messages/configuration.ts";
-import type {
-  AnswerMessage,
-  AntiEntropyMessage,
-  FilledMessage,
-  FillMessage,
-  ForwardedMessage,
-  ForwardMessage,
-  ReadMessage,
-  RefusedMessage,
-  ScanMessage,
-  ScannedMessage,
-  WriteMessage,
-  WrittenMessage,
-} from "../messages/copies.ts";
-import { type GroupMessage, isGroupAnswer } from "../messages/group.ts";
+import type { ReplicaId } from "../membership/replica_id.ts";
+import type { TypeOf } from "../protocol/shape.ts";
+import { ANTI_ENTROPY } from "./anti_entropy.ts";
+import { HEARTBEAT, type Heartbeat } from "./heartbeat.ts";
+import { VOTE, VOTED } from "./configuration.ts";
+import {
+  type AnswerMessage,
+  FILL,
+  FILLED,
+  type ForwardedMessage,
+  type ForwardMessage,
+  type ReadMessage,
+  REFUSED,
+  SCAN,
+  SCANNED,
+  type WriteMessage,
+  type WrittenMessage,
+} from "./copies.ts";
+import { type GroupMessage, isGroupAnswer } from "./group.ts";
+
+/** The messages whose type and parser follow from a shape. */
+export const DESCRIBED = [HEARTBEAT, REFUSED, FILL, FILLED, SCAN, SCANNED, VOTE, VOTED, ...ANTI_ENTROPY];
 
 /** Any message between replicas after the handshake. */
 export type Message =
-  | Heartbeat
+  | TypeOf<typeof DESCRIBED[number]>
   | WriteMessage
   | WrittenMessage
-  | RefusedMessage
   | ReadMessage
   | AnswerMessage
-  | FillMessage
-  | FilledMessage
   | ForwardMessage
   | ForwardedMessage
-  | ScanMessage
-  | ScannedMessage
-  | AntiEntropyMessage
-  | GroupMessage
-  | VoteMessage
-  | VotedMessage;
+  | GroupMessage;
 
 /** A message and its recipients. */
 export interface Envelope {

@@ -2,10 +2,10 @@
  * Parses keys and their versions, which many messages between replicas contain. Wire format: only append.
  * @module
  */
-import { SIBLINGS_TOGETHER_MAX } from "../../protocol/limits.ts";
-import type { Entry } from "../../replica/messages/copies.ts";
-import { parseVersion, type Version } from "../../versions/version.ts";
-import { isFields, isWireKey } from "./fields.ts";
+import { SIBLINGS_TOGETHER_MAX } from "../protocol/limits.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { parseVersion, type Version } from "../versions/version.ts";
+import { isFields, isWireKey } from "../protocol/fields.ts";
 
 /** Parses the versions of one key; undefined if the input is malformed. */
 export function parseVersions(input: unknown): readonly Version[] | undefined {
@@ -30,4 +30,10 @@ export function parseEntries(input: unknown, countMax: number): readonly Entry[]
     entries.push({ key: item.key, versions });
   }
   return entries;
+}
+
+/** Versions of one key. */
+export interface Entry {
+  readonly key: WireKey;
+  readonly versions: readonly Version[];
 }

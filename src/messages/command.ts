@@ -5,10 +5,10 @@
  * the time.
  * @module
  */
-import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Expectation, Once, Transaction, WireKey } from "../../protocol/request.ts";
-import type { Stamp } from "../../versions/stamp.ts";
-import type { Origin } from "../../versions/version.ts";
+import type { ReplicaId } from "../membership/replica_id.ts";
+import type { Expectation, Once, Transaction, WireKey } from "../protocol/request.ts";
+import type { Stamp } from "../versions/stamp.ts";
+import type { Origin } from "../versions/version.ts";
 
 /** A put, or a delete if there is no `value`. */
 export interface WriteCommand {

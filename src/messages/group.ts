@@ -3,32 +3,12 @@
  * append.
  * @module
  */
-import type { Append, MemberName, Membership, RaftMessage } from "../../consensus/messages.ts";
-import type { WireKey } from "../../protocol/request.ts";
-import type { Stamp } from "../../versions/stamp.ts";
-import type { Origin } from "../../versions/version.ts";
+import type { Append, MemberName, Membership, RaftMessage } from "../consensus/messages.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { count, marker, number, oneOf, record, type TypeOf } from "../protocol/shape.ts";
+import type { Stamp } from "../versions/stamp.ts";
+import type { Origin } from "../versions/version.ts";
 import type { Command, Outcome } from "./command.ts";
-
-/** Asks whether the receiver belongs to a Raft group. Only a replica that belongs to no group answers. */
-export interface FoundQuestion {
-  readonly kind: "found";
-}
-
-/** The sender belongs to no group, and can become a member. */
-export interface FoundAnswer {
-  readonly kind: "free";
-  /** The sender may have belonged to a group that its directory has lost. */
-  readonly doubted?: true;
-}
-
-/** The end of the sender's log. Only members that were restored send this. */
-export interface RestoredCopy {
-  readonly kind: "restored";
-  readonly term: number;
-  readonly index: number;
-  /** The copy has lost keys, or is wrong. */
-  readonly damaged?: true;
-}
 
 /** One value of a snapshot. `expires` is present only if the value expires. */
 export type SnapshotValue = readonly [
@@ -60,41 +40,61 @@ export interface SnapshotPart {
   readonly last?: true;
 }
 
+/** Asks whether the receiver belongs to a Raft group. Only a replica that belongs to no group answers. */
+const FOUND = record({
+  kind: oneOf(["found"]),
+});
+
+/** The sender belongs to no group, and can become a member. */
+export type FoundAnswer = TypeOf<typeof FREE>;
+const FREE = record({
+  kind: oneOf(["free"]),
+  /** The sender may have belonged to a group that its directory has lost. */
+  "doubted?": marker,
+});
+
+/** The end of the sender's log. Only members that were restored send this. */
+export type RestoredCopy = TypeOf<typeof RESTORED>;
+const RESTORED = record({
+  kind: oneOf(["restored"]),
+  term: count(),
+  index: count(),
+  /** The copy has lost keys, or is wrong. */
+  "damaged?": marker,
+});
+
 /**
  * Acknowledges a part of a snapshot. The part is on disk, unless `storing` or `needless` is set. `needless`
  * means that the sender does not need the snapshot.
  */
-export interface SnapshotTaken {
-  readonly kind: "snapshot_taken";
-  readonly id: number;
-  readonly part: number;
+export type SnapshotTaken = TypeOf<typeof SNAPSHOT_TAKEN>;
+const SNAPSHOT_TAKEN = record({
+  kind: oneOf(["snapshot_taken"]),
+  id: count(),
+  part: count(),
   /** The last entry that the snapshot includes; set once the whole snapshot is on disk. */
-  readonly index?: number;
-  readonly needless?: true;
+  "index?": count(),
+  "needless?": marker,
   /**
    * The part is not on disk yet, but the member answers anyway. Why: the leader gives up on a member that
    * does not answer.
    */
-  readonly storing?: true;
-}
+  "storing?": marker,
+});
 
 /** Requests a snapshot: the sender's state is incomplete, or parts of the current snapshot are missing. */
-export interface SnapshotWanted {
-  readonly kind: "snapshot_wanted";
+export type SnapshotWanted = TypeOf<typeof SNAPSHOT_WANTED>;
+const SNAPSHOT_WANTED = record({
+  kind: oneOf(["snapshot_wanted"]),
   /** An entry that the sender knows to be committed; a new leader may not know of the commit yet. */
-  readonly index?: number;
-  readonly term?: number;
-}
+  "index?": count(),
+  "term?": count(),
+});
 
-/** The body of a group message. */
-export type GroupBody =
-  | RaftMessage<Command>
-  | FoundQuestion
-  | FoundAnswer
-  | RestoredCopy
-  | SnapshotPart
-  | SnapshotTaken
-  | SnapshotWanted;
+/** The bodies that carry no data, and are not part of Raft. */
+export const SMALL_BODIES = [FOUND, FREE, RESTORED, SNAPSHOT_TAKEN, SNAPSHOT_WANTED];
+
+export type GroupBody = RaftMessage<Command> | SnapshotPart | TypeOf<typeof SMALL_BODIES[number]>;
 
 /**
  * A hash of the sender's state after an entry. Members with the same state have the same hash

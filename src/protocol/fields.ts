@@ -2,12 +2,12 @@
  * Validation helpers that all parsers use for untrusted JSON. Also formats invalid values for error messages.
  * @module
  */
-import { fail, type Result } from "../../base/failure.ts";
-import { exceedsNesting } from "../../base/json_input.ts";
-import type { Failure } from "../../protocol/failure.ts";
-import { MEMBERS_MAX } from "../../protocol/limits.ts";
-import type { WireKey } from "../../protocol/request.ts";
-import type { VersionName } from "../../protocol/version_name.ts";
+import { fail, type Result } from "../base/failure.ts";
+import { exceedsNesting } from "../base/json_input.ts";
+import type { Failure } from "./failure.ts";
+import { MEMBERS_MAX } from "./limits.ts";
+import type { WireKey } from "./request.ts";
+import type { VersionName } from "./version_name.ts";
 
 /** An object from `JSON.parse`, with unchecked fields. */
 export type Fields = Readonly<Record<string, unknown>>;

@@ -1,0 +1,159 @@
+/** The messages of anti-entropy. Wire format: only append. @module */
+import {
+  REPAIR_COMPARISONS_MAX,
+  REPAIR_KEYS_MAX,
+  REPAIR_RANGES_MAX,
+  REPAIR_SPANS_MAX,
+} from "../protocol/limits.ts";
+import type { WireKey } from "../protocol/request.ts";
+import {
+  count,
+  flag,
+  guarded,
+  marker,
+  number,
+  record,
+  type Shape,
+  text,
+  type TypeOf,
+  upTo,
+  where,
+} from "../protocol/shape.ts";
+import { entries, epoch, head, key, name, stamp, view } from "./parts.ts";
+
+/** Concatenated hashes of eleven characters. The length comes first, so that the expression has a bounded cost. */
+function hashes(max: number): Shape<string> {
+  return where(text(), (all) => all.length <= 11 * max && /^(?:[A-Za-z0-9_-]{11})*$/.test(all));
+}
+
+const HASH = where(hashes(1), (hash) => hash !== "");
+const DIGEST = guarded((value): value is readonly [key: WireKey, stamp: number, digest: string] =>
+  Array.isArray(value) && value.length === 3 && key.is(value[0]) && stamp.is(value[1]) && HASH.is(value[2])
+);
+
+/** The sender's floor in the keyspace when it read the keys (`replica/feed/floors.ts`); absent if 0. */
+const FLOOR = { "floor?": stamp };
+
+/**
+ * Anti-entropy: asks the receiver to compare the hashes of these ranges (`replica/merkle/tree.ts`). The
+ * hashes cover only the cells that both replicas share.
+ */
+export type CompareMessage = TypeOf<typeof COMPARE>;
+const COMPARE = record({
+  ...head("compare"),
+  keyspace: name,
+  /** `Keyspace.placementHash` of the sender. */
+  "placed?": view,
+  width: count(),
+  parts: count(),
+  ranges: upTo(REPAIR_RANGES_MAX, count()),
+  /** The concatenated hashes of all parts of the ranges, eleven characters each. */
+  hashes: hashes(REPAIR_COMPARISONS_MAX),
+});
+
+/** The indexes of the parts that differ. `lacking` lists the differing parts that are empty on the sender. */
+export type ComparedMessage = TypeOf<typeof COMPARED>;
+const COMPARED = record({
+  ...head("compared"),
+  differ: upTo(REPAIR_COMPARISONS_MAX, count()),
+  lacking: upTo(REPAIR_COMPARISONS_MAX, count()),
+  /** The epoch of the sender's data directory. */
+  "epoch?": epoch,
+  /** The sender's lowest position (`FloorReport`); absent if the sender has none or is recovering. */
+  "promise?": stamp,
+});
+
+/**
+ * Anti-entropy: lists the sender's keys in these cells, so that the receiver can compare them with its own.
+ * Keys are ordered by cell, and within a cell by bytes.
+ */
+export type ListMessage = TypeOf<typeof LIST>;
+const LIST = record({
+  ...head("list"),
+  keyspace: name,
+  /** `Keyspace.placementHash` of the sender. */
+  "placed?": view,
+  /** The first cell of each span, and the cell after its last one. */
+  spans: where(upTo(2 * REPAIR_SPANS_MAX, count()), ({ length }) => length % 2 === 0),
+  /** The list starts after this key, or at the first key if absent. */
+  "after?": key,
+  /** The list ends with this key, or at the last key if absent. */
+  "until?": key,
+  /**
+   * All keys in this range that the sender has and both replicas should have, with their greatest stamps and
+   * the digests of their records.
+   */
+  digests: upTo(REPAIR_KEYS_MAX, DIGEST),
+  /** If set, the answer contains no versions and only lists the differing keys in `wants`. */
+  "dry_run?": marker,
+  ...FLOOR,
+});
+
+/**
+ * The answer to `list`: the versions that the receiver lacks, and the keys whose versions the sender wants.
+ * In a dry run, `wants` lists the keys that differ.
+ */
+export type ListedMessage = TypeOf<typeof LISTED>;
+const LISTED = record({
+  ...head("listed"),
+  entries: entries(REPAIR_KEYS_MAX),
+  wants: upTo(REPAIR_KEYS_MAX, key),
+  /** The epoch of the sender's data directory. */
+  "epoch?": epoch,
+  /** The last key that the answer covers; absent if the answer covers all requested keys. */
+  "last?": key,
+  ...FLOOR,
+});
+
+/** Anti-entropy: asks the receiver to store these versions. */
+export type GiveMessage = TypeOf<typeof GIVE>;
+const GIVE = record({
+  ...head("give"),
+  keyspace: name,
+  /** `Keyspace.placementHash` of the sender. */
+  "placed?": view,
+  entries: where(entries(REPAIR_KEYS_MAX), (all) => all.every(({ versions }) => versions.length > 0)),
+  /**
+   * The expected epoch of the receiver's data directory. A receiver with a different epoch cannot tell which
+   * of the versions were deleted, and must therefore refuse the versions.
+   */
+  "epoch?": epoch,
+  ...FLOOR,
+});
+
+/**
+ * Acknowledges `give`: the sender has stored all versions that were new to it. `entries` lists the keys for
+ * which the sender may have further versions, each key with all its versions.
+ */
+export type GivenMessage = TypeOf<typeof GIVEN>;
+const GIVEN = record({
+  ...head("given"),
+  entries: entries(REPAIR_KEYS_MAX),
+  /** Set if some keys did not fit into `entries`. */
+  "more?": marker,
+  ...FLOOR,
+});
+
+/**
+ * Anti-entropy: reports that the sender's pass has ended. The fields of `Closing` are present if the pass has
+ * closed gaps. The receiver sends no answer.
+ */
+export type PassedMessage = TypeOf<typeof PASSED>;
+const PASSED = record({
+  ...head("passed"),
+  /** The number of keys that differed. */
+  differing: count(),
+  /** Whether the pass repaired all differences in the keyspaces that scheduled passes compare. */
+  agreed: flag(),
+  /** The duration of the pass. */
+  took_ms: count(),
+  /** The view in which the pass began, and the lowest position of both replicas then. */
+  "view?": view,
+  "until?": stamp,
+});
+
+/** The part of the gaps in the feeds that a successful pass closes (`replica/feed/floors.ts`). */
+export type Closing = Required<Pick<PassedMessage, "view" | "until">>;
+
+export type AntiEntropyMessage = TypeOf<typeof ANTI_ENTROPY[number]>;
+export const ANTI_ENTROPY = [COMPARE, COMPARED, LIST, LISTED, GIVE, GIVEN, PASSED];

@@ -1,0 +1,183 @@
+/**
+ * Messages between replicas about the copies of keys. Wire format: only append.
+ *
+ * Those that every put or get sends are plain types, with codecs by hand in `transport/codec/`. The others are shapes.
+ * @module
+ */
+import type { Result } from "../base/failure.ts";
+import { type ErrorCode, isErrorCode } from "../protocol/error_codes.ts";
+import type { Failure } from "../protocol/failure.ts";
+import { PAGE_COUNT_MAX } from "../protocol/limits.ts";
+import type { Reply } from "../protocol/reply.ts";
+import type { ForwardedRequest, WireKey } from "../protocol/request.ts";
+import { count, flag, guarded, marker, number, record, text, type TypeOf, where } from "../protocol/shape.ts";
+import type { Vector, Version } from "../versions/version.ts";
+import type { Entry } from "./entry.ts";
+import { entries, epoch, head, key, name, stamp } from "./parts.ts";
+
+/**
+ * Asks the receiver to store versions of one or more keys. `cause` says whether the versions come from client
+ * writes, a repair or hints.
+ */
+export interface WriteMessage {
+  readonly type: "write";
+  readonly round: number;
+  readonly cause: "put" | "repair" | "hint";
+  /** Invariant: not empty. */
+  readonly entries: readonly NamedEntry[];
+  /**
+   * If present, `entries` contains every write to an eventual keyspace that the sender coordinated after this
+   * stamp, up to the last entry. Absent if there may be other such writes, or if the keyspace keeps siblings.
+   */
+  readonly after?: number;
+  /** The sender's directory epoch, if the writes belong to its feed. */
+  readonly epoch?: string;
+}
+
+/**
+ * Acknowledges a write: the sender has stored all versions, except refused, superseded and already known
+ * ones.
+ */
+export interface WrittenMessage {
+  readonly type: "written";
+  readonly round: number;
+  /** Entries that were already superseded, by index. */
+  readonly superseded?: readonly Superseded[];
+  /** Refused entries, by index. A sender that refuses the whole write answers with `refused` instead. */
+  readonly refused?: readonly RefusedEntry[];
+  /** The sender is recovering, so the acknowledgement does not count towards any level. */
+  readonly recovering?: true;
+}
+
+/** An entry of a write, and the newer version that the sender has instead. */
+export interface Superseded {
+  readonly index: number;
+  readonly stamp: number;
+  readonly origin: string;
+}
+
+/** An entry of a write that the sender refused to store. */
+export interface RefusedEntry {
+  readonly index: number;
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/** Asks for the versions of a key. */
+export interface ReadMessage {
+  readonly type: "read";
+  readonly round: number;
+  readonly keyspace: string;
+  readonly key: WireKey;
+  /** The writes that the client's session has seen, for `covered` in the answer (HAZARD H12). */
+  readonly vector?: Vector;
+}
+
+/** The versions on the sender's disk; empty if there are none. */
+export interface AnswerMessage {
+  readonly type: "answer";
+  readonly round: number;
+  readonly versions: readonly Version[];
+  /** The sender is recovering, so the answer does not count towards any level. */
+  readonly recovering?: true;
+  /** The indexes of the entries in the request's `vector` that the sender's copies are known to cover. */
+  readonly covered?: readonly number[];
+  /**
+   * Present only if `versions` is empty. The sender has seen all versions up to this stamp, so any such
+   * version that another replica still stores has been deleted (HAZARD H30).
+   */
+  readonly floor?: number;
+}
+
+/**
+ * Asks the receiver to coordinate a request without forwarding it again. The request comes from a client or
+ * from the sender itself, and names its keyspace and, where applicable, its level.
+ */
+export interface ForwardMessage {
+  readonly type: "forward";
+  readonly round: number;
+  /**
+   * Identifies the message together with `round`, so that duplicates are detected. The sender uses new values
+   * after each start. The value is 0 for watches, which may be repeated.
+   */
+  readonly life: number;
+  readonly request: ForwardedRequest;
+}
+
+/** The answer to a forwarded request. */
+export interface ForwardedMessage {
+  readonly type: "forwarded";
+  readonly round: number;
+  readonly reply: Result<
+    Extract<Reply, { kind: "written" | "value" | "transacted" | "page" | "changes" | "registered" | "led" }>,
+    Failure
+  >;
+}
+
+/** Versions of one key of a keyspace. */
+export interface NamedEntry extends Entry {
+  readonly keyspace: string;
+}
+
+/** The sender refuses the request. */
+export type RefusedMessage = TypeOf<typeof REFUSED>;
+export const REFUSED = record({
+  ...head("refused"),
+  code: guarded(isErrorCode),
+  message: text(),
+});
+
+/** Asks for a page of the receiver's keys, in key order. Sent by a replica that may lack keys. */
+export type FillMessage = TypeOf<typeof FILL>;
+export const FILL = record({
+  ...head("fill"),
+  keyspace: name,
+  /** The page starts after this key; absent for the first page. */
+  "after?": key,
+});
+
+/** One page of the sender's keys. */
+export type FilledMessage = TypeOf<typeof FILLED>;
+export const FILLED = record({
+  ...head("filled"),
+  entries: entries(PAGE_COUNT_MAX),
+  more: flag(),
+  /** The keyspace may be new: the sender's disk had no complete copy of it when the process started. */
+  "unknown?": marker,
+  /** The sender has all keys that the current layout assigns to it. */
+  "whole?": marker,
+  /** The sender's copies are outdated, and may lack writes that the sender has acknowledged. */
+  "outdated?": marker,
+  /**
+   * The sender has only keys that the layout assigns to it, so an anti-entropy pass finds everything that the
+   * receiver needs.
+   */
+  "own?": marker,
+});
+
+/** Asks for a page of keys, in key order, for a coordinated scan. */
+export type ScanMessage = TypeOf<typeof SCAN>;
+export const SCAN = record({
+  ...head("scan"),
+  keyspace: name,
+  /** The prefix of the keys; absent for all keys. */
+  "prefix?": where(text(), (prefix) => prefix.isWellFormed()),
+  /** The page starts after this key; absent for the first page. */
+  "after?": key,
+  /** The maximum number of keys. */
+  limit: where(count(), (limit) => limit >= 1 && limit <= PAGE_COUNT_MAX),
+  /** Whether each value in the page is replaced by "". */
+  "keys_only?": marker,
+});
+
+/** One page of the sender's keys, including deleted keys. A page with `more` has at least one key. */
+export type ScannedMessage = TypeOf<typeof SCANNED>;
+export const SCANNED = record({
+  ...head("scanned"),
+  entries: entries(PAGE_COUNT_MAX),
+  more: flag(),
+  /** The sender is recovering, so the page does not count towards any level. */
+  "recovering?": marker,
+  /** Like `floor` in `AnswerMessage`, for the keys that the page covers but does not list. */
+  "floor?": stamp,
+});
