@@ -4,6 +4,7 @@
 // starting.
 if (Deno.args[0] === "replica" && Deno.build.os !== "windows") Deno.addSignalListener("SIGHUP", () => {});
 
-const { quartet } = await import("./src/cli/quartet.ts");
-
-Deno.exit(await quartet(Deno.args));
+// The bundle cannot have an `await` here; see `scripts/compile/binary.ts`. Without one, Deno would exit with 0 if the
+// command waited for something that can no longer happen.
+Deno.exitCode = 1;
+import("./src/cli/quartet.ts").then(({ quartet }) => quartet(Deno.args)).then(Deno.exit);

@@ -6,7 +6,7 @@
 import { basename, dirname, join } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
-import { commitLine, CompileError } from "./compile/binary.ts";
+import { bundleProgram, CompileError } from "./compile/binary.ts";
 import { writeDeclarations } from "./package/declarations.ts";
 import { DENO_VERSION } from "./package/find_deno.ts";
 import { bundle, conditionsOf, legacyFields, writeJson, writeModules } from "./package/modules.ts";
@@ -20,9 +20,8 @@ const HELP = `Makes the npm package: the client library with its types, and the 
   npm install PATH/dist/npm.tgz    install it in the folder of an application
   npm install -g dist/npm.tgz      install only the command`;
 
-/** The programs that run on their own: the path in the package, the source, and the text before the code. */
+/** The programs beside `main.js`: the path in the package, the source, and the text before the code. */
 const PROGRAMS = [
-  { path: "main.js", source: "main.ts", head: commitLine() },
   { path: "bin/quartet.js", source: "scripts/package/command.ts", head: "#!/usr/bin/env node\n" },
   { path: "bin/watchdog.js", source: "tests/harness/watchdog_main.ts", head: "" },
 ];
@@ -55,6 +54,7 @@ export async function makePackage(directory: string): Promise<void> {
       if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
     }),
     writeModules(directory),
+    bundleProgram(join(directory, "main.js")),
     ...PROGRAMS.map(async ({ path, source, head }) => {
       const output = join(directory, path);
       await bundle("--output", output, source);

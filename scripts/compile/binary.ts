@@ -17,9 +17,37 @@ export class CompileError extends Error {
   override readonly name = "CompileError";
 }
 
-/** The first line of a bundle of `main.ts`, which tells `src/host/commit.ts` the commit. */
-export function commitLine(): string {
-  return `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
+/**
+ * The `require` of the bundle. Most commands import the modules in the pattern and never use them, so these load
+ * when one of their names is first read.
+ */
+const REQUIRE = `const require = (name) => {
+  const load = () => globalThis.process.getBuiltinModule(name);
+  if (!/^node:(crypto|http|net|tls)$/.test(name)) return load();
+  const known = Object.create(null);
+  return new Proxy(known, { get: (_, key) => known[key] ??= load()[key] });
+};
+`;
+
+/**
+ * Bundles `main.ts` into one file. Throws `CompileError`.
+ *
+ * The file runs as an ES module, but is bundled as CommonJS. Why: the bundler would move every import of `node:` to
+ * the top, and each command would load them all, which doubles the time that Deno needs to start.
+ */
+export async function bundleProgram(output: string): Promise<void> {
+  const args = ["bundle", "--quiet", "--platform", "deno", "--format", "cjs", "--output", output, "main.ts"];
+  const problem = await runDeno(args, ROOT, Deno.env.toObject());
+  if (problem !== undefined) throw new CompileError(`deno bundle failed:\n${problem}`);
+  // `src/host/commit.ts` reads the commit.
+  const commit = `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
+  // V8 needs half the memory for a source in ASCII, and loads it faster. The bundler escapes strings, but not comments
+  // and regular expressions. It also leaves `String.raw` alone, whose text must therefore be ASCII.
+  const code = (await Deno.readTextFile(output)).replaceAll(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  await Deno.writeTextFile(output, commit + REQUIRE + code);
 }
 
 /** One bundle, from which any number of binaries can be made. Disposing removes the bundle. */
@@ -33,14 +61,13 @@ export class Bundle implements AsyncDisposable {
   /** Bundles the sources. Throws `CompileError`. */
   static async make(): Promise<Bundle> {
     const bundle = new Bundle(await Deno.makeTempDir({ prefix: "quartet-compile-" }));
-    const args = ["bundle", "--quiet", "--platform", "deno", "--output", bundle.#path, "main.ts"];
-    const problem = await runDeno(args, ROOT, Deno.env.toObject());
-    if (problem === undefined) {
-      await Deno.writeTextFile(bundle.#path, commitLine() + await Deno.readTextFile(bundle.#path));
+    try {
+      await bundleProgram(bundle.#path);
       return bundle;
+    } catch (cause) {
+      await bundle[Symbol.asyncDispose]();
+      throw cause;
     }
-    await bundle[Symbol.asyncDispose]();
-    throw new CompileError(`deno bundle failed:\n${problem}`);
   }
 
   get #path(): string {

@@ -11,9 +11,9 @@ import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
 import { withoutSecrets } from "../protocol/secret_text.ts";
-import { EXIT_MISUSE, EXIT_OUTPUT_LOST } from "./text/exit_codes.ts";
+import { EXIT_MISUSE } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
-import { Output, OutputLostError, writeAll, writeNote } from "./text/output.ts";
+import { Output, writeAll } from "./text/output.ts";
 import { printable } from "../base/printable.ts";
 import { findVerb, VERBS } from "./verb_table.ts";
 
@@ -83,22 +83,6 @@ function help(about: string | undefined, output: Output): number {
   if (reference !== undefined) showHelp(reference(), output, { isAsked: true });
   if (page !== undefined) output.line(reference === undefined ? page.trimEnd() : `\n${page.trimEnd()}`);
   return 0;
-}
-
-/**
- * Runs a command and returns its exit code. If the command throws an `OutputLostError`, reports the error and
- * returns `EXIT_OUTPUT_LOST`.
- */
-export async function unlessOutputIsLost(command: () => number | Promise<number>): Promise<number> {
-  try {
-    return await command();
-  } catch (cause) {
-    if (!(cause instanceof OutputLostError)) throw cause;
-    writeNote(
-      `error: the command may have run, but its output cannot be written to stdout: ${cause.message}`,
-    );
-    return EXIT_OUTPUT_LOST;
-  }
 }
 
 /** Finds a verb of the client by name or alias, whether or not it needs a cluster. */

@@ -6,26 +6,8 @@ import type { Flags } from "../text/arguments.ts";
 import { CLIENT_EXITS, exitRows } from "../text/exit_codes.ts";
 import { flagLines, rowLines } from "../text/help_text.ts";
 import type { CommandShape, Verb } from "../text/verb.ts";
+import { CLIENT_FLAGS } from "../verb_run.ts";
 import { ALIASES, VERBS } from "../verb_table.ts";
-
-/** Flags of all verbs that need a cluster. */
-export const CLIENT_FLAGS: Flags = {
-  config: { value: "FILE", help: "cluster file (default: cluster.toml, or that of quartet replica --local)" },
-  connect: { value: "HOST:PORT", help: "address of one replica, instead of the addresses in a cluster file" },
-  coordinator: {
-    value: "ID",
-    help: "replica that receives the request (default: the first reachable replica)",
-  },
-  keyspace: { value: "KEYSPACE", help: "keyspace (default: default_keyspace of the cluster)" },
-  timeout: { value: "TIME", help: "time to wait, such as 500ms, 2s, 1m; at least 100ms" },
-  tls: { help: "never connect without TLS, as with a token or cluster file that says so" },
-  authority: {
-    value: "FILE",
-    help: "certificate of the authority, for replicas that have certificate files",
-  },
-  json: { help: "print JSON to stdout, and nothing else" },
-  help: { help: "show this text, or the help of a verb", short: "h" },
-};
 
 /** Flags for the console and for scripts. These flags apply only if the command line has no verb. */
 export const SESSION_FLAGS: Flags = {

@@ -13,7 +13,8 @@ import type { Output } from "../text/output.ts";
 import type { CommandShape, LocalVerb } from "../text/verb.ts";
 import { ALIASES, VERBS } from "../verb_table.ts";
 import { levelsOf } from "../view/holders.ts";
-import { CLIENT_FLAGS, SESSION_FLAGS } from "./client_help.ts";
+import { CLIENT_FLAGS } from "../verb_run.ts";
+import { SESSION_FLAGS } from "./client_help.ts";
 import { complete, type Completion, flagValue, type Knowledge } from "./completer.ts";
 import { COMPLETION_SCRIPTS, FILES_MARK, SHELLS } from "./completion_scripts.ts";
 

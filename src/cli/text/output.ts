@@ -2,12 +2,15 @@
  * Output of the commands: results go to stdout, everything else to stderr, colours to terminals only.
  * @module
  */
-import pc from "picocolors";
+import type pc from "picocolors";
 import { escaped, printable, printableLines, UNSAFE } from "../../base/printable.ts";
+import { colours } from "./late_packages.cjs";
 import { wrapLine } from "./table.ts";
 
 /** Functions that colour text, or return it unchanged if colours are off. */
-export type Paint = ReturnType<typeof pc.createColors>;
+export type Paint = Omit<ReturnType<typeof pc.createColors>, "isColorSupported">;
+
+const NO_COLOURS = new Proxy({} as Paint, { get: () => String });
 
 /** Options of `Output`. */
 export interface OutputOptions {
@@ -36,8 +39,8 @@ export class Output {
     const { isJson } = options;
     this.#options = options;
     this.isJson = isJson;
-    this.paintOut = pc.createColors(hasColour(Deno.stdout));
-    this.paintErr = pc.createColors(hasColour(Deno.stderr));
+    this.paintOut = hasColour(Deno.stdout) ? colours() : NO_COLOURS;
+    this.paintErr = hasColour(Deno.stderr) ? colours() : NO_COLOURS;
     this.widthOut = widthOfTerminal(Deno.stdout);
     this.widthErr = widthOfTerminal(Deno.stderr);
   }

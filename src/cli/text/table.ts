@@ -3,7 +3,7 @@
  * combining marks none.
  * @module
  */
-import stringWidth from "string-width";
+import { stringWidth } from "./late_packages.cjs";
 
 /** Spaces between two cells or parts. */
 const GAP = 2;
@@ -11,11 +11,17 @@ const GAP = 2;
 /** Indentation of continuation lines. */
 const INDENT = "    ";
 
-const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
+/** Text in which each character takes one column. */
+const NARROW = /^[ -~…–]*$/;
+
+/** Made at its first use, which takes about 20 ms. */
+let graphemes: Intl.Segmenter | undefined;
 
 /** The width of `text` in terminal columns, ignoring colour codes. Requires: no other control characters. */
 export function widthOf(text: string): number {
-  return stringWidth(text);
+  // deno-lint-ignore no-control-regex
+  const plain = text.replaceAll(/\x1b\[\d+m/g, "");
+  return NARROW.test(plain) ? plain.length : stringWidth(text);
 }
 
 /** Shortens `text` to at most `widthMax` columns, with `…` in place of the removed end. */
@@ -23,6 +29,7 @@ export function cut(text: string, widthMax: number): string {
   if (widthOf(text) <= widthMax) return text;
   let kept = "";
   let width = 1;
+  graphemes ??= new Intl.Segmenter("en", { granularity: "grapheme" });
   for (const { segment } of graphemes.segment(text)) {
     width += widthOf(segment);
     if (width > widthMax) break;

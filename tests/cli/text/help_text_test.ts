@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import pc from "picocolors";
 import { quartetCommand } from "../../../scripts/quartet_command.ts";
-import { CLIENT_FLAGS, clientPage, verbPage } from "../../../src/cli/console/client_help.ts";
+import { CLIENT_FLAGS } from "../../../src/cli/verb_run.ts";
+import { clientPage, verbPage } from "../../../src/cli/console/client_help.ts";
 import { LOCAL_VERBS } from "../../../src/cli/console/completion.ts";
 import { REPLICA_FLAGS, replicaPage } from "../../../src/cli/replica/help.ts";
 import { CLIENT_EXITS } from "../../../src/cli/text/exit_codes.ts";
