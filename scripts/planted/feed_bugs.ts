@@ -113,8 +113,8 @@ export const FEED_BUGS = {
   restart_without_gap: {
     changes: [{
       file: POSITIONS,
-      find: "      this.#openGap(member);\n    }\n    log.recover(",
-      put: "    }\n    log.recover(",
+      find: "      this.#openGap(member);\n    }\n    log.load(",
+      put: "    }\n    log.load(",
     }],
     ...foundBy("sessions/coverage", "lost a write in a crash"),
   },

@@ -23,7 +23,11 @@ export const OPERATOR_BUGS = {
   ),
   /** A former replica deletes its keys because the configuration says so. */
   deleted_unconfirmed: without(
-    { file: "replica/replica.ts", find: "isConfirmed: this.#isConfirmed", put: "isConfirmed: true" },
+    {
+      file: "replica/configuration/disposal.ts",
+      find: "isConfirmed: this.#isConfirmed",
+      put: "isConfirmed: true",
+    },
     "hands over what restored copies lack",
   ),
   /** A flag that accepts a loss acts at every start. */

@@ -137,6 +137,11 @@ export class Placement {
     return cached(this.#foreign, id, () => this.#cellsWith((list) => !list.includes(id)));
   }
 
+  /** The last cell of each range of cells with one preference list. */
+  lastCells(): number[] {
+    return this.#ends.map((end) => end - 1);
+  }
+
   /** A hash of the set of cells that the member stores. */
   holdingOf(id: string): string {
     return cached(this.#holdings, id, () => {

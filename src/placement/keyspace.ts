@@ -1,4 +1,5 @@
 /** A keyspace parses keys, maps them to store keys, and finds their replicas. @module */
+import { assert } from "../base/assert.ts";
 import { type ByteString, textOfByteString, utf8ByteString } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { TraceHash } from "../base/hash.ts";
@@ -117,6 +118,25 @@ export class Keyspace {
         (_, number) => dataKey(config.name, String.fromCharCode(number) as ByteString),
       )
       : [];
+  }
+
+  /** Checks what quorums rely on, in each cell in which the replicas change. */
+  invariants(): void {
+    const placements = [this.#placement, this.#stored, this.#next ?? this.#placement];
+    for (const cell of new Set(placements.flatMap((placement) => placement.lastCells()))) {
+      const [counted, stored, next] = placements.map((placement) =>
+        placement.replicas[placement.indexOf(cell)]!
+      );
+      assert(counted!.length === this.copies, () => `a key of ${this.name} has ${counted!.length} replicas`);
+      assert(
+        [counted!, stored!, next!].every((ids) => ids.every((id, at) => at === 0 || ids[at - 1]! < id)),
+        () => `the replicas of a key of ${this.name} are not distinct and in order`,
+      );
+      assert(
+        [...counted!, ...next!].every((id) => stored!.includes(id)),
+        () => `a replica counts for a key of ${this.name} that it does not store`,
+      );
+    }
   }
 
   get name(): string {

@@ -3,10 +3,17 @@ import { type ByteString, utf8Length } from "../base/bytes.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
+import type { ForwardedMessage, ForwardMessage } from "../messages/copies.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
-import { PAGE_COUNT_MAX, REQUESTS_IN_FLIGHT_MAX, SMALL_VALUE_BYTES, TRACES_MAX } from "../protocol/limits.ts";
+import {
+  FORWARDS_REMEMBERED,
+  PAGE_COUNT_MAX,
+  REQUESTS_IN_FLIGHT_MAX,
+  SMALL_VALUE_BYTES,
+  TRACES_MAX,
+} from "../protocol/limits.ts";
 import type { Status } from "../protocol/status.ts";
 import {
   type ConfigRequest,
@@ -28,6 +35,7 @@ import type { Configuration } from "./configuration/configuration.ts";
 import type { Clock } from "./core/clock.ts";
 import type { Core } from "./core/core.ts";
 import * as failures from "./core/failures.ts";
+import { ForwardWindow } from "./core/forward_window.ts";
 import type { Trace } from "./core/trace.ts";
 import type { Copies } from "./eventual/copies.ts";
 import type { Forwards } from "./eventual/forwards.ts";
@@ -91,6 +99,7 @@ export interface RequestsOptions {
 
 /** Handles the requests of one replica's clients. */
 export class Requests {
+  readonly #forwarded = new ForwardWindow({ roundsMax: FORWARDS_REMEMBERED });
   readonly #core: Core;
   readonly #parts: RequestsOptions;
   readonly #compactions: Compactions;
@@ -174,6 +183,19 @@ export class Requests {
     const isValid = EVENTUAL_LEVELS.includes(level) &&
       requiredCount(level, keyspace.copies) <= keyspace.copies;
     return isPlain && isValid ? { keyspace, level } : undefined;
+  }
+
+  /** Coordinates a request that a peer has forwarded, in any kind of keyspace. */
+  onForward(from: ReplicaId, { round, life, request }: ForwardMessage): void {
+    // A repeated watch changes nothing.
+    if (request.op !== "watch" && !this.#forwarded.isFirst(from, { life, round })) {
+      return mark("forwards: duplicate request ignored");
+    }
+    const { queue } = this.#core;
+    const id = queue.internalId((result) => {
+      queue.send([from], { type: "forwarded", round, reply: result as ForwardedMessage["reply"] });
+    });
+    this.coordinate(id, request, from);
   }
 
   /**

@@ -27,13 +27,19 @@ export class Topology {
   /** Whether any local key has a copy on another replica. */
   isShared = false;
   readonly #options: TopologyOptions;
+  #unchecked: Keyspace[] = [];
 
   constructor(options: TopologyOptions) {
     this.#options = options;
-    this.update();
+    this.configure();
   }
 
-  update(): void {
+  /** A placement does not change, so it is checked once. */
+  invariants(): void {
+    for (const keyspace of this.#unchecked.splice(0)) keyspace.invariants();
+  }
+
+  configure(): void {
     const { config, id } = this.#options;
     this.keyspaces.clear();
     this.eventual.clear();
@@ -41,6 +47,7 @@ export class Topology {
       this.keyspaces.set(name, keyspace);
       if (keyspace.config.mode === "eventual") this.eventual.set(name, keyspace);
     }
+    this.#unchecked = [...this.keyspaces.values()];
     this.peerIds.splice(
       0,
       Infinity,

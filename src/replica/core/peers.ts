@@ -66,7 +66,7 @@ export class Peers {
   readonly #config: ClusterConfig;
   readonly #epoch: string;
   readonly #isRecovering: () => boolean;
-  readonly #isSettled: () => boolean;
+  readonly #hasClusterChanged: () => boolean;
   readonly #onReplaced: (id: ReplicaId) => void;
   readonly #account: () => FloorReport | undefined;
   readonly #reportFor: (id: ReplicaId) => OwnFields;
@@ -75,6 +75,7 @@ export class Peers {
   readonly #detector: FailureDetector;
   readonly #reach = new Reach();
   readonly #selfId: ReplicaId;
+  readonly #onPeer: (id: ReplicaId, state: "up" | "down") => void;
   readonly #peers = new Map<ReplicaId, Peer>();
   /**
    * Whether the known epochs have been read from disk. Why: a heartbeat sent earlier would tell a wiped peer
@@ -95,7 +96,7 @@ export class Peers {
     readonly epoch: string;
     readonly isRecovering: () => boolean;
     /** Whether the cluster may have changed since its bootstrap, so that a new member must be filled. */
-    readonly isSettled: () => boolean;
+    readonly hasClusterChanged: () => boolean;
     /**
      * Called when a peer has replaced its data directory. May be called more than once for one replacement.
      */
@@ -108,6 +109,8 @@ export class Peers {
     readonly awaited: () => Iterable<ReplicaId>;
     /** Whether a heartbeat must still confirm to the peer that the peer has all writes of this replica. */
     readonly isUninformed: (id: ReplicaId) => boolean;
+    /** Called when a peer has returned, or has died while its link was up. */
+    readonly onPeer: (id: ReplicaId, state: "up" | "down") => void;
     readonly entropy: Entropy;
     readonly warnings: Warnings;
   }) {
@@ -118,8 +121,9 @@ export class Peers {
     this.#config = options.config;
     this.#epoch = options.epoch;
     this.#isRecovering = options.isRecovering;
-    this.#isSettled = options.isSettled;
+    this.#hasClusterChanged = options.hasClusterChanged;
     this.#onReplaced = options.onReplaced;
+    this.#onPeer = options.onPeer;
     this.#account = options.account;
     this.#awaited = options.awaited;
     this.#isUninformed = options.isUninformed;
@@ -141,8 +145,8 @@ export class Peers {
     this.#selfId = options.selfId;
   }
 
-  /** Follows a change of the members. Returns the peers that have left. */
-  configure(): ReplicaId[] {
+  /** Follows a change of the members. */
+  configure(): void {
     const before = new Map(this.#peers);
     const others = this.#config.members.filter(({ id }) => id !== this.#selfId);
     this.#peers.clear();
@@ -154,7 +158,6 @@ export class Peers {
     if (left.length > 0 || before.size !== others.length) this.#detector.setPeers(this.ids());
     for (const id of left) this.#clocks.forget(id);
     this.#leadMs = undefined;
-    return left;
   }
 
   /** Whether a replica is another member. */
@@ -340,11 +343,8 @@ export class Peers {
     return this.#detector.deadlineMs(this.#queue.now.monotonicMs, this.#isUninformed);
   }
 
-  /**
-   * Sends due heartbeats. Returns the peers that came up since the last call, and those that died although
-   * their link was up.
-   */
-  tick(): { returned: ReplicaId[]; died: ReplicaId[] } {
+  /** Sends due heartbeats, and reports the peers that have returned or died. */
+  tick(): void {
     this.#leadMs = undefined;
     const nowMs = this.#queue.now.monotonicMs;
     this.#reach.tick(nowMs);
@@ -371,7 +371,8 @@ export class Peers {
       peer.wasEverAlive ||= isAlive;
     }
     this.#clockWatch.tick(nowMs, () => this.#liveOffsets());
-    return { returned, died };
+    for (const id of returned) this.#onPeer(id, "up");
+    for (const id of died) this.#onPeer(id, "down");
   }
 
   /**
@@ -409,7 +410,7 @@ export class Peers {
    * that never starts does not stop expiry (HAZARD H28).
    */
   #clockCount(): number {
-    if (!this.#isRecovered || !this.#isSettled() || this.#isRecovering()) return this.#peers.size + 1;
+    if (!this.#isRecovered || !this.#hasClusterChanged() || this.#isRecovering()) return this.#peers.size + 1;
     let count = 1;
     for (const [id, { epochs }] of this.#peers) if (epochs.length > 0 || this.#clocks.has(id)) count++;
     return count;
@@ -502,7 +503,7 @@ export class Peers {
       wall_ms: this.#queue.now.wallMs,
       times: peer.roundTrip.tell(this.#queue.now.monotonicMs),
       recovering: this.#isRecovering(),
-      ...(this.#isSettled() ? { settled: true } : {}),
+      ...(this.#hasClusterChanged() ? { settled: true } : {}),
       ...this.#reportFor(peer.member.id),
       ...(collection === undefined ? {} : { collection }),
       ...(lives === undefined ? {} : { lives }),

@@ -18,15 +18,14 @@ import {
   leftOf,
   outdate,
 } from "../../placement/layout.ts";
-import type { Entropy, Log, StoreWrite } from "../../ports.ts";
+import type { Log, StoreWrite } from "../../ports.ts";
 import { rebuild, type Remedy } from "../../protocol/remedy.ts";
 import type { DirectoryState } from "../../protocol/status.ts";
-import type { Stamp } from "../../versions/stamp.ts";
 import { leftOut } from "../core/failures.ts";
 import type { FilledMessage } from "../../messages/copies.ts";
 import type { Filling } from "../repair/filling.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
-import { Lineage } from "./lineage.ts";
+import type { Lineage } from "./lineage.ts";
 import { isFinal, mayFollow } from "./states.ts";
 import { StoredLayout } from "./stored_layout.ts";
 
@@ -45,7 +44,7 @@ type Cause = keyof typeof CAUSES;
 
 interface DirectoryOptions {
   readonly core: CollectingCore;
-  readonly entropy: Entropy;
+  readonly lineage: Lineage;
   readonly log: Log;
   /** The eventual keyspaces. */
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
@@ -55,10 +54,6 @@ interface DirectoryOptions {
   readonly isBehind: () => boolean;
   /** Whether anti-entropy has made the copies of this process and of a peer equal at least once. */
   readonly hasAgreedWith: (peer: ReplicaId) => boolean;
-  /** Called when this replica may have issued stamps up to `until` in a time that it has forgotten. */
-  readonly onForgotten: (until: Stamp) => void;
-  /** Takes the votes of all Raft members away. Returns the writes that store this. */
-  readonly excludeMembers: () => StoreWrite[];
 }
 
 export class Directory {
@@ -76,20 +71,14 @@ export class Directory {
   #attempt = 0;
   /** The peers that know neither another directory of this replica, nor a change of the cluster. */
   readonly #witnesses = new Set<ReplicaId>();
-  #hasChanged = false;
+  #hasClusterChanged = false;
 
   constructor(options: DirectoryOptions) {
-    const { core, entropy, onForgotten } = this.#options = options;
+    const { core, lineage } = this.#options = options;
     this.#core = core;
     this.#stored = new StoredLayout(core);
     this.#layout = this.#presentLayout();
-    this.lineage = new Lineage({
-      core,
-      entropy,
-      onForgotten,
-      onWentBack: () => this.#onWentBack(),
-      onSuperseded: () => [this.#refill("superseded")],
-    });
+    this.lineage = lineage;
   }
 
   get state(): DirectoryState {
@@ -124,8 +113,8 @@ export class Directory {
   }
 
   /** Whether it shows that the cluster has changed since its founding, so that a new peer must fetch its keys. */
-  get hasChanged(): boolean {
-    return this.#hasChanged;
+  get hasClusterChanged(): boolean {
+    return this.#hasClusterChanged;
   }
 
   /**
@@ -234,6 +223,21 @@ export class Directory {
     );
   }
 
+  /** Returns the write that keeps it from counting after a restart. */
+  onWentBack(): StoreWrite {
+    const { log, isRestored } = this.#options;
+    const cause = isRestored ? "restored" : "went back";
+    log.write(
+      isRestored ? "info" : "error",
+      `this replica ${CAUSES[cause]}; it counts and votes again when it has caught up`,
+    );
+    return this.#refill(cause);
+  }
+
+  onSuperseded(): StoreWrite {
+    return this.#refill("superseded");
+  }
+
   /** Called when the cluster of an earlier directory turns up, and this one has data of its own. */
   onAstray(): void {
     this.#enter("astray");
@@ -287,22 +291,12 @@ export class Directory {
   #goOnFrom(before: Layout): void {
     const isSame = isLaidOutSo(before, this.#layout);
     this.#before = before;
-    this.#hasChanged = !(before.founding && isSame);
+    this.#hasClusterChanged = !(before.founding && isSame);
     if (isSame) return this.#enter("complete");
     mark("rebuild: layout has changed");
     this.#fill(this.#held.filter(({ name }) => !hasKeysOf(name, before, this.#layout)));
     // The old placement may return before the fetch ends, and the directory has then missed writes under it.
     this.#stored.keep(leftOf(before, this.#layout));
-  }
-
-  #onWentBack(): StoreWrite[] {
-    const { log, isRestored, excludeMembers } = this.#options;
-    const cause = isRestored ? "restored" : "went back";
-    log.write(
-      isRestored ? "info" : "error",
-      `this replica ${CAUSES[cause]}; it counts and votes again when it has caught up`,
-    );
-    return [this.#refill(cause), ...excludeMembers()];
   }
 
   /** Stops counting, and fetches all keys again. Returns the write that makes a restart go on with that. */

@@ -19,7 +19,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { isDefinite } from "../../protocol/failure.ts";
 import { requiredCount } from "../../protocol/level.ts";
-import { FORWARD_ROOM_MS, FORWARDS_REMEMBERED } from "../../protocol/limits.ts";
+import { FORWARD_ROOM_MS } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, RequestId } from "../../protocol/request.ts";
 import { compareVersions } from "../../versions/version.ts";
@@ -28,7 +28,6 @@ import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
 import type { Trace } from "../core/trace.ts";
 import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
-import { ForwardWindow } from "./forward_window.ts";
 
 /** A write is forwarded without a prior heartbeat if the coordinator was heard from within this time. */
 const HEARD_MS_MAX = 40;
@@ -65,7 +64,7 @@ interface Pending {
   /**
    * The number of ticks since the write began to wait for a heartbeat; undefined if the write is not waiting.
    */
-  heldTicks: number | undefined;
+  waitedTicks: number | undefined;
   /** The best answer to a get so far, kept while this replica looks for a better answer. */
   setAside: ForwardedAnswer | undefined;
   /** The length of the value; 0 once this replica coordinates the request. */
@@ -95,16 +94,15 @@ export function mayWrite(
   return replicas.includes(selfId) && !(keyspace.config.siblings && isRecovering());
 }
 
-/** The requests that one replica forwards, and the requests that others forward to it. */
+/** The requests that one replica forwards. */
 export class Forwards {
   readonly #core: Core;
   readonly #coordinate: (id: RequestId, request: ForwardMessage["request"], from: ReplicaId) => void;
-  readonly #window = new ForwardWindow({ roundsMax: FORWARDS_REMEMBERED });
   readonly #pending = new Set<Pending>();
   /** Round-robin counters for picking coordinators, by keyspace and replica list. */
   readonly #turns = new WeakMap<Keyspace, Map<readonly ReplicaId[], number>>();
   /** Writes that wait for a heartbeat from their coordinator. */
-  readonly #held = new Set<Pending>();
+  readonly #waiting = new Set<Pending>();
   readonly #life: number;
   #lastRound: number;
   #tickedMs = -Infinity;
@@ -159,31 +157,13 @@ export class Forwards {
       asked: [],
       silent: [],
       askedMs: monotonicMs,
-      heldTicks: undefined,
+      waitedTicks: undefined,
       setAside: undefined,
       bytes: forward.request.op === "put" ? forward.request.value.length : 0,
     };
     this.#pending.add(pending);
     this.#bytes += pending.bytes;
     this.#ask(pending, target);
-  }
-
-  /** Coordinates a request that a peer forwarded. */
-  onForward(from: ReplicaId, { round, life, request }: ForwardMessage): void {
-    // Watches are not checked for duplicates. Why: a repeated watch changes nothing.
-    if (request.op === "watch") return this.#coordinateFor(from, round, request);
-    if (!this.#window.isFirst(from, { life, round })) {
-      return mark("forwards: duplicate request ignored");
-    }
-    this.#coordinateFor(from, round, request);
-  }
-
-  #coordinateFor(from: ReplicaId, round: number, request: ForwardMessage["request"]): void {
-    const { queue } = this.#core;
-    const id = queue.internalId((result) => {
-      queue.send([from], { type: "forwarded", round, reply: result as ForwardedAnswer });
-    });
-    this.#coordinate(id, request, from);
   }
 
   /** Handles the answer of a coordinator. */
@@ -208,7 +188,7 @@ export class Forwards {
 
   /** Called when a heartbeat arrives from `id`. Forwards the writes that were waiting for the heartbeat. */
   onHeard(id: ReplicaId): void {
-    for (const pending of this.#held) {
+    for (const pending of this.#waiting) {
       if (pending.asked.at(-1) === id) this.#send(pending, id);
     }
   }
@@ -220,10 +200,10 @@ export class Forwards {
   tick(): void {
     const { queue, peers } = this.#core;
     this.#leaveSilent();
-    for (const pending of this.#held) {
+    for (const pending of this.#waiting) {
       const isLate = queue.now.monotonicMs - pending.askedMs >= HEARTBEAT_WAIT_MS;
       const isGone = !peers.isAlive(pending.asked.at(-1)!);
-      if (isGone || ++pending.heldTicks! > HEARTBEAT_WAIT_TICKS && isLate) this.#takeOver(pending);
+      if (isGone || ++pending.waitedTicks! > HEARTBEAT_WAIT_TICKS && isLate) this.#takeOver(pending);
     }
   }
 
@@ -324,8 +304,8 @@ export class Forwards {
       const isSure = request.op === "get" || peers.silentMs(target) < HEARD_MS_MAX;
       if (isSure || this.#otherFor(pending) === undefined) return this.#send(pending, target);
       mark("forwards: write waits for a heartbeat");
-      pending.heldTicks = 0;
-      this.#held.add(pending);
+      pending.waitedTicks = 0;
+      this.#waiting.add(pending);
       return peers.ping(target);
     }
     mark("forwards: request coordinated here after all");
@@ -404,8 +384,8 @@ export class Forwards {
   }
 
   #release(pending: Pending): void {
-    pending.heldTicks = undefined;
-    this.#held.delete(pending);
+    pending.waitedTicks = undefined;
+    this.#waiting.delete(pending);
   }
 
   /** Sends a get to a replica of the key that has not been asked yet, if there is one. */

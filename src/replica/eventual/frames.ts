@@ -309,7 +309,7 @@ export class Frames {
       if (frame.deadlineMs <= queue.now.monotonicMs) this.#onLate(frame);
     }
     if (!queue.isDiskFull) { for (const frame of this.#delayed.splice(0)) this.#storeLate(frame); }
-    this.#log.tick({ isIdle: this.#open.length === 0 });
+    this.#log.tidy({ isIdle: this.#open.length === 0 });
   }
 
   #onLate(frame: Frame): void {

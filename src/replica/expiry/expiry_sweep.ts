@@ -24,6 +24,7 @@ const WRITE_SLACK_BYTES = 16;
 /** Removes the expired values of one replica. */
 export class ExpirySweep {
   readonly #core: Core;
+  readonly #byName: ReadonlyMap<string, Keyspace>;
   readonly #index: ExpiryIndex;
   /** The keyspaces, with the most recently searched last. */
   #keyspaces: Keyspace[];
@@ -38,16 +39,17 @@ export class ExpirySweep {
     readonly core: Core;
     readonly index: ExpiryIndex;
     /** The eventual keyspaces. */
-    readonly keyspaces: Iterable<Keyspace>;
+    readonly keyspaces: ReadonlyMap<string, Keyspace>;
   }) {
     this.#core = options.core;
     this.#index = options.index;
-    this.#keyspaces = [...options.keyspaces];
+    this.#byName = options.keyspaces;
+    this.#keyspaces = [...options.keyspaces.values()];
     this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, recordBytesMax(options.core.config.settings));
   }
 
-  configure(keyspaces: Iterable<Keyspace>): void {
-    this.#keyspaces = [...keyspaces];
+  configure(): void {
+    this.#keyspaces = [...this.#byName.values()];
   }
 
   /** Removes one batch of expired values. */

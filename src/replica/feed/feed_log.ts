@@ -10,6 +10,7 @@
  * list the reader and lie above its stored cursor (HAZARD H8).
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { recordBytesMax, type Settings } from "../../config/cluster.ts";
@@ -72,7 +73,7 @@ export type Backlog = ReadonlyMap<ByteString, LogRecord>;
 
 interface Reader {
   readonly backlog: Map<ByteString, LogRecord>;
-  /** Invariant: the total length of the store keys in the backlog. */
+  /** The total length of the store keys in the backlog. */
   keyBytes: number;
   /** The number of keys that were dropped since the reader last caught up. */
   droppedCount: number;
@@ -85,14 +86,16 @@ export class FeedLog {
   readonly #settings: Settings;
   readonly #counters: Counters;
   readonly #onGap: (id: ReplicaId) => void;
+  readonly #peerIds: readonly ReplicaId[];
   readonly #readers = new Map<ReplicaId, Reader>();
   /** Deletions of records that no reader has missed. */
   readonly #removals: StoreWrite[] = [];
   /** Records that are no longer needed, or that list many keys or a reader needlessly. */
   readonly #sparse = new Set<LogRecord>();
-  /** Invariant: the sum of `memoryBytesOf` over all readers. */
+  /** The sum of `memoryBytesOf` over all readers. */
   #memoryBytes = 0;
   #changeCount = 0;
+  #checkedCount = 0;
 
   constructor(options: {
     readonly queue: EffectQueue;
@@ -108,11 +111,13 @@ export class FeedLog {
     this.#settings = options.settings;
     this.#counters = options.counters;
     this.#onGap = options.onGap;
-    this.setReaders(options.peerIds);
+    this.#peerIds = options.peerIds;
+    this.configure();
   }
 
-  /** Changes the readers. Those that leave lose their backlogs. */
-  setReaders(ids: readonly ReplicaId[]): void {
+  /** Follows a change of `peerIds`. Readers that leave lose their backlogs. */
+  configure(): void {
+    const ids = this.#peerIds;
     for (const [id, { backlog }] of this.#readers) {
       if (ids.includes(id)) continue;
       for (const [name, record] of backlog) this.remove(id, name, record);
@@ -123,8 +128,34 @@ export class FeedLog {
     }
   }
 
+  /** The checks cost as much as the backlogs are long, so they are repeated only after a change. */
+  invariants(): void {
+    assert(this.#readers.size === this.#peerIds.length, "the log has other readers than the peers");
+    if (this.#checkedCount === this.#changeCount) return;
+    this.#checkedCount = this.#changeCount;
+    const needed = new Map<LogRecord, number>();
+    let memoryBytes = 0;
+    for (const [id, reader] of this.#readers) {
+      assert(
+        reader.keyBytes === lengthOf([...reader.backlog.keys()]),
+        () => `the backlog of ${id} has a wrong size`,
+      );
+      memoryBytes += memoryBytesOf(reader);
+      for (const [name, record] of reader.backlog) {
+        needed.set(record, (needed.get(record) ?? 0) + name.length);
+      }
+    }
+    assert(memoryBytes === this.#memoryBytes, "the memory of the backlogs is miscounted");
+    const removed = new Set(this.#removals.map(({ key }) => key));
+    for (const [{ storeKey, neededBytes }, bytes] of needed) {
+      // A record that counts too little is removed while a reader still needs it.
+      assert(neededBytes === bytes, "a record of the log miscounts the backlogs that need it");
+      assert(!removed.has(storeKey), "a record that a backlog needs is about to be removed");
+    }
+  }
+
   /** Rebuilds the backlogs from the log. `cursorOf` returns the stored cursor of a reader. */
-  recover(cursorOf: (id: ReplicaId) => Stamp): void {
+  load(cursorOf: (id: ReplicaId) => Stamp): void {
     for (const entry of entriesOf(this.#store, HINT_RANGE)) {
       this.#restore(entry, decodeHint(entry.value), () => true);
     }
@@ -261,7 +292,7 @@ export class FeedLog {
   }
 
   /** Shortens and removes records. With `isIdle`, no frame will take the deletions soon. */
-  tick({ isIdle }: { readonly isIdle: boolean }): void {
+  tidy({ isIdle }: { readonly isIdle: boolean }): void {
     if (this.#queue.isDiskFull) return;
     let count = 0;
     for (const record of this.#sparse) {

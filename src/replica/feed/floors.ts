@@ -89,7 +89,9 @@ export class Floors {
   /** By peer: the stamp up to which passes in the current view have closed the gaps. */
   readonly #compared = new Map<ReplicaId, Stamp>();
   #view = "";
-  #doubt: Stamp = 0;
+  /** The layout with which the view began, and the clock then. On the wire that stamp is called `doubt`. */
+  #layout = "";
+  #viewBegan: Stamp = 0;
   /** The keyspaces in which this replica has keys that now belong to other replicas. */
   #foreign: readonly string[] = [];
   #raisedMs = -Infinity;
@@ -107,9 +109,9 @@ export class Floors {
   }
 
   /** Follows another configuration. */
-  configure({ isMoved }: { readonly isMoved: boolean }): void {
+  configure(): void {
     for (const id of this.#heard.keys()) if (!this.#options.peerIds.includes(id)) this.#heard.delete(id);
-    if (isMoved) this.#changeView();
+    if (this.#layout !== this.#options.layout()) this.#changeView();
     this.#findForeign();
   }
 
@@ -132,7 +134,7 @@ export class Floors {
       promise: kept.lowest,
       ...(most && { floors: most }),
       ...(own && { own }),
-      ...(this.#doubt === 0 ? {} : { doubt: this.#doubt }),
+      ...(this.#viewBegan === 0 ? {} : { doubt: this.#viewBegan }),
       ...(this.#foreign.length === 0 ? {} : { foreign: this.#foreign }),
       ...(this.#wants() ? { wants: true as const } : {}),
     };
@@ -239,7 +241,7 @@ export class Floors {
     const limit = Math.min(kept.lowest, positions.lowest);
     const compared = Math.min(limit, ...sharers.map((id) => this.#compared.get(id) ?? 0));
     let own = Math.max(kept.of(name).own, compared);
-    const doubt = Math.max(this.#doubt, ...Array.from(reports.values(), (report) => report.doubt ?? 0));
+    const doubt = Math.max(this.#viewBegan, ...Array.from(reports.values(), (report) => report.doubt ?? 0));
     if (own >= doubt) {
       const reach = Math.min(limit, ...[selfId, ...sharers].map((id) => positions.reach(id, own)));
       if (reach > own) mark("floors: floor follows the feeds");
@@ -282,12 +284,13 @@ export class Floors {
   #changeView(): void {
     const { config, layout, selfId, epoch, clock } = this.#options;
     const hash = new TraceHash();
-    hash.add(layout());
+    this.#layout = layout();
+    hash.add(this.#layout);
     for (const { id } of config.members) {
       hash.add(` ${id === selfId ? epoch : this.#heard.get(id)?.heartbeat.epoch}`);
     }
     this.#view = hash.hex();
-    this.#doubt = clock.last;
+    this.#viewBegan = clock.last;
     this.#compared.clear();
   }
 

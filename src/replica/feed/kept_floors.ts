@@ -40,6 +40,7 @@ export class KeptFloors {
   readonly #stored: StoreReader;
   readonly #clock: Clock;
   readonly #selfId: ReplicaId;
+  readonly #isRestored: boolean;
   readonly #layout: () => string;
   readonly #keyspaces: ReadonlyMap<string, Keyspace>;
   /** The lowest position, which may not be on disk yet. Frames up to this stamp are refused. */
@@ -60,6 +61,7 @@ export class KeptFloors {
     readonly store: StoreReader;
     readonly clock: Clock;
     readonly selfId: ReplicaId;
+    readonly isRestored: boolean;
     /** Identifies the members and the placement of keys. */
     readonly layout: () => string;
     readonly keyspaces: ReadonlyMap<string, Keyspace>;
@@ -68,6 +70,7 @@ export class KeptFloors {
     this.#stored = options.store;
     this.#clock = options.clock;
     this.#selfId = options.selfId;
+    this.#isRestored = options.isRestored;
     this.#layout = options.layout;
     this.#keyspaces = options.keyspaces;
   }
@@ -83,6 +86,10 @@ export class KeptFloors {
     this.#clock.observe(lowest);
     this.#floors = this.#keptFloors = new Map(Object.entries(keyspaces)) as ByKeyspace;
     this.configure();
+    if (!this.#isRestored) return;
+    // Copies from different times have different floors, and each may have keys that the others lack.
+    this.#floors = this.#keptFloors = new Map();
+    this.#store(() => {});
   }
 
   /** Resets the floors that another placement or other members make invalid. */
@@ -122,13 +129,6 @@ export class KeptFloors {
       assert(Math.max(own, proven) <= this.#lowest, () => `a floor of ${name} is above the lowest position`);
       assert(this.removableUntil(name) <= floor, () => `tombstones of ${name} are removed above the floor`);
     }
-  }
-
-  /** Forgets all floors, so that the oldest versions are accepted again. The lowest position stays. */
-  reset(): void {
-    if (this.#isNew) return;
-    this.#floors = this.#keptFloors = new Map();
-    this.#store(() => {});
   }
 
   /** Whether the floors are known, so that writes can be accepted. */

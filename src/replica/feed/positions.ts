@@ -139,7 +139,7 @@ export class Positions {
       member.cursor = cursors.get(id) ?? 0;
       this.#openGap(member);
     }
-    log.recover((id) => this.#members.get(id)!.cursor);
+    log.load((id) => this.#members.get(id)!.cursor);
     this.#spans.addRun(this.#origin, this.#run);
     this.#readOwnFeed();
   }

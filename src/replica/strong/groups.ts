@@ -149,6 +149,10 @@ export class Groups {
     return [...this.#groups.values()].flatMap(({ problem }) => problem?.remedy ?? []);
   }
 
+  invariants(): void {
+    for (const group of this.#groups.values()) group.invariants();
+  }
+
   tick(): void {
     for (const group of this.#groups.values()) group.tick();
   }

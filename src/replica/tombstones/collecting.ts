@@ -105,8 +105,11 @@ export class Collecting {
     return isRecovering() || !collectsTombstones(config) ? 0 : kept.removableUntil(name);
   }
 
-  /** Restores the state, or follows another configuration. Requires: the kept floors are up to date. */
   recover(): void {
+    this.configure();
+  }
+
+  configure(): void {
     const { spaces, kept, peerIds } = this.#options;
     for (const { name } of spaces) {
       this.#most.set(name, Math.max(kept.of(name).most, this.#most.get(name) ?? 0));
@@ -155,11 +158,9 @@ export class Collecting {
     this.#adopt(done);
   }
 
-  /** Raises the floors, removes tombstones, and warns if many of them wait for a member. */
+  /** Removes tombstones, and warns if many of them wait for a member. */
   tick(): void {
-    const { queue, counters, kept, floors, spaces, warnings } = this.#options;
-    floors.tick();
-    kept.tick();
+    const { queue, counters, kept, spaces, warnings } = this.#options;
     for (const space of spaces) {
       space.sweep(
         queue,

@@ -13,7 +13,7 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { Keyspace } from "../../placement/keyspace.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { dataKey, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreChange, StoreWrite } from "../../ports.ts";
 import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
@@ -180,7 +180,8 @@ export class Watches {
   }
 
   /** Follows another configuration. Watches go on unless the copies whose changes they count have moved. */
-  configure(keyspaces: ReadonlyMap<string, Keyspace>): void {
+  configure(): void {
+    const keyspaces = keyspacesOf(this.#core.config);
     for (const [name, { source }] of this.#watched) {
       const [keyspace, stored] = [keyspaces.get(name), this.#stored.get(name)];
       const goesOn = stored === undefined

@@ -6,6 +6,7 @@
  * the newest entry.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteString } from "../../base/bytes.ts";
 import type { Cursor } from "../cursor.ts";
 import { hashOf, type KeyHash } from "../table/bloom.ts";
@@ -103,7 +104,25 @@ export class Levels {
     const replaced = this.levels[level]!.findIndex((table) => removed.includes(table));
     levels[level]!.splice(Math.max(0, replaced), 0, ...added);
     if (level > 0) levels[level]!.sort((a, b) => a.first < b.first ? -1 : 1);
-    return new Levels(levels);
+    const next = new Levels(levels);
+    assert(
+      next.all.length === this.all.length - removed.length + added.length,
+      "a table is removed that no level has",
+    );
+    next.#invariants();
+    return next;
+  }
+
+  /** Checked after each change, before the manifest has it. A get would otherwise miss a key, or find an older value. */
+  #invariants(): void {
+    assert(new Set(this.all.map(({ name }) => name)).size === this.all.length, "a table is listed twice");
+    assert(this.all.every(({ first, last }) => first <= last), "a table ends before it begins");
+    for (const tables of this.levels.slice(1)) {
+      assert(
+        tables.every(({ first }, at) => at === 0 || tables[at - 1]!.last < first),
+        "two tables of a level overlap",
+      );
+    }
   }
 }
 

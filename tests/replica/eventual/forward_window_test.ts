@@ -1,6 +1,6 @@
-/** Tests of `src/replica/eventual/forward_window.ts`. @module */
+/** Tests of `src/replica/core/forward_window.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { ForwardWindow } from "../../../src/replica/eventual/forward_window.ts";
+import { ForwardWindow } from "../../../src/replica/core/forward_window.ts";
 
 Deno.test("A round is new once for each peer and each of its processes", () => {
   const window = new ForwardWindow({ roundsMax: 8 });

@@ -1,0 +1,77 @@
+/** Decides when the `Surplus` of each configuration may be deleted, and carries the evidence from one to the next. @module */
+import { purgedIn } from "../../placement/key_kinds.ts";
+import type { Log } from "../../ports.ts";
+import type { Core } from "../core/core.ts";
+import type { Leaves } from "../merkle/leaves.ts";
+import type { Taking } from "./configuration.ts";
+import { Surplus } from "./surplus.ts";
+
+interface DisposalOptions {
+  readonly core: Core;
+  readonly leaves: Leaves;
+  readonly log: Log;
+  /** Whether a newer configuration is known, which may need these keys again. */
+  readonly isBehind: () => boolean;
+  /** Whether the group of a strong keyspace needs the local copy no more. */
+  readonly isReleased: (keyspace: string) => boolean;
+  /** Ends the members whose copies are no longer `kept`. */
+  readonly onReleased: () => void;
+}
+
+export class Disposal {
+  readonly #options: DisposalOptions;
+  #surplus!: Surplus;
+  /** Whether all surplus is confirmed, or will be when the present move has ended. */
+  #isConfirmed = false;
+  readonly #missedPurge: Surplus | undefined;
+
+  constructor(options: DisposalOptions) {
+    const { core, leaves, log } = this.#options = options;
+    this.configure();
+    const dropped = purgedIn(core.store, core.config);
+    const purging = Object.keys(dropped);
+    if (purging.length === 0) return;
+    log.write("warn", "deletes keyspaces that were purged meanwhile", { keyspaces: purging.join(" ") });
+    const config = { ...core.config, moved: [], dropped, purging };
+    this.#missedPurge = new Surplus({ core, config, leaves, isConfirmed: true, isLate: true });
+  }
+
+  /** The strong keyspaces that have moved away, and whose copies must stay. */
+  get kept(): readonly string[] {
+    return this.#surplus.kept;
+  }
+
+  /** See `Surplus.unpurged`. */
+  unpurged(): string | undefined {
+    return this.#surplus.unpurged();
+  }
+
+  /** Goes on deleting the keyspaces that were purged while the directory was away. Returns whether they are gone. */
+  purgeMissed(): boolean {
+    if (this.#missedPurge?.unpurged() === undefined) return true;
+    this.#missedPurge.tick();
+    return false;
+  }
+
+  /** Called just before the configuration changes, while the placement is still the old one. */
+  close({ isWitnessed }: Taking): void {
+    const isClear = this.#surplus.close();
+    const isMoving = this.#options.core.config.formerMembers !== undefined;
+    this.#isConfirmed = isWitnessed && (isMoving ? this.#isConfirmed : isClear);
+  }
+
+  configure(): void {
+    const { core, leaves } = this.#options;
+    this.#surplus = new Surplus({ core, config: core.config, leaves, isConfirmed: this.#isConfirmed });
+  }
+
+  tick(): void {
+    const { core, isBehind, isReleased, onReleased } = this.#options;
+    if (core.isRecovering() || isBehind()) return;
+    for (const keyspace of this.kept.filter(isReleased)) {
+      this.#surplus.release(keyspace);
+      onReleased();
+    }
+    this.#surplus.tick();
+  }
+}

@@ -1,0 +1,312 @@
+/**
+ * The parts of a replica, in one list. Each is declared once, as a field of `Parts`, and `Replica` calls whichever
+ * methods of `Part` it has. So no part can be forgotten in a tick, or when the configuration changes.
+ *
+ * The order of the fields is the order of these calls. A part may rely on those above it, and reaches those below it
+ * only through callbacks. All parts add their effects to one `EffectQueue`.
+ * @module
+ */
+import { Warnings } from "../base/warnings.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import type { ReplicaId } from "../membership/replica_id.ts";
+import { DATA_RANGE } from "../placement/store_keys.ts";
+import { entriesOf } from "../placement/store_pages.ts";
+import type { Status } from "../protocol/status.ts";
+import { Configuration, type Taking } from "./configuration/configuration.ts";
+import { Disposal } from "./configuration/disposal.ts";
+import { Topology } from "./configuration/topology.ts";
+import { Clock } from "./core/clock.ts";
+import { Questions } from "./core/questions.ts";
+import { Lineage } from "./directory/lineage.ts";
+import type { CollectingCore } from "./tombstones/collecting.ts";
+import { Counters } from "./core/counters.ts";
+import { EffectQueue } from "./core/effect_queue.ts";
+import { Peers } from "./core/peers.ts";
+import { Copies } from "./eventual/copies.ts";
+import { Forwards } from "./eventual/forwards.ts";
+import { Reads } from "./eventual/reads.ts";
+import { Scans } from "./eventual/scans.ts";
+import { Writes } from "./eventual/writes.ts";
+import { Frames } from "./eventual/frames.ts";
+import { NewVersions } from "./eventual/new_versions.ts";
+import { ExpirySweep } from "./expiry/expiry_sweep.ts";
+import { CatchUp } from "./feed/catch_up.ts";
+import { FeedLog } from "./feed/feed_log.ts";
+import { Floors } from "./feed/floors.ts";
+import { KeptFloors } from "./feed/kept_floors.ts";
+import { Positions } from "./feed/positions.ts";
+import { Journal } from "./journal.ts";
+import { Filling } from "./repair/filling.ts";
+import { Directory } from "./directory/directory.ts";
+import type { ReplicaOptions } from "./options.ts";
+import { Repairs } from "./repair/repairs.ts";
+import { Requests } from "./requests.ts";
+import { Coverage } from "./sessions/coverage.ts";
+import { Groups } from "./strong/groups.ts";
+import { StrongRequests } from "./strong/requests.ts";
+import { Collecting } from "./tombstones/collecting.ts";
+import { Watches } from "./watch/watches.ts";
+
+export interface Part {
+  /** Reads the state on disk, once, in the first tick. */
+  recover?(): void;
+  tick?(): void;
+  /** Follows another configuration. Requests in flight go on. */
+  configure?(): void;
+  /** Called when a peer is down, or no member any more. */
+  onDied?(id: ReplicaId): void;
+  onReturned?(id: ReplicaId): void;
+  /** Throws if the state is inconsistent. The simulator calls this after each step. */
+  invariants?(): void;
+}
+
+/** What the parts ask of the replica as a whole. */
+interface Whole {
+  readonly isReady: () => boolean;
+  readonly status: () => Status;
+  readonly take: (config: ClusterConfig, how: Taking) => void;
+  readonly onPeer: (id: ReplicaId, state: "up" | "down") => void;
+}
+
+/** What the parts share, and that has no work of its own. It exists before the first part is made. */
+class Services {
+  readonly shared;
+
+  constructor(options: ReplicaOptions, whole: Whole) {
+    const queue = new EffectQueue();
+    const topology = new Topology(options);
+    const log = new Journal(options.log, () => queue.now);
+    queue.meter.onSlow = (request) => log.onSlow(request);
+    if (options.space !== undefined) queue.disk.attach(options.space, options.store);
+    // A late answer to a request from before a restart must not match a new request.
+    let lastRound = options.entropy.uint32() * 1024;
+    this.shared = {
+      ...options,
+      ...whole,
+      selfId: options.id,
+      isRestored: options.isRestored ?? false,
+      warnings: options.warnings ?? new Warnings(),
+      queue,
+      log,
+      clock: new Clock(),
+      counters: new Counters(),
+      nextRound: (): number => ++lastRound,
+      topology,
+      /** Only the eventual ones. */
+      keyspaces: topology.eventual,
+      peerIds: topology.peerIds,
+      spaces: topology.spaces,
+      layout: (): string => topology.layout,
+    };
+  }
+}
+
+export class Parts extends Services {
+  readonly #base = {
+    ...this.shared,
+    isRecovering: (): boolean => !this.directory.counts,
+    isAlive: (peer: ReplicaId): boolean => this.peers.isAlive(peer),
+    onObserved: (): void => this.onObserved(),
+  };
+
+  readonly topology = this.shared.topology;
+
+  // The other members, and what they know of this directory.
+
+  readonly peers: Peers = new Peers({
+    ...this.#base,
+    hasClusterChanged: () => this.directory.hasClusterChanged,
+    onReplaced: (peer) => this.frames.onReplaced(peer),
+    reportFor: (peer) =>
+      !this.shared.isReady() ? {} : {
+        ...this.positions.reportFor(peer),
+        ...this.lineage.reportFor(peer),
+        ...this.reason(),
+        ...(this.configuration && { configuration: this.configuration.report }),
+      },
+    account: () => this.floors.report(),
+    awaited: () => [...this.questions.awaited(), ...this.frames.awaited()],
+    isUninformed: (peer) => !this.positions.isTold(peer, this.frames.sentUntil),
+  });
+  readonly lineage: Lineage = new Lineage({
+    core: { ...this.shared, peers: this.peers },
+    entropy: this.shared.entropy,
+    onForgotten: (until) => {
+      this.shared.clock.observe(until);
+      this.positions.onWentBack(until);
+    },
+    onWentBack: () => [this.directory.onWentBack(), ...this.groups.onWentBack()],
+    onSuperseded: () => [this.directory.onSuperseded()],
+  });
+  readonly questions = new Questions(this.#base);
+
+  // Which writes each replica has.
+
+  readonly kept = new KeptFloors(this.#base);
+  readonly feedLog: FeedLog = new FeedLog({
+    ...this.#base,
+    settings: this.shared.config.settings,
+    onGap: (peer) => this.positions.onGap(peer),
+  });
+  readonly positions: Positions = new Positions({
+    ...this.#base,
+    log: this.feedLog,
+    isShared: () => this.topology.isShared,
+    oldestMissing: (peer) => this.frames.oldestMissing(peer),
+  });
+  readonly floors = new Floors({ ...this.#base, positions: this.positions, kept: this.kept });
+  readonly collecting = new Collecting({ ...this.#base, kept: this.kept, floors: this.floors });
+
+  readonly #all = { ...this.#base, core: this.#newCore(), positions: this.positions };
+
+  // Whether this directory counts, and how copies become equal.
+
+  readonly filling = new Filling(this.#all);
+  readonly directory: Directory = new Directory({
+    ...this.#all,
+    lineage: this.lineage,
+    filling: this.filling,
+    isBehind: () => this.configuration?.isBehind === true,
+    hasAgreedWith: (peer) => this.repairs.hasAgreedWith(peer),
+  });
+  readonly catchUp = new CatchUp({ ...this.#all, log: this.feedLog });
+  readonly repairs: Repairs = new Repairs({
+    ...this.#all,
+    filling: this.filling,
+    isNew: () => this.directory.state === "new",
+    onAgreed: (peer, until) => this.catchUp.onCompared(peer, until),
+    isAwaited: (peer) => this.catchUp.needsComparison(peer),
+  });
+  readonly disposal: Disposal = new Disposal({
+    ...this.#all,
+    isBehind: () => this.configuration?.isBehind === true,
+    isReleased: (keyspace) => this.#isReleased(keyspace),
+    onReleased: () => this.groups.configure(),
+  });
+
+  // Strong keyspaces.
+
+  readonly groups: Groups = new Groups({
+    ...this.#all,
+    keyspaces: this.topology.keyspaces,
+    witness: this.shared.witness,
+    acceptLoss: this.shared.acceptLoss ?? [],
+    directory: this.directory,
+    isKept: (keyspace) => this.disposal.kept.includes(keyspace),
+  });
+  readonly strong = new StrongRequests({
+    ...this.#all,
+    groups: this.groups,
+    expiries: this.shared.leaves.expiries,
+  });
+
+  // Eventual keyspaces.
+
+  readonly coverage = new Coverage({
+    ...this.#all,
+    kept: this.kept,
+    lacksKeysOf: (keyspace) => this.directory.lacksKeysOf(keyspace),
+  });
+  readonly versions = new NewVersions({ ...this.#all, directory: this.directory });
+  readonly frames = new Frames({
+    ...this.#all,
+    versions: this.versions,
+    log: this.feedLog,
+    addSeen: this.coverage.addSeen,
+  });
+  readonly writes = new Writes({ ...this.#all, versions: this.versions, frames: this.frames });
+  readonly reads = new Reads({ ...this.#all, coverage: this.coverage });
+  readonly scans = new Scans(this.#all);
+  readonly copies = new Copies({ ...this.#all, coverage: this.coverage, directory: this.directory });
+  readonly forwards: Forwards = new Forwards({
+    ...this.#all,
+    coordinate: (id, request, from) => this.requests.coordinate(id, request, from),
+  });
+  readonly expired = new ExpirySweep({ ...this.#all, index: this.shared.leaves.expiries });
+
+  // All keyspaces.
+
+  readonly watches = new Watches(this.#all.core, this.groups);
+  readonly traces = this.shared.queue.traces;
+  readonly configuration: Configuration | undefined = this.shared.start && new Configuration({
+    ...this.#all,
+    start: this.shared.start,
+    keyspaces: this.topology.keyspaces,
+    formerEpochs: this.shared.formerEpochs ?? [],
+    directory: this.directory,
+    tlsProblem: () => this.shared.tlsProblem?.(),
+    isEmpty: () => this.#isEmpty(),
+    keeps: () => this.disposal.kept,
+    handedOver: () => this.groups.handedOver,
+    isReleased: (keyspace) => this.#isReleased(keyspace),
+    isComplete: () => this.directory.isUpToDate,
+    hasWritesBefore: (round) => this.frames.hasFrameBefore(round),
+    compareWith: (peers) => this.repairs.compareWith(peers),
+    hasHintsFor: (peer) => this.feedLog.backlogOf(peer).size > 0,
+    groups: () => this.groups.status().groups ?? [],
+    unpurged: () => this.disposal.unpurged(),
+  });
+  readonly requests: Requests = new Requests({ ...this.#all, ...this, keyspaces: this.topology.keyspaces });
+
+  /** The parts that have a method, in their order. */
+  having<Name extends keyof Part>(name: Name): Pick<Required<Part>, Name>[] {
+    // The type makes sure that no part has a method of one of these names with other parameters.
+    const parts: (object & Part | undefined)[] = Object.values(this) as Parts[keyof Parts][];
+    return parts.filter((part): part is Required<Part> => part?.[name] !== undefined);
+  }
+
+  /** Why this replica does not count or vote, and what to do. */
+  reason(): Pick<Status, "reason"> {
+    const reason = [this.directory.reason, this.groups.reason].filter((each) => each !== undefined).join(
+      ". ",
+    );
+    return reason === "" ? {} : { reason };
+  }
+
+  /** Raises the ceiling of the clock, so that after a restart the clock is not behind the stored stamps. */
+  onObserved(): void {
+    if (this.shared.isReady() && !this.shared.queue.isDiskFull) this.writes.renewCeiling({ isSeen: true });
+  }
+
+  #newCore(): CollectingCore {
+    const { peers, questions, kept, floors, collecting } = this;
+    const { selfId, epoch, config, queue, store, counters, warnings, nextRound, isRecovering } = this.#base;
+    const isCounted = (id: ReplicaId): boolean => id === selfId ? !isRecovering() : peers.isCounted(id);
+    const reasonOf = (id: ReplicaId): string | undefined =>
+      id === selfId ? this.reason().reason : peers.reasonOf(id);
+    return {
+      selfId,
+      epoch,
+      config,
+      queue,
+      store,
+      counters,
+      warnings,
+      nextRound,
+      isRecovering,
+      peers,
+      questions,
+      kept,
+      floors,
+      collecting,
+      isLeftOut: () => this.directory.state === "left out",
+      counted: (replicas) => replicas.filter(isCounted),
+      uncounted: (replicas) =>
+        replicas.filter((id) => !isCounted(id) && (id === selfId || peers.isAlive(id)))
+          .map((id) => ({ id, reason: reasonOf(id) })),
+      reasonOf,
+    };
+  }
+
+  /** Whether the group of a strong keyspace needs the copy of this replica no more. */
+  #isReleased(keyspace: string): boolean {
+    const name = this.groups.get(keyspace)?.name;
+    return name === undefined || this.configuration?.isHandedOver(keyspace, name) === true;
+  }
+
+  #isEmpty(): boolean {
+    const hasKeys = !entriesOf(this.shared.store, DATA_RANGE)[Symbol.iterator]().next().done;
+    const hasGroups = [...this.groups.all()].some((group) => !group.isUnfounded);
+    return !hasKeys && !hasGroups && this.writes.load.count === 0 && !this.frames.hasFrameBefore(Infinity);
+  }
+}
