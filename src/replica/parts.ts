@@ -135,7 +135,7 @@ export class Parts extends Services {
       this.shared.clock.observe(until);
       this.positions.onWentBack(until);
     },
-    onWentBack: () => [this.directory.onWentBack(), ...this.groups.onWentBack()],
+    onWentBack: () => [...this.directory.onWentBack(), ...this.groups.onWentBack()],
     onSuperseded: () => [this.directory.onSuperseded()],
   });
   readonly questions = new Questions(this.#base);

@@ -2,7 +2,7 @@
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 
 clusterTest("apply: replicas that cannot listen on a new HTTP address go on", {
   replicas: 3,
@@ -49,7 +49,7 @@ clusterTest("keyspace: a kind that some directories cannot hold ends no replica,
 });
 
 clusterTest("setting: a segment_bytes that is too small for the stored values ends no replica", {
-  replicas: 1,
+  replicas: 3,
   keyspaces: { main: { keys: "text", replication: 1 } },
 }, async (cluster) => {
   using client = new ClusterClient(cluster);
@@ -58,12 +58,14 @@ clusterTest("setting: a segment_bytes that is too small for the stored values en
   const { code, stderr } = await cluster.client("setting", "segment_bytes", "65536");
   assertEquals(code, 2);
   assertMatch(stderr, /too small for an entry of 200\d{3} bytes that r1 stores; use at least 216\d{3}/);
-  // A client of the wire protocol can propose the change without that check.
-  const found = await client.expect("r1", { op: "config" });
-  assert(found.kind === "config");
-  const { number, content } = found.config;
-  const settings = { ...content.settings as object, segment_bytes: 65_536 };
-  await client.expect("r1", { op: "configure", number, content: { ...content, settings } });
+  // A proposer that has never heard r1 cannot know of its entry.
+  for (const id of ["r1", "r2", "r3"]) await cluster.kill9(id);
+  for (const id of ["r2", "r3"]) await cluster.start(id);
+  await eventually(async () => (await cluster.client("setting", "segment_bytes", "65536")).code === 0, {
+    withinMs: 30_000,
+    what: "r2 and r3 have made the change",
+  });
+  await cluster.start("r1");
   await eventually(async () => (await cluster.log("r1")).includes("cannot use the new configuration"), {
     withinMs: 30_000,
     what: "r1 has tried the change",

@@ -1,6 +1,6 @@
 /** Tests of `src/protocol/rights.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
-import { type ConfigStatus, isGrant } from "../../src/protocol/agreed.ts";
+import { type ConfigStatus, GRANT } from "../../src/protocol/agreed.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import {
   grantOf,
@@ -118,8 +118,8 @@ Deno.test("rights: without monitor, status and configuration show only the token
 
 Deno.test("rights: a grant from the wire has a hash, two lists of names and a flag", () => {
   const grant = grantNamed("reader")!;
-  assert(isGrant(grant));
+  assert(GRANT.is(grant));
   for (const wrong of [{ hash: undefined }, { read: "carts" }, { write: [1] }, { monitor: "false" }]) {
-    assert(!isGrant({ ...grant, ...wrong }), JSON.stringify(wrong));
+    assert(!GRANT.is({ ...grant, ...wrong }), JSON.stringify(wrong));
   }
 });

@@ -223,15 +223,17 @@ export class Directory {
     );
   }
 
-  /** Returns the write that keeps it from counting after a restart. */
-  onWentBack(): StoreWrite {
+  /** Returns the writes that keep it from counting after a restart. */
+  onWentBack(): StoreWrite[] {
     const { log, isRestored } = this.#options;
+    // With its new epoch it is like an empty directory, and its peers will tell whether it had a predecessor.
+    if (isRestored && this.isNew) return [];
     const cause = isRestored ? "restored" : "went back";
     log.write(
       isRestored ? "info" : "error",
       `this replica ${CAUSES[cause]}; it counts and votes again when it has caught up`,
     );
-    return this.#refill(cause);
+    return [this.#refill(cause)];
   }
 
   onSuperseded(): StoreWrite {
@@ -334,7 +336,7 @@ export class Directory {
     const attempt = this.#attempt;
     if (from === "filling") mark("rebuild: finished");
     this.#enter(from === "new" ? "founding" : "filled");
-    this.#core.collecting.settle({ isFilled: from === "filling" }, (begun) => {
+    this.#core.collecting.adoptFloors({ isFilled: from === "filling" }, (begun) => {
       if (attempt !== this.#attempt) return;
       if (begun === "open") return this.#enter(from);
       const { latest } = this.#stored;

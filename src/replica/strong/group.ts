@@ -202,11 +202,11 @@ export class Group {
     return this.#raft === undefined && !this.#founding.isUnderWay;
   }
 
-  /** The next time at which `tick` has something to do; 0 while the group has not settled. */
+  /** The next time at which `tick` has something to do; 0 while the member joins or recovers. */
   get deadlineMs(): number {
-    const isSettled = this.hasState && !this.#isReplacing && !this.isRestoring &&
+    const isSteady = this.hasState && !this.#isReplacing && !this.isRestoring &&
       this.#consentMs === undefined;
-    return isSettled ? this.#raft!.deadlineMs : 0;
+    return isSteady ? this.#raft!.deadlineMs : 0;
   }
 
   /** Whether `--accept-loss` has yet to act. */

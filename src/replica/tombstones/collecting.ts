@@ -149,7 +149,7 @@ export class Collecting {
    * count towards consistency levels. If the directory was filled from peers, all other replicas of its
    * keyspaces must have reported first.
    */
-  settle({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
+  adoptFloors({ isFilled }: { readonly isFilled: boolean }, done: (begun: Begun) => void): void {
     if (this.#options.spaces.length === 0 || this.#options.kept.isKnown) return done("kept");
     if (isFilled && !this.#hasHeardHolders) {
       mark("collecting: directory filled before all floors are known");

@@ -306,3 +306,9 @@ Deno.test("A removed replica does not leave on the word of another cluster", () 
   r1.deliver("r2", { type: "voted", round: 1, answer: { chosen, isGranted: false } });
   assertEquals(r1.ending, undefined);
 });
+
+Deno.test("A restored directory that has never joined a cluster still takes its file for a guess", () => {
+  const r1 = new MemberStage();
+  r1.restart({ isRestored: true });
+  assertEquals(r1.after(100).shown.unjoined, true);
+});
