@@ -10,7 +10,7 @@ import { installLibraries } from "./bench/library/install.ts";
 import { describeMachine } from "./bench/machine.ts";
 import { measure } from "./bench/measurement.ts";
 import { type BenchOptions, HELP, parseBenchOptions } from "./bench/options.ts";
-import { comparisonLines, headerLines, markdownLines, type Report, resultLines } from "./bench/report.ts";
+import { headerLines, markdownLines, type Report, resultLines } from "./bench/report.ts";
 import { loadResults, resultsOf, saveResults } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
@@ -20,7 +20,7 @@ import { runTask } from "./task.ts";
 
 /** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
-  const { mode, peer, tableName, compareName, saveName, binary } = options;
+  const { mode, peer, tableName, saveName, binary } = options;
   if (mode === "engine") {
     // The comparison runs in another process. Why: LevelDB is a native addon, and only
     // `scripts/bench/engine/deno.json` lists it.
@@ -31,9 +31,7 @@ async function bench(options: BenchOptions): Promise<number> {
     print(mode === "help" ? HELP : markdownLines(loadResults(tableName!)).join("\n"));
     return 0;
   }
-  // Loads the saved results and checks the programs first. Why: a wrong name or a missing program must be
-  // reported before the measurement.
-  const before = compareName === undefined ? undefined : loadResults(compareName);
+  // Checks the programs first. Why: a missing one must be reported before the measurement.
   const server = peer && await PEERS[peer].version(options);
   const libraries = options.isLibrary ? await installLibraries() : undefined;
   const peerVersion = libraries && peer && peer !== "plain"
@@ -60,8 +58,7 @@ async function bench(options: BenchOptions): Promise<number> {
   const rows = await measure(other ? [quartet, other] : [quartet], options);
   const results = resultsOf(machine, options, rows);
   if (saveName !== undefined) printError(`saved in ${saveResults(saveName, results)}`);
-  const comparison = before ? ["", ...comparisonLines(before, results)] : [];
-  return show({ fields: results, lines: [...resultLines(results), ...comparison] });
+  return show({ fields: results, lines: resultLines(results) });
 }
 
 /** Measures how long a replica with an empty data directory takes to become ready. No other replica runs. */
@@ -90,10 +87,8 @@ async function main(args: readonly string[]): Promise<number> {
   }
   for (const { version } of Object.values(PEERS)) await version(options);
   for (const peer of ["redis", "etcd"]) {
-    const [saveName, compareName] = [options.saveName, options.compareName].map((name) =>
-      name && `${name}-${peer}`
-    );
-    const code = await bench({ ...parseBenchOptions([...args, "--peer", peer]), saveName, compareName });
+    const saveName = options.saveName && `${options.saveName}-${peer}`;
+    const code = await bench({ ...parseBenchOptions([...args, "--peer", peer]), saveName });
     if (code !== 0) return code;
   }
   return 0;

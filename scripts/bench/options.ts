@@ -30,7 +30,6 @@ const FLAGS: Flags = {
   binary: { value: "FILE", help: "run this compiled quartet, such as dist/quartet, instead of the sources" },
   syncs: { help: "also count syncs with strace, in short runs after the rounds" },
   save: { value: "NAME", help: "save the results in scripts/bench/results/NAME.json" },
-  compare: { value: "NAME", help: "compare with saved results; the name latest selects the newest results" },
   table: { value: "NAME", help: "only print saved results as a Markdown table" },
   fill: { value: "COUNT", help: "only send COUNT puts, and check disk usage, memory and restart time" },
   start: { help: "only measure how long a replica takes to start on an empty directory" },
@@ -115,7 +114,6 @@ export const parseBenchOptions = (args: readonly string[]) => {
     isSyncCounted: flags.has("syncs"),
     isJson: flags.has("json"),
     saveName: fileName("save"),
-    compareName: fileName("compare"),
     tableName: fileName("table"),
   };
 };
@@ -144,7 +142,7 @@ ops/s and ratio are medians of the rounds, with the minimum and maximum in brack
 explains the columns. Progress goes to stderr.
 
   deno task bench --ops put-TWO --clients 64
-  deno task bench --peer redis --compare latest
+  deno task bench --peer redis
   deno task bench --peer etcd --syncs
   deno task bench --library
   deno task bench --library --peer plain

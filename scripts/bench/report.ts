@@ -5,8 +5,8 @@ import { plural } from "../report/plural.ts";
 import { operationName, type Run } from "./dialects.ts";
 import type { Machine } from "./machine.ts";
 import { type Measured, type Row, runName } from "./measurement.ts";
-import type { Results, SavedResults } from "./results.ts";
-import { type Spread, spreadText } from "./rounds.ts";
+import type { Results } from "./results.ts";
+import { spreadText } from "./rounds.ts";
 
 /** The result of a measurement. */
 export interface Report {
@@ -32,15 +32,6 @@ const COLUMNS: Readonly<Record<string, (measured: Measured) => string>> = {
       .filter((text) => text !== undefined).join(", "),
   "RSS MB": ({ rssBytes }) => rssBytes.map((bytes) => Math.round(bytes / 1e6)).join(" "),
 };
-
-const NONE = "–";
-const MARK = "*";
-const TITLES = [
-  ...["op", "clients", "bytes", "ops/s then", "now", "change", "ratio then", "now", "change"],
-  ...["CPU µs/op then", "now", "change", "p99 ms then", "now", "max then", "now"],
-];
-/** The list of differences omits these fields, which are always shown or usually differ. */
-const SHOWN = ["commit", "rounds", "seconds", "fdatasyncUs", "loadAverage"];
 
 /** The minimum target for quartet's throughput as a multiple of etcd's, by operation and number of clients. */
 const RATE_RATIO_MIN: Readonly<Record<string, Readonly<Record<number, number>>>> = {
@@ -140,54 +131,6 @@ export function markdownLines({ machine, load, rows }: Results): string[] {
     ...load.isLibrary ? [] : goalLines(rows),
   ];
   return [...remarks.map((text) => `- ${text}`), "", ...table(titles, cells)];
-}
-
-/**
- * Compares new results with saved results: lists the settings that differ, then a table of old and new
- * values.
- */
-export function comparisonLines(then: SavedResults, now: Results): string[] {
-  const rows = now.rows.map((row) => {
-    const run = runCells(row.run);
-    const before = then.rows.find((other) => runCells(other.run).join() === run.join());
-    return [
-      ...run,
-      ...changeCells(before?.ours.perSecond, row.ours.perSecond, (value) => value.toFixed(0)),
-      ...changeCells(before?.ratio, row.ratio, (value) => value.toFixed(2)),
-      ...changeCells(before?.ours.cpuUs, row.ours.cpuUs, micro),
-      ...[before, row].map((each) => each ? milliseconds(each.ours.p99Us) : NONE),
-      ...[before, row].map((each) => each ? milliseconds(each.ours.maxUs) : NONE),
-    ];
-  });
-  const fieldsOf = ({ machine, load }: Results): Record<string, unknown> => ({ ...machine, ...load });
-  const [before, after] = [fieldsOf(then), fieldsOf(now)];
-  const differences = Object.keys({ ...before, ...after })
-    .filter((field) => !SHOWN.includes(field) && before[field] !== after[field])
-    .map((field) => `${field}: ${before[field] ?? "none"} then, ${after[field] ?? "none"} now`);
-  return [
-    `compared with ${then.name}: ${then.takenAt.slice(0, 10)}, commit ${then.machine.commit}, ` +
-    `${then.load.rounds} rounds of ${then.load.seconds} s, fdatasync p50 ${then.machine.fdatasyncUs} µs`,
-    ...differences,
-    "",
-    ...formatTable([TITLES, ...rows]),
-    `${MARK} the change is greater than the noise: the ranges of the two measurements do not overlap`,
-  ];
-}
-
-/**
- * Formats the old median, the new median and the change, such as `+12 %`. A change that exceeds the noise
- * gets an asterisk. A dash replaces a missing value.
- */
-export function changeCells(
-  then: Spread | undefined,
-  now: Spread | undefined,
-  show: (value: number) => string,
-): string[] {
-  const medians = [then, now].map((spread) => spread ? show(spread.median) : NONE);
-  if (!then || !now) return [...medians, NONE];
-  const percent = Math.round((now.median / then.median - 1) * 100);
-  const isBeyondNoise = now.min > then.max || now.max < then.min;
-  return [...medians, `${percent > 0 ? "+" : ""}${percent} %${isBeyondNoise ? ` ${MARK}` : ""}`];
 }
 
 /** The cells that identify a run: the operation, the number of clients and the value size. */

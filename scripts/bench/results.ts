@@ -26,9 +26,6 @@ export interface Results {
   readonly rows: readonly Row[];
 }
 
-/** Results that were loaded, with their name. */
-export type SavedResults = Results & { readonly name: string };
-
 const FORMAT = 1;
 const SUFFIX = ".json";
 const DIRECTORY = join(ROOT, "scripts", "bench", "results");
@@ -63,21 +60,16 @@ export function saveResults(name: string, { rows, ...head }: Results, directory 
   return file;
 }
 
-/**
- * Loads the results saved under `name`, or the newest results if `name` is `latest`. Throws `UsageError` if
- * the results are missing or have an old format.
- */
-export function loadResults(name: string, directory = DIRECTORY): SavedResults {
-  const files = [...Deno.readDirSync(directory)].filter((file) => file.name.endsWith(SUFFIX));
-  const all = files.map((file): SavedResults => ({
-    ...JSON.parse(Deno.readTextFileSync(join(directory, file.name))),
-    name: file.name.slice(0, -SUFFIX.length),
-  })).sort((a, b) => a.takenAt < b.takenAt ? 1 : -1);
-  const found = all.find((saved) => name === "latest" || name === saved.name);
-  if (found === undefined) {
-    const known = all.map((saved) => saved.name).join(" ") || "none; save some with --save NAME";
+/** Loads the results saved under `name`. Throws `UsageError` if they are missing or have an old format. */
+export function loadResults(name: string, directory = DIRECTORY): Results {
+  const names = [...Deno.readDirSync(directory)].filter((file) => file.name.endsWith(SUFFIX)).map((file) =>
+    file.name.slice(0, -SUFFIX.length)
+  ).sort();
+  if (!names.includes(name)) {
+    const known = names.join(" ") || "none; save some with --save NAME";
     throw new UsageError(`no saved results "${name}"; known: ${known}`);
   }
+  const found: Results = JSON.parse(Deno.readTextFileSync(join(directory, name + SUFFIX)));
   if (found.format === FORMAT) return found;
-  throw new UsageError(`the results "${found.name}" have an old format; measure them again`);
+  throw new UsageError(`the results "${name}" have an old format; measure them again`);
 }

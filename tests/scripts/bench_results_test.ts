@@ -5,13 +5,7 @@ import type { Machine } from "../../scripts/bench/machine.ts";
 import type { Measured, Row } from "../../scripts/bench/measurement.ts";
 import type { Spread } from "../../scripts/bench/rounds.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
-import {
-  changeCells,
-  comparisonLines,
-  goalLines,
-  markdownLines,
-  resultLines,
-} from "../../scripts/bench/report.ts";
+import { goalLines, markdownLines, resultLines } from "../../scripts/bench/report.ts";
 import { loadResults, type Results, resultsOf, saveResults } from "../../scripts/bench/results.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
 
@@ -53,31 +47,6 @@ function resultsAt(perSecond: number, peerPerSecond: number, takenAt = "2026-11-
   };
   return { ...resultsOf(MACHINE, parseBenchOptions([]), [row]), takenAt };
 }
-
-Deno.test("A change is greater than the noise if the ranges of the two measurements do not overlap", () => {
-  const then = { median: 100, min: 90, max: 110 };
-  const changeText = (then: Spread, now: Spread): string => changeCells(then, now, String)[2]!;
-  assertEquals(changeText(then, { median: 115, min: 110, max: 130 }), "+15 %");
-  assertEquals(changeText(then, { median: 115, min: 111, max: 130 }), "+15 % *");
-  assertEquals(changeText(then, { median: 80, min: 70, max: 90 }), "-20 %");
-  assertEquals(changeText(then, { median: 80, min: 70, max: 89 }), "-20 % *");
-  assertEquals(changeText(then, then), "0 %");
-});
-
-Deno.test("A comparison shows the old and new values of each row, and other differences", () => {
-  const then = resultsAt(1000, 2000);
-  const faster = { ...resultsAt(1500, 2000), machine: { ...MACHINE, deno: "9.9.9" } };
-  const text = comparisonLines({ ...then, name: "first" }, faster).join("\n");
-  assertStringIncludes(text, "compared with first: 2026-11-20, commit abc1234, 5 rounds of 3 s");
-  assertStringIncludes(text, "deno: 2.8.3 then, 9.9.9 now");
-  assertStringIncludes(text, "put-TWO  16       128    1000        1500  +50 % *  0.50        0.75  +50 % *");
-  const [row] = then.rows as [Row];
-  const unknown: Results = { ...then, rows: [{ ...row, run: { ...row.run, clientCount: 64 } }] };
-  assertStringIncludes(
-    comparisonLines({ ...then, name: "first" }, unknown).join("\n"),
-    "put-TWO  64       128    –           1000  –",
-  );
-});
 
 Deno.test("The table has rows for quartet and the peer, and remarks on errors and limits", () => {
   const results = resultsAt(1000, 2000);
@@ -121,18 +90,18 @@ Deno.test("Linearizable operations are compared with the goals, others are not",
   assertStringIncludes(resultLines(results).join("\n"), goalLines(short).join("\n"));
 });
 
-Deno.test("Results are saved by name, and latest selects the newest ones", async () => {
+Deno.test("Results are saved by name", async () => {
   const directory = await Deno.makeTempDir({ prefix: "quartet-results-" });
   try {
-    assertThrows(() => loadResults("latest", directory), UsageError, "--save NAME");
+    assertThrows(() => loadResults("a", directory), UsageError, "--save NAME");
     const [first, second] = [
       resultsAt(1, 1, "2026-11-21T00:00:00.000Z"),
       resultsAt(2, 2, "2026-11-20T00:00:00.000Z"),
     ];
     saveResults("a", first, directory);
     saveResults("b", second, directory);
-    assertEquals(loadResults("latest", directory), { ...first, name: "a" });
-    assertEquals(loadResults("b", directory), { ...second, name: "b" });
+    assertEquals(loadResults("a", directory), first);
+    assertEquals(loadResults("b", directory), second);
     assertThrows(() => loadResults("c", directory), UsageError, "known: a b");
     await Deno.writeTextFile(join(directory, "old.json"), '{"format":0}');
     assertThrows(() => loadResults("old", directory), UsageError, "measure them again");
