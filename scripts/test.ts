@@ -10,14 +10,15 @@ import { print, printError } from "./print.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
 import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "./test/selection.ts";
+import { testsOfUnchangedTools } from "./test/tools.ts";
 
 const HELP =
   `deno task test [FILTER…] [flags] [-- DENO_TEST_FLAG…]: runs the quick tests, or the tests that match
 
 A filter is a part of a test file's path, or a part of a test's name.
 
-  --all            also run the files in ${SLOW_LIST}
-  --shipped FILE   replica processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
+  --all            also run the files in ${SLOW_LIST}, except those of tools that are unchanged since the last report
+  --shipped FILE   child processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
   --slowest N      print the seconds of the N slowest files
   --verbose        print the name and the output of each test
@@ -47,7 +48,8 @@ async function run(args: readonly string[]): Promise<number> {
   if (Number.isNaN(timesMax)) throw new UsageError(`--slowest ${given.slowest}: must be a number of files`);
   const filters = given._.map(String);
   const texts = readTestFiles();
-  const skipped = filters.length === 0 && !given.all ? readList(SLOW_LIST) : [];
+  const slow = filters.length === 0 ? readList(SLOW_LIST) : [];
+  const skipped = given.all ? testsOfUnchangedTools(slow) : slow;
   for (const path of skipped) texts.delete(path);
   const selection = pickTests(filters, texts);
   const beganMs = performance.now();
@@ -62,7 +64,9 @@ async function run(args: readonly string[]): Promise<number> {
     );
   }
   if (timesMax > 0) print(timeLines(results).slice(0, timesMax).join("\n"));
-  if (skipped.length > 0) {
+  if (given.all) {
+    for (const path of skipped) print(`${path} did not run: its tool is unchanged since tests/REPORT.md`);
+  } else if (skipped.length > 0) {
     print(`${skipped.length} slow files did not run; ${typedDeno()} task test --all runs them too`);
   }
   print(summaryLines(results, (performance.now() - beganMs) / 1000).join("\n"));
