@@ -6,8 +6,10 @@ import { ClusterClient } from "../harness/cluster_client.ts";
 import { copyDirectory, newestLog } from "../harness/damage.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
+import { sized } from "../harness/sized.ts";
 
-const CUT_COUNT = 10;
+/** `tests/sim/damaged_log_test.ts` cuts at every page. */
+const CUT_COUNT = sized(2, 10);
 const KEYSPACES = ["main", "carts", "ledger"];
 
 clusterTest("H29: a replica whose log was truncated does not start, and no acknowledged write is lost", {

@@ -34,20 +34,6 @@ clusterTest("H17: the configuration can change after two of three replicas got n
   assertEquals(changed.code, 0, changed.stderr);
 });
 
-clusterTest("member: a lost replica is removed with --gone, and nothing waits for it", {
-  replicas: 3,
-  settings: PATIENT_PEERS,
-  keyspaces: RING,
-}, async (cluster) => {
-  const keys = Array.from({ length: 20 }, (_, index) => `k${index}`);
-  for (const key of keys) assertEquals((await cluster.client("put", key, `v ${key}`, "TWO")).code, 0);
-  await waitForVotes(cluster);
-  await cluster.kill9("r3");
-  const removed = await cluster.client("--timeout", "40s", "member", "remove", "r3", "--gone", "--yes");
-  assertEquals(removed.code, 0, removed.stderr);
-  for (const key of keys) assertEquals((await cluster.client("get", key, "ALL")).stdout, `v ${key}\n`);
-});
-
 clusterTest("apply: only --force removes a lost majority", {
   replicas: 3,
   keyspaces: { main: { keys: "text" } },

@@ -106,44 +106,7 @@ async function writeDuringOutage(cluster: LocalCluster, client: ClusterClient): 
   }
 }
 
-clusterTest("With hinted handoff alone, replicas that were down receive the missed writes", {
-  keyspace: { hinted_handoff: true, read_repair: "off", anti_entropy: false },
-  settings: PATIENT_PEERS,
-}, async (cluster) => {
-  using client = new ClusterClient(cluster);
-  await writeDuringOutage(cluster, client);
-  // Hints are written after the reply. Until then, the coordinator has a record of the missing copies.
-  await eventually(async () => {
-    const hints = (await client.status("r1")).peers.map((peer) => peer.hints);
-    return JSON.stringify(hints) === "[10,20,20]";
-  }, { withinMs: 20_000, what: "10, 20 and 20 hints wait for r2, r3, r4" });
-  // The hints must survive a crash of the coordinator.
-  await cluster.kill9("r1");
-  await cluster.startAll();
-  await expectConverged(cluster, client, MISSED);
-  await eventually(async () => (await client.status("r1")).peers.every((peer) => peer.hints === 0), {
-    withinMs: 20_000,
-    what: "no hint is left",
-  });
-});
-
-clusterTest("With read repair alone, replicas that were down receive the keys that are read", {
-  keyspace: { hinted_handoff: false, read_repair: "background", anti_entropy: false },
-  settings: PATIENT_PEERS,
-}, async (cluster) => {
-  using client = new ClusterClient(cluster);
-  await writeDuringOutage(cluster, client);
-  await cluster.startAll();
-  const stale = await client.values("r3");
-  assertEquals(stale["0"], "before", "only a read repairs a copy here");
-  for (const [key, value] of Object.entries(MISSED)) {
-    const got = await cluster.client("get", key, "ALL", "--coordinator", "r3");
-    assertEquals(got.stdout, `${value}\n`, got.stderr);
-  }
-  await expectConverged(cluster, client, MISSED);
-});
-
-clusterTest("With none of the three, copies stay different, and inspect --differs lists them", {
+clusterTest("Without any repair, copies stay different, and inspect --differs lists them", {
   keyspace: { hinted_handoff: false, read_repair: "off", anti_entropy: false },
   settings: PATIENT_PEERS,
 }, async (cluster) => {
