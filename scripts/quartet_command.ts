@@ -2,9 +2,13 @@
 import { type Program, programOf } from "../src/cli/local/program.ts";
 import { PROGRAM } from "./repository.ts";
 
-/** The program that runs `binary`, or the sources if `binary` is undefined. */
+/**
+ * The program that runs `binary`. Without one it runs the sources, or their bundle in `QUARTET_BUNDLE`, which
+ * `deno task test --shipped` sets because a bundle starts much faster.
+ */
 export function quartetProgram(binary: string | undefined): Program {
-  return binary === undefined ? programOf(PROGRAM) : [binary];
+  const file = binary ?? Deno.env.get("QUARTET_BUNDLE");
+  return file ? [file] : programOf(PROGRAM);
 }
 
 /** The command and the arguments that run `quartet` with `args`. */

@@ -29,7 +29,7 @@ export class PlantedCopy implements AsyncDisposable {
     const root = await Deno.makeTempDir({ prefix: "quartet-planted-" });
     const copy = new PlantedCopy(root);
     try {
-      for (const part of parts) await copyAll(join(ROOT, part), join(root, part));
+      for (const part of parts) copyAll(join(ROOT, part), join(root, part));
       for (const change of [...names].flatMap((name) => bugOf(name).changes)) await copy.apply(change);
     } catch (error) {
       await copy[Symbol.asyncDispose]();
@@ -80,8 +80,9 @@ export function changed(text: string, { file, find, put }: SourceChange): string
   return text.replace(find, () => put);
 }
 
-async function copyAll(from: string, to: string): Promise<void> {
-  if (!(await Deno.stat(from)).isDirectory) return await Deno.copyFile(from, to);
-  await Deno.mkdir(to);
-  for await (const { name } of Deno.readDir(from)) await copyAll(join(from, name), join(to, name));
+/** Synchronous, because a trip to another thread for each file costs more than its copy. */
+function copyAll(from: string, to: string): void {
+  if (!Deno.statSync(from).isDirectory) return Deno.copyFileSync(from, to);
+  Deno.mkdirSync(to);
+  for (const { name } of Deno.readDirSync(from)) copyAll(join(from, name), join(to, name));
 }

@@ -1,5 +1,7 @@
 /** Divides test files among processes, runs them, and prints progress and failures. @module */
+import { resolve } from "@std/path";
 import { print } from "../print.ts";
+import { ROOT } from "../repository.ts";
 import { type Batch, runBatch } from "./batch.ts";
 import { describeFailures } from "./output.ts";
 import { runPool } from "./pool.ts";
@@ -7,7 +9,7 @@ import type { TestResult } from "./results.ts";
 import { readList, type Selection, SHIPPED_LIST, SLOW_LIST } from "./selection.ts";
 
 export interface RunOptions {
-  /** The program for all replica processes, and for all commands of the files in `SHIPPED_LIST`. */
+  /** The program for all child processes, and for all commands of the files in `SHIPPED_LIST`. */
   readonly shipped?: string | undefined;
   /** More flags for `deno test`. */
   readonly flags?: readonly string[];
@@ -50,6 +52,7 @@ export async function runTests(
   const running = new Set<Batch>();
   const progress = new Progress(selection.paths.length);
   using interrupt = new Interrupt(() => [...running].flatMap(({ paths }) => paths.length === 1 ? paths : []));
+  if (options.shipped) Deno.copyFileSync(options.shipped, copyOf(options.shipped));
   await runPool(
     batchesOf(selection, texts, options).map((batch) => async () => {
       if (interrupt.signal.aborted) return;
@@ -66,7 +69,15 @@ export async function runTests(
   return results.sort((a, b) => a.file < b.file ? -1 : a.file > b.file ? 1 : 0);
 }
 
-/** The files that wait come first, so that all cores have work until the end. */
+/**
+ * The path of a copy of the shipped program, for the batches that have other flags of V8. Why: Deno keeps one
+ * compiled form of each file, and would compile it again whenever the flags differ from the last start.
+ */
+function copyOf(shipped: string): string {
+  return `${resolve(ROOT, shipped)}-for-tests`;
+}
+
+/** The files that wait come first and the quick ones last, so that all cores have work until the end. */
 function batchesOf(
   { paths, name }: Selection,
   texts: ReadonlyMap<string, string>,
@@ -83,18 +94,17 @@ function batchesOf(
   // Neighbours test the same code. Slow files are dealt out in turn, since most are simulations, and neighbours too.
   const others = paths.filter((path) => !alone.has(path));
   const dealt = others.filter((path) => slow.includes(path));
-  const groups = Map.groupBy(
-    others,
-    (path, index) =>
-      dealt.includes(path) ? dealt.indexOf(path) % count : Math.floor(index * count / others.length),
-  ).values();
+  const quick = others.filter((path) => !slow.includes(path));
+  const groups = [
+    ...Map.groupBy(dealt, (_, index) => index % count).values(),
+    ...Map.groupBy(quick, (_, index) => Math.floor(index * count / quick.length)).values(),
+  ];
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
   return [...[...alone].map((path) => [path]), ...groups].map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
     const env: Record<string, string> = { QUARTET_SEED: seed };
     if (binary) env.QUARTET_BINARY = binary;
-    // A bundle starts in half the time of the sources.
-    else if (shipped) env.QUARTET_REPLICA = shipped;
+    else if (shipped) env.QUARTET_BUNDLE = copyOf(shipped);
     return { paths: own, name, flags, env, isVerbose };
   });
 }

@@ -1,7 +1,7 @@
 /**
  * Real clusters for tests. The replicas have real ports and disks, and usually are child processes. They run
- * from the sources, or from the program in the environment variable `QUARTET_BINARY`. `QUARTET_REPLICA` names a
- * program only for the replicas that are processes anyway.
+ * from the sources, or from the program in the environment variable `QUARTET_BINARY`. `QUARTET_BUNDLE` names a
+ * program only for the replicas and commands that are processes anyway.
  * @module
  */
 import { quartetCommand } from "../../scripts/quartet_command.ts";

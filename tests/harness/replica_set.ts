@@ -51,8 +51,7 @@ export class ReplicaSet implements AsyncDisposable {
 
   /** Writes the configuration file into a new directory, but starts no replica. */
   constructor(options: ClusterOptions, makeReplica: MakeReplica = makeProcess) {
-    const binary = options.launcher ?? binaryUnderTest();
-    const program = quartetProgram(binary ?? (Deno.env.get("QUARTET_REPLICA") || undefined));
+    const program = quartetProgram(options.launcher ?? binaryUnderTest());
     this.directory = Deno.makeTempDirSync({ prefix: "quartet-test-" });
     const { configFile, places } = writeClusterToml(this.directory, options);
     const launch: Launch = { configFile, dataDirectory: join(this.directory, "data"), program };

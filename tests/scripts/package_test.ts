@@ -120,7 +120,7 @@ async function run(cwd: string, command: string, ...args: readonly string[]): Pr
     NO_COLOR: "1",
     // The clusters of the package run its own program.
     QUARTET_BINARY: "",
-    QUARTET_REPLICA: "",
+    QUARTET_BUNDLE: "",
     npm_config_update_notifier: "false",
   };
   const { success, stdout, stderr } = await new Deno.Command(command, { args: [...args], cwd, env }).output();
