@@ -121,7 +121,7 @@ const IMPORTS: ImportTable = {
     "http",
     "client",
   ],
-  backup: ["base", "protocol", "config", "client/library"],
+  backup: ["base", "protocol", "config", "client/library", "client/pages.ts"],
   "backup/files": ["backup", "transport/codec", "host/deno_disk.ts", "host/disk_error.ts"],
   manual: [],
   view: ["base", "versions", "protocol", "config", "placement", "replica/core"],

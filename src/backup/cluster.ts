@@ -1,8 +1,8 @@
 /** A cluster as long jobs use it: they wait for replicas that are away, instead of failing at once. @module */
-import type { Result } from "../base/failure.ts";
+import { ok, type Result } from "../base/failure.ts";
 import { isTemporary } from "../client/library/calls.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
-import { QuartetError } from "../client/library/quartet_error.ts";
+import { orThrow, QuartetError } from "../client/library/quartet_error.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
@@ -44,6 +44,15 @@ export async function persist<T>(
       await cluster.pause(PAUSE_MS);
     }
   }
+}
+
+/** Repeats a request while it fails temporarily. Throws `QuartetError` instead of returning a failure. */
+export function sendPatiently(
+  cluster: Cluster,
+  request: Request,
+  { replica, patienceMs }: { readonly replica?: string; readonly patienceMs?: number } = {},
+): Promise<Result<Reply, never>> {
+  return persist(cluster, async () => ok(orThrow(await cluster.send(request, replica))), patienceMs);
 }
 
 /** Whether an error is a failure that may pass. */

@@ -5,13 +5,15 @@
  * of a strong keyspace could see one account before a transfer and another after it, so it reads a snapshot (HAZARD H22).
  * @module
  */
+import type { Result } from "../base/failure.ts";
 import { causeOf } from "../base/problem.ts";
-import { QuartetError } from "../client/library/quartet_error.ts";
+import { orThrow, QuartetError } from "../client/library/quartet_error.ts";
+import { scanPages } from "../client/pages.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount } from "../protocol/level.ts";
-import type { Page } from "../protocol/reply.ts";
-import type { Request, WireKey } from "../protocol/request.ts";
-import { type Cluster, isPassing, persist } from "./cluster.ts";
+import type { Page, Reply } from "../protocol/reply.ts";
+import type { Request } from "../protocol/request.ts";
+import { type Cluster, isPassing, sendPatiently } from "./cluster.ts";
 import { type Entry, entryOf } from "./entry.ts";
 import { remainsOf } from "./remains.ts";
 
@@ -55,9 +57,8 @@ export function fullLevel({ mode }: KeyspaceConfig): Level {
 
 /** Yields the entries of an ordinary scan. */
 export async function* scanned(cluster: Cluster, scan: Scan): AsyncGenerator<Entry[]> {
-  const ask = (after: WireKey | undefined): Promise<Page> =>
-    persist(cluster, () => pageOf(cluster, { ...scan, after }));
-  for await (const { entries } of pages(ask)) yield entries.map(entryOf);
+  const pages = pagesAhead((after) => sendPatiently(cluster, { op: "scan", ...scan, after }));
+  for await (const { entries } of pages) yield entries.map(entryOf);
 }
 
 /** Copies a part into a sink. With `acceptsDoubt`, which takes no prefix, goes on with fewer replicas when the patience has run out. */
@@ -104,7 +105,7 @@ class PartReader {
     const snapshot = mode === "strong" ? this.#cluster.uniqueName() : undefined;
     let first: Page | undefined;
     sink.begin();
-    for await (const page of pages((after) => this.#page({ keyspace: name, prefix, after, snapshot }))) {
+    for await (const page of pagesAhead((after) => this.#page({ keyspace: name, prefix, after, snapshot }))) {
       if (first !== undefined && snapshot !== undefined) this.#checkSame(first, page);
       first ??= page;
       sink.add(page.entries.map(entryOf), page.total);
@@ -124,11 +125,11 @@ class PartReader {
     this.#doubt ??= `may contain parts of transactions: ${cause}`;
   }
 
-  async #page(scan: Scan): Promise<Page> {
+  async #page(scan: Scan): Promise<Result<Reply, never>> {
     const cluster = this.#cluster;
     for (let { patienceMs } = cluster;; patienceMs = LOWER_MS) {
       try {
-        return await persist(cluster, () => pageOf(cluster, { ...scan, level: this.#levels[0] }), patienceMs);
+        return await sendPatiently(cluster, { op: "scan", ...scan, level: this.#levels[0] }, { patienceMs });
       } catch (error) {
         if (!isPassing(error) || this.#levels.length === 1) throw error;
         this.#levels.shift();
@@ -156,20 +157,14 @@ function riskAt(level: Level, { mode, replication }: KeyspaceConfig): string {
 }
 
 /** Yields all pages. The next one is under way while the caller works. */
-async function* pages(ask: (after: WireKey | undefined) => Promise<Page>): AsyncGenerator<Page> {
-  for (let next: Promise<Page> | undefined = ask(undefined); next !== undefined;) {
-    const page: Page = await next;
-    next = page.more ? ask(page.last) : undefined;
+async function* pagesAhead(send: Parameters<typeof scanPages>[0]): AsyncGenerator<Page> {
+  const pages = scanPages(send);
+  for (let next = pages.next();;) {
+    const { done, value } = await next;
+    if (done) return;
+    next = pages.next();
     // A failure is thrown by the `await` above, unless the caller has stopped.
-    next?.catch(() => {});
-    yield page;
+    next.catch(() => {});
+    yield orThrow(value);
   }
-}
-
-async function pageOf(cluster: Cluster, scan: Scan): Promise<Page> {
-  const result = await cluster.send({ op: "scan", ...scan });
-  if (!result.ok) throw new QuartetError(result.failure);
-  const page = result.value.kind === "page" ? result.value.page : undefined;
-  if (page !== undefined && !(page.more && (page.last ?? scan.after) === scan.after)) return page;
-  throw new QuartetError({ code: "internal", message: "the replica sent no page that advances the scan" });
 }

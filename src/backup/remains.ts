@@ -3,11 +3,11 @@
  * shows its own copies, and the newest versions among them count.
  * @module
  */
-import { QuartetError } from "../client/library/quartet_error.ts";
+import { orThrow } from "../client/library/quartet_error.ts";
+import { inspectPages } from "../client/pages.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
 import type { Held, Sibling } from "../protocol/reply.ts";
-import type { WireKey } from "../protocol/request.ts";
-import { type Cluster, persist } from "./cluster.ts";
+import { type Cluster, sendPatiently } from "./cluster.ts";
 import { type Entries, type Entry, paired } from "./entry.ts";
 
 /** Yields the entries that the live replicas have. Throws `QuartetError` if one of them fails meanwhile. */
@@ -27,22 +27,10 @@ export async function* remainsOf(
 }
 
 async function* copiesOf(cluster: Cluster, replica: string, keyspace: string): Entries<Held> {
-  let after: WireKey | undefined = undefined;
-  for (;;) {
-    const { entries, more }: { entries: readonly Held[]; more: boolean } = await persist(
-      cluster,
-      async () => {
-        const result = await cluster.send({ op: "inspect", keyspace, after }, replica);
-        if (result.ok && result.value.kind === "held") return result.value;
-        throw new QuartetError(
-          result.ok ? { code: "internal", message: `${replica} sent no copies` } : result.failure,
-        );
-      },
-    );
-    yield entries;
-    after = entries.at(-1)?.key;
-    if (!more || after === undefined) return;
-  }
+  const pages = inspectPages((after) =>
+    sendPatiently(cluster, { op: "inspect", keyspace, after }, { replica })
+  );
+  for await (const page of pages) yield orThrow(page).entries;
 }
 
 async function* joined(left: Entries<Held>, right: Entries<Held>): Entries<Held> {

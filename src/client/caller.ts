@@ -1,8 +1,10 @@
 /** Runs the `Client` from `client.ts` with a clock, and knows the addresses of the replicas. @module */
-import { fail, ok, type Result } from "../base/failure.ts";
+import { splitAddress } from "../base/address.ts";
+import { ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
+import { answerTo } from "./ask.ts";
 import { Client, type Link, type Outcome } from "./client.ts";
 import type { Clock } from "./clock.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
@@ -182,16 +184,13 @@ export class Caller {
   /** Returns the members of the cluster. Asks a replica for the list if the members are not known yet. */
   async members(): Promise<Result<readonly ReplicaAddress[], Failure>> {
     if (this.#members !== undefined) return ok(this.#members);
-    const { result } = await this.request({ op: "status" });
+    const result = answerTo("status", (await this.request({ op: "status" })).result);
     if (!result.ok) return result;
-    if (result.value.kind !== "status") {
-      return fail({ code: "internal", message: `status was answered with ${result.value.kind}` });
-    }
     const { id, peers } = result.value.status;
     const { host, port } = this.#replicas[0]!;
     const members = [
       { id, host, port },
-      ...peers.map((peer) => ({ id: peer.id, ...addressOf(peer.address) })),
+      ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
     ];
     members.sort((a, b) => a.id < b.id ? -1 : 1);
     this.#link.learn(members);
@@ -212,7 +211,7 @@ export class Caller {
     const shared = this.#shared;
     shared.byMember = new Map([[id, asked]]);
     for (const peer of peers) {
-      const place = addressOf(peer.address);
+      const place = splitAddress(peer.address);
       const given = this.#replicas.find(({ host, port }) => host === place.host && port === place.port);
       // A given id may have got another address.
       const name = given?.id ?? (this.isGiven(peer.id) ? peer.address : peer.id);
@@ -256,10 +255,4 @@ export class Caller {
     this.#shared.deadlines.stop();
     this.#link.close();
   }
-}
-
-/** Parses an address that a replica reports for a peer, such as `127.0.0.1:7412`. */
-export function addressOf(text: string): { host: string; port: number } {
-  const colon = text.lastIndexOf(":");
-  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ""), port: Number(text.slice(colon + 1)) };
 }

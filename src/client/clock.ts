@@ -1,4 +1,5 @@
 /** The time of a client: real, or that of a simulated cluster. @module */
+import { onAbort } from "./abort.ts";
 
 /** A monotonic clock with timers. */
 export interface Clock {
@@ -9,6 +10,41 @@ export interface Clock {
   uniqueName(): string;
 }
 
-export function pause(clock: Pick<Clock, "after">, ms: number): Promise<void> {
-  return new Promise((resolve) => clock.after(ms, resolve));
+/** Resolves after `ms`, or as soon as the signal is aborted. */
+export function pause(clock: Pick<Clock, "after">, ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const cancel = clock.after(ms, () => {
+      stopListening();
+      resolve();
+    });
+    const stopListening = onAbort(signal, () => {
+      cancel();
+      resolve();
+    });
+  });
+}
+
+/** The pause between two attempts, and when to give up. */
+export interface Polling {
+  readonly clock: Clock;
+  readonly everyMs: number;
+  readonly withinMs: number;
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Repeats `attempt` until its result is final, the time is over or the signal is aborted, and returns the last
+ * result. By default every truthy result is final. There is at least one attempt, and none is interrupted.
+ */
+export async function until<T>(
+  { clock, everyMs, withinMs, signal }: Polling,
+  attempt: () => T | Promise<T>,
+  isFinal: (result: T) => boolean = Boolean,
+): Promise<T> {
+  const endMs = clock.nowMs() + withinMs;
+  for (;;) {
+    const result = await attempt();
+    if (isFinal(result) || clock.nowMs() > endMs || signal?.aborted) return result;
+    await pause(clock, everyMs, signal);
+  }
 }

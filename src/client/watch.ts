@@ -15,13 +15,15 @@
  * lost.
  * @module
  */
-import { fail, ok, type Result } from "../base/failure.ts";
+import type { Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Change, Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
 import { unlessAborted } from "./abort.ts";
+import { type Answer, answerTo } from "./ask.ts";
+import { scanPages } from "./pages.ts";
 
 /** The keys to watch, and the cursor to begin with. */
 export interface WatchOptions {
@@ -82,7 +84,7 @@ export async function* watchKeys(
   const watch = { op: "watch", keyspace, key, prefix } as const;
   let { after } = options;
   for (;;) {
-    const result = await asker.ask("changes", { ...watch, after, wait_ms: waitMs });
+    const result = await asker.ask({ ...watch, after, wait_ms: waitMs });
     if (result === undefined) return undefined;
     if (result.ok) {
       const { changes, next, maybe_stale } = result.value.changes;
@@ -91,70 +93,65 @@ export async function* watchKeys(
     } else if (result.failure.code !== "compacted") return result.failure;
     else {
       mark("watch: the current state read, because changes were missed");
-      const end = yield* readState(asker, options);
-      if (end === undefined || typeof end !== "string") return end;
+      let end = yield* readState(asker, options);
+      while (typeof end === "object" && end.code === "compacted") end = yield* readState(asker, options);
+      if (typeof end !== "string") return end;
       after = end;
     }
   }
 }
 
-/** Yields the current state. Returns the cursor to continue from, a failure, or undefined after an abort. */
+/**
+ * Yields the current state. Returns the cursor to continue from, a failure, or undefined after an abort. After
+ * `compacted`, the state must be read again from its beginning.
+ */
 async function* readState(
   asker: Asker,
   { keyspace, key, prefix }: WatchOptions,
 ): AsyncGenerator<WatchBatch, Failure | string | undefined, undefined> {
-  let cursor: string | undefined;
-  let isStale = false;
-  let last: WireKey | undefined;
+  const begun = await asker.ask({ op: "watch", keyspace, key, prefix });
+  if (!begun?.ok) return begun?.failure;
+  let cursor = begun.value.changes.next;
+  let isStale = begun.value.changes.maybe_stale === true;
+  let isReset = true;
   let isNumber = typeof key === "number";
-  for (;;) {
-    if (cursor === undefined) {
-      const begun = await asker.ask("changes", { op: "watch", keyspace, key, prefix });
-      if (begun === undefined) return undefined;
-      if (!begun.ok) return begun.failure;
-      cursor = begun.value.changes.next;
-      isStale = begun.value.changes.maybe_stale === true;
-      last = undefined;
-    }
-    const range = key === undefined
-      ? { prefix, after: last }
-      : isNumber
-      ? { after: Number(key) === 0 ? undefined : Number(key) - 1, limit: 1 }
-      : { prefix: String(key), limit: 1 };
-    const page = await asker.ask("page", { op: "scan", keyspace, ...range, level: "ONE", watch: cursor });
-    if (page === undefined) return undefined;
-    if (!page.ok) {
-      const { code } = page.failure;
-      if (code === "compacted") cursor = undefined;
+  const scan = (
+    range: { prefix?: string; after?: WireKey; limit?: number },
+  ): Promise<Answer<"scan"> | undefined> =>
+    asker.ask({ op: "scan", keyspace, ...range, level: "ONE", watch: cursor });
+  const pages = scanPages(async (after) => {
+    if (key === undefined) return await scan({ prefix, after });
+    if (!isNumber) {
+      const page = await scan({ prefix: String(key), limit: 1 });
+      if (page?.ok !== false || page.failure.code !== "malformed_request") return page;
       // The key may be a byte key that was given as text.
-      else if (code === "malformed_request" && key !== undefined && !isNumber) isNumber = true;
-      else return page.failure;
-      continue;
+      isNumber = true;
     }
-    const { entries, more, last: covered } = page.value.page;
+    return await scan({ after: Number(key) === 0 ? undefined : Number(key) - 1, limit: 1 });
+  });
+  for await (const page of pages) {
+    if (!page.ok) return page.failure;
+    const { entries, more } = page.value;
     const isWhole = key !== undefined || !more;
     yield {
       changes: entries.filter((entry) => key === undefined || entry.key === (isNumber ? Number(key) : key)),
       // The cursor stays "0" until the last page. Why: a watch that resumes from an earlier page needs the
       // whole state again.
       next: isWhole ? cursor : "0",
-      isReset: last === undefined,
+      isReset,
       isStale,
     };
     if (isWhole) return cursor;
-    last = covered;
+    isReset = false;
     // Changes are read between pages. Why: the replica may not keep all changes until the whole state is
     // read. The next page is at least as new as these changes, because that page is read with the cursor
     // after them.
-    const passed = await asker.ask("changes", { op: "watch", keyspace, prefix, after: cursor, wait_ms: 0 });
-    if (passed === undefined) return undefined;
-    if (passed.ok) {
-      const { changes, next, maybe_stale } = passed.value.changes;
-      cursor = next;
-      isStale = maybe_stale === true;
-      if (changes.length > 0) yield { changes, next: "0", isReset: false, isStale };
-    } else if (passed.failure.code === "compacted") cursor = undefined;
-    else return passed.failure;
+    const passed = await asker.ask({ op: "watch", keyspace, prefix, after: cursor, wait_ms: 0 });
+    if (!passed?.ok) return passed?.failure;
+    const { changes, next, maybe_stale } = passed.value.changes;
+    cursor = next;
+    isStale = maybe_stale === true;
+    if (changes.length > 0) yield { changes, next: "0", isReset, isStale };
   }
 }
 
@@ -170,20 +167,14 @@ class Asker {
   }
 
   /** Resolves to the answer or to a failure that a retry cannot fix; undefined if the signal was aborted. */
-  async ask<Kind extends Reply["kind"]>(
-    kind: Kind,
-    request: Request,
-  ): Promise<Result<Extract<Reply, { kind: Kind }>, Failure> | undefined> {
+  async ask<Op extends "scan" | "watch">(
+    request: Request & { readonly op: Op },
+  ): Promise<Answer<Op> | undefined> {
     while (this.#signal?.aborted !== true) {
       const result = await unlessAborted(this.#ports.ask(request), this.#signal);
       if (result === undefined) return undefined;
       if (result.ok) this.#pauseMs = 0;
-      if (result.ok) {
-        if (result.value.kind === kind) return ok(result.value as Extract<Reply, { kind: Kind }>);
-        const message = `${request.op} was answered with ${result.value.kind}`;
-        return fail({ code: "internal", message });
-      }
-      if (isFinal(result.failure)) return result;
+      if (result.ok || isFinal(result.failure)) return answerTo<Op>(request.op, result);
       if (this.#pauseMs === 0) this.#ports.onFailure?.(result.failure);
       this.#pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, 2 * this.#pauseMs));
       this.#ports.turnAway?.();

@@ -3,6 +3,7 @@
  * file.
  * @module
  */
+import { ADDRESS, isAddress, splitAddress } from "../base/address.ts";
 import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -352,8 +353,6 @@ function parseLocal(
   return JSON.parse(JSON.stringify({ secret, secretFile, oldSecret, oldSecretFile, tlsFiles }));
 }
 
-const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/;
-
 const HOST_NAME = /^[a-z0-9]([a-z0-9._-]{0,251}[a-z0-9])?$/;
 
 function parseMember(table: Table): Member {
@@ -374,11 +373,10 @@ function parseMember(table: Table): Member {
 
 function parsePlace(table: Table, name: string, example: string): Place {
   const text = table.word(name, ADDRESS, `HOST:PORT, such as "${example}"`);
-  const [, host = "", port = "0"] = ADDRESS.exec(text) ?? [];
-  if (text !== "" && (Number(port) < 1 || Number(port) > 65_535)) {
-    table.problem(name, advised(`port ${port} is out of range`, "allowed: 1 to 65535"));
+  if (text !== "" && !isAddress(text)) {
+    table.problem(name, advised(`port ${text.split(":").at(-1)} is out of range`, "allowed: 1 to 65535"));
   }
-  return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
+  return splitAddress(text);
 }
 
 /**

@@ -5,7 +5,8 @@
  */
 import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { pause } from "../../client/clock.ts";
+import { answerTo, ask, silenceMs } from "../../client/ask.ts";
+import { pause, until } from "../../client/clock.ts";
 import {
   type ClusterTable,
   configOf,
@@ -24,7 +25,7 @@ import { FORCE } from "../../protocol/remedy.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
-import type { Call } from "../text/verb.ts";
+import type { Asking, Call } from "../text/verb.ts";
 import { afterChange } from "../../placement/changes.ts";
 import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
@@ -32,7 +33,7 @@ import { answered, askConfigurations, newestConfiguration, newestOf } from "./ne
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
-import { askStatuses, unexpectedAnswer } from "../view/cluster.ts";
+import { askStatuses } from "../view/cluster.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
 import { missingForUp } from "../verbs/wait.ts";
 
@@ -242,7 +243,9 @@ async function planChange(
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
     request: {
-      ...{ op: "configure", number: current.number, content },
+      op: "configure",
+      number: current.number,
+      content,
       ...(gone.length > 0 && { gone }),
       ...(purge.length > 0 && { purge }),
       ...(isForced && { force: true }),
@@ -255,7 +258,7 @@ async function planChange(
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {
   const cluster = await presentCluster(call);
-  return cluster.ok ? await askStatuses(call.caller, cluster.value.members, ANSWER_MS) : [];
+  return cluster.ok ? await askStatuses(call.caller, cluster.value.members, silenceMs(call, ANSWER_MS)) : [];
 }
 
 /** Whether a replica cannot be reached. A slow replica times out instead, and does not count as down. */
@@ -268,7 +271,7 @@ function isDown({ result }: StatusView): boolean {
  * statuses that the caller has already fetched.
  */
 export async function findMove(
-  call: Pick<Call, "caller">,
+  call: Asking,
   views: readonly StatusView[] = [],
 ): Promise<MoveView | undefined> {
   // Skip the replicas whose status request failed. Why: asking them could cost another timeout.
@@ -280,7 +283,10 @@ export async function findMove(
   // The client's cluster file may not list newly added members.
   const others = config.value.members.filter(({ id }) => !views.some(({ replica }) => replica.id === id));
   call.caller.learn(others);
-  const statuses = statusesIn([...views, ...await askStatuses(call.caller, others, ANSWER_MS)]);
+  const statuses = statusesIn([
+    ...views,
+    ...await askStatuses(call.caller, others, silenceMs(call, ANSWER_MS)),
+  ]);
   const waitsFor = known.find((each) => each.number === newest!.number && each.waits_for)?.waits_for;
   const waiting = waitsFor === undefined ? {} : { waits_for: waitsFor };
   return { step: newest!.step!, ...waiting, copies: copyProgress(newest!, statuses) };
@@ -308,11 +314,13 @@ async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
   readonly beganMs: number;
   readonly wereDown: readonly string[];
 }): Promise<Result<InEffect, Failure>> {
-  const { timeoutMs = TIMEOUT_DEFAULT_MS, output } = call;
+  const { timeoutMs = TIMEOUT_DEFAULT_MS, output, caller: { clock } } = call;
   const heardMs = new Map(wereDown.map((id) => [id, -Infinity]));
   let shown = "";
-  let progressMs = call.caller.clock.nowMs() + PROGRESS_INTERVAL_MS;
-  for (;;) {
+  let progressMs = clock.nowMs() + PROGRESS_INTERVAL_MS;
+  let waiting: string | undefined;
+  const polling = { clock, everyMs: POLL_INTERVAL_MS, withinMs: beganMs + timeoutMs - clock.nowMs() };
+  const result = await until(polling, async (): Promise<Result<InEffect, Failure> | undefined> => {
     const known = answered(await askConfigurations(call));
     const newest = newestOf(known.filter((each) => each.number >= number));
     const undone = newest && editsText(editsBetween(newest.content, withEdits(newest.content, edits)));
@@ -321,25 +329,21 @@ async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
         `the change was cancelled or overtaken: configuration ${newest.number} lacks it (${undone})`;
       return fail({ code: "conflict", message });
     }
-    for (const { replica } of known) heardMs.set(replica, call.caller.clock.nowMs());
+    for (const { replica } of known) heardMs.set(replica, clock.nowMs());
     const down = (newest ? membersOf(newest) : []).filter((id) =>
-      (heardMs.get(id) ?? beganMs) < call.caller.clock.nowMs() - DOWN_MS
+      (heardMs.get(id) ?? beganMs) < clock.nowMs() - DOWN_MS
     );
-    const waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
+    waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
     if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
-    if (call.caller.clock.nowMs() > beganMs + timeoutMs) {
-      const message = `the change goes on, but is not in effect after ${timeoutMs} ms (${
-        waiting ?? "no answer"
-      })`;
-      return fail({ code: "timeout", message });
-    }
     if (waiting !== undefined && waiting !== shown && !output.isJson) output.note(shown = waiting);
-    if (newest?.step === "copy" && !output.isJson && call.caller.clock.nowMs() > progressMs) {
-      progressMs = call.caller.clock.nowMs() + PROGRESS_INTERVAL_MS;
+    if (newest?.step === "copy" && !output.isJson && clock.nowMs() > progressMs) {
+      progressMs = clock.nowMs() + PROGRESS_INTERVAL_MS;
       for (const line of copyLines((await findMove(call))?.copies ?? [])) output.note(line);
     }
-    await pause(call.caller.clock, POLL_INTERVAL_MS);
-  }
+  });
+  const reason = waiting ?? "no answer";
+  const message = `the change goes on, but is not in effect after ${timeoutMs} ms (${reason})`;
+  return result ?? fail({ code: "timeout", message });
 }
 
 /** Why the members do not all run the newest configuration, with no move open; undefined if they do. */
@@ -361,18 +365,14 @@ export async function propose(
   let request = first;
   for (let mayHaveHappened = false;;) {
     // Another replica may be a newcomer that knows only its own file.
-    let { result } = await call.caller.ask(base.replica, request);
+    let result = await ask(call.caller, base.replica, request);
     if (
       !result.ok && isDefinite(result.failure) &&
       (result.failure.elsewhere || result.failure.code === "connection_lost")
     ) {
-      ({ result } = await call.caller.request(request));
+      result = answerTo("configure", (await call.caller.request(request)).result);
     }
-    if (result.ok) {
-      return result.value.kind === "config"
-        ? ok(result.value.config.number)
-        : fail(unexpectedAnswer(result.value.kind));
-    }
+    if (result.ok) return ok(result.value.config.number);
     const isConflict = result.failure.code === "conflict";
     mayHaveHappened ||= !isDefinite(result.failure);
     if (!mayHaveHappened && !isConflict) return result;

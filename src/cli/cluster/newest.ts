@@ -1,16 +1,20 @@
 /** Asks the members for the agreed configuration. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { ask, silenceMs } from "../../client/ask.ts";
 import { configOf, isWithout, mayStemFrom } from "../../config/agreed.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Call } from "../text/verb.ts";
-import { unexpectedAnswer } from "../view/cluster.ts";
+import type { Asking, Call } from "../text/verb.ts";
 
 const ANSWER_MS = 2000;
 
 /** The newest configuration that any replica reports. */
 export async function newestConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
-  const all = await askConfigurations(call);
+  let all = await askConfigurations(call);
+  // No command can go on without any answer, so the first one is worth the whole of `--timeout`.
+  if (answered(all).length === 0 && (call.timeoutMs ?? 0) > ANSWER_MS) {
+    all = await askConfigurations(call, [], call.timeoutMs);
+  }
   const known = answered(all);
   if (known.length === 0) {
     const failure = all.find((answer) => !answer.ok);
@@ -51,23 +55,21 @@ function rankOf({ number, unjoined }: ConfigStatus): number {
 
 /** Asks each member, except those in `except`, for its newest known configuration. Follows changes of the members. */
 export async function askConfigurations(
-  call: Pick<Call, "caller">,
+  call: Asking,
   except: readonly string[] = [],
+  limitMs: number = silenceMs(call, ANSWER_MS),
 ): Promise<Result<ConfigStatus, Failure>[]> {
   const members = await call.caller.members();
   if (!members.ok) return [members];
   const asked = members.value.map(({ id }) => id).filter((id) => !except.includes(id));
   const answers = await Promise.all(asked.map(async (id) => {
-    const { result } = await call.caller.ask(id, { op: "config" }, ANSWER_MS);
-    if (!result.ok) return result;
-    return result.value.kind === "config"
-      ? ok(result.value.config)
-      : fail(unexpectedAnswer(result.value.kind));
+    const result = await ask(call.caller, id, { op: "config" }, limitMs);
+    return result.ok ? ok(result.value.config) : result;
   }));
   const newest = newestOf(answered(answers), members.value.map(({ id }) => id));
   const config = newest && configOf(newest);
   const hasNew = config?.ok && call.caller.follow(newest!.number, config.value.members);
-  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked])] : answers;
+  return hasNew ? [...answers, ...await askConfigurations(call, [...except, ...asked], limitMs)] : answers;
 }
 
 /** The answers that are no failures. */
@@ -79,7 +81,6 @@ export function answered(answers: readonly Result<ConfigStatus, Failure>[]): Con
 export async function wholeConfiguration(call: Call): Promise<Result<ConfigStatus, Failure>> {
   const newest = await newestConfiguration(call);
   if (!newest.ok) return newest;
-  const { result } = await call.caller.ask(newest.value.replica, { op: "config", whole: true });
-  if (!result.ok) return result;
-  return result.value.kind === "config" ? ok(result.value.config) : fail(unexpectedAnswer(result.value.kind));
+  const result = await ask(call.caller, newest.value.replica, { op: "config", whole: true });
+  return result.ok ? ok(result.value.config) : result;
 }

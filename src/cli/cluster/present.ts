@@ -4,13 +4,13 @@
  * @module
  */
 import { ok, type Result } from "../../base/failure.ts";
-import type { Caller } from "../../client/caller.ts";
+import { ask, silenceMs } from "../../client/ask.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { ConfigStatus } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Call } from "../text/verb.ts";
+import type { Asking, Call } from "../text/verb.ts";
 import { newestOf, strangerCount } from "./newest.ts";
 
 /** Timeout of the request to each replica. */
@@ -27,9 +27,10 @@ const OTHERS_MS = 100;
  * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica reports a change, or none answers.
  */
 export function changedConfig(
-  caller: Pick<Caller, "ask" | "clock">,
+  call: Asking,
   replicas: readonly string[],
 ): Promise<ConfigStatus | undefined> {
+  const { caller } = call;
   return new Promise((resolve) => {
     const known: ConfigStatus[] = [];
     let failed = 0;
@@ -40,8 +41,8 @@ export function changedConfig(
       resolve(newest?.number ? newest : undefined);
     };
     for (const id of replicas) {
-      caller.ask(id, { op: "config" }, ANSWER_MS).then(({ result }) => {
-        if (result.ok && result.value.kind === "config") {
+      ask(caller, id, { op: "config" }, silenceMs(call, ANSWER_MS)).then((result) => {
+        if (result.ok) {
           known.push(result.value.config);
           cancel ??= caller.clock.after(OTHERS_MS, end);
         } else failed++;
@@ -63,11 +64,11 @@ export interface PresentCluster {
  * if no replica reports a change. Afterwards, `caller` can send requests to all returned members.
  */
 export async function presentCluster(
-  { caller, config }: Pick<Call, "caller" | "config">,
+  { caller, config, timeoutMs }: Pick<Call, "caller" | "config" | "timeoutMs">,
 ): Promise<Result<PresentCluster, Failure>> {
   const known = await caller.members();
   if (!known.ok) return known;
-  const changed = await changedConfig(caller, known.value.map(({ id }) => id));
+  const changed = await changedConfig({ caller, timeoutMs }, known.value.map(({ id }) => id));
   const present = changed && configOf(changed);
   if (!present?.ok) return ok({ members: known.value, config });
   const { members } = present.value;

@@ -2,7 +2,7 @@
  * Finds a cluster on this machine for clients without a cluster file. Connects only to loopback addresses.
  * @module
  */
-import { addressOf } from "../../client/caller.ts";
+import { splitAddress } from "../../base/address.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { type Credentials, isLoopback, type Place, placeText } from "../../config/cluster.ts";
@@ -50,7 +50,10 @@ async function look(place: Place, credentials: Credentials): Promise<RunningClus
     .finally(() => connection.close());
   if (!result.ok || result.value.kind !== "status") return { place };
   const { id, peers } = result.value.status;
-  const members = [{ id, ...place }, ...peers.map((peer) => ({ id: peer.id, ...addressOf(peer.address) }))];
+  const members = [
+    { id, ...place },
+    ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
+  ];
   members.sort((a, b) => a.id < b.id ? -1 : 1);
   return { place, known: { cluster, members } };
 }

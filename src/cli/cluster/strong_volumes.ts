@@ -1,8 +1,9 @@
 /** Measures strong keyspaces for the plan of a change. Replicas keep an estimate only for eventual ones. @module */
+import { silenceMs } from "../../client/ask.ts";
+import { scanPages } from "../../client/pages.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { copiedShare, type Volume } from "../../placement/copies.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
-import type { WireKey } from "../../protocol/request.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Call } from "../text/verb.ts";
 
@@ -26,23 +27,20 @@ export async function strongVolumes(
   );
 }
 
-async function measure({ caller }: Call, keyspace: string): Promise<Volume> {
+async function measure(call: Call, keyspace: string): Promise<Volume> {
+  const { caller } = call;
   const volume = { keys: 0, bytes: 0 };
-  let after: WireKey | undefined;
-  for (const endMs = caller.clock.nowMs() + READ_MS; caller.clock.nowMs() < endMs;) {
-    const { result } = await caller.request({
-      op: "scan",
-      keyspace,
-      level: "ONE",
-      limit: PAGE_COUNT_MAX,
-      after,
-    }, READ_MS);
-    if (!result.ok || result.value.kind !== "page") break;
-    const { entries, more, last } = result.value.page;
+  const endMs = caller.clock.nowMs() + READ_MS;
+  const scan = { op: "scan", keyspace, level: "ONE", limit: PAGE_COUNT_MAX } as const;
+  const limitMs = silenceMs(call, READ_MS);
+  const pages = scanPages(async (after) => (await caller.request({ ...scan, after }, limitMs)).result);
+  for await (const page of pages) {
+    if (!page.ok) break;
+    const { entries, more } = page.value;
     volume.keys += entries.length;
     for (const { key, value = "" } of entries) volume.bytes += String(key).length + value.length;
     if (!more) return volume;
-    after = last;
+    if (caller.clock.nowMs() >= endMs) break;
   }
   return { ...volume, at_least: true };
 }

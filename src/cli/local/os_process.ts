@@ -3,6 +3,8 @@
  * identified by its pid and start time.
  * @module
  */
+import { until } from "../../client/clock.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
 
 /** Identifies one process. */
 export interface OsProcess {
@@ -70,16 +72,15 @@ export function isRunning({ pid, startMark }: OsProcess): boolean {
  * ended; the result is false if SIGKILL was needed. On Windows, SIGTERM ends the process at once.
  */
 export async function endProcess(process: OsProcess, timeoutMs: number): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
+  const polling = { clock: REAL_CLOCK, everyMs: 20 };
   const signal = (name: Deno.Signal): void =>
     ignoreMissing(() => isRunning(process) && Deno.kill(process.pid, name));
   signal("SIGTERM");
   // Why: a stopped process handles SIGTERM only after being resumed. Windows has no SIGCONT.
   if (Deno.build.os !== "windows") signal("SIGCONT");
-  while (isRunning(process) && performance.now() < deadline) await pause(20);
-  const hasEnded = !isRunning(process);
+  const hasEnded = await until({ ...polling, withinMs: timeoutMs }, () => !isRunning(process));
   signal("SIGKILL");
-  while (isRunning(process)) await pause(20);
+  await until({ ...polling, withinMs: Infinity }, () => !isRunning(process));
   return hasEnded;
 }
 

@@ -4,9 +4,11 @@
  * @module
  */
 import { dirname, join } from "@std/path";
+import { until } from "../../client/clock.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { formatLogLine } from "../../host/log.ts";
 import { lastLines, sizeOf } from "./log_file.ts";
-import { attempt, findProcess, identify, listProcesses, type OsProcess, pause } from "./os_process.ts";
+import { attempt, findProcess, identify, listProcesses, type OsProcess } from "./os_process.ts";
 import type { Program } from "./program.ts";
 
 /** The files and the program needed to start replicas. All paths are absolute. */
@@ -135,7 +137,9 @@ export class ReplicaProcess {
     const hasStopped = (): boolean => (findProcess(this.#child?.pid ?? 0)?.state ?? "T") === "T";
     // Wait until the process has stopped. Why: the signal takes effect with a delay, and callers expect a
     // stopped process.
-    while (Deno.build.os === "linux" && !hasStopped()) await pause(1);
+    if (Deno.build.os === "linux") {
+      await until({ clock: REAL_CLOCK, everyMs: 1, withinMs: Infinity }, hasStopped);
+    }
   }
 
   /** Resumes a paused process with SIGCONT. */

@@ -6,7 +6,9 @@
 import { join } from "@std/path";
 import { counted } from "../../base/counted.ts";
 import colors from "picocolors";
+import { pause, until } from "../../client/clock.ts";
 import { Connection } from "../../client/connection.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { credentialsOf, type Member, placeText } from "../../config/cluster.ts";
 import { writeAll } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
@@ -20,7 +22,7 @@ import {
 } from "./data_directory.ts";
 import { watchLaunchers } from "./launchers.ts";
 import { followLogs } from "./log_file.ts";
-import { identify, ignoreMissing, pause } from "./os_process.ts";
+import { identify, ignoreMissing } from "./os_process.ts";
 import { shortPath, typedPath } from "./program.ts";
 import { ReplicaProcess } from "./replica_process.ts";
 
@@ -95,7 +97,7 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   const stopped = await supervisor.finished.promise;
   unfollow?.();
   // Leave time to send the last replies on the control port.
-  await Promise.race([supervisor.server.shutdown(), pause(CLOSE_WITHIN_MS)]);
+  await Promise.race([supervisor.server.shutdown(), pause(REAL_CLOCK, CLOSE_WITHIN_MS)]);
   if (!started.ok && !isInterrupted) {
     throw new Error(`${started.text}\nthe cluster did not start, and all replicas were stopped`);
   }
@@ -268,14 +270,11 @@ class Supervisor {
       const missing = ready.filter((other) => !up.some((peer) => peer.id === other.id));
       return missing.map((other) => `${id} sees ${other.id} as down or recovering`);
     };
-    const deadline = performance.now() + CONNECTED_WITHIN_MS;
-    while (true) {
+    const text = await until({ clock: REAL_CLOCK, everyMs: 20, withinMs: CONNECTED_WITHIN_MS }, async () => {
       const problems = ready.map((member) => problemsOf(member).catch(({ message }) => [message]));
-      const text = (await Promise.all(problems)).flat().join(", ");
-      if (text === "") return;
-      if (performance.now() > deadline) return this.report(`ready, but ${text}; see the logs`);
-      await pause(20);
-    }
+      return (await Promise.all(problems)).flat().join(", ");
+    }, (text) => text === "");
+    if (text !== "") this.report(`ready, but ${text}; see the logs`);
   }
 
   #save(): void {

@@ -4,7 +4,7 @@
  * @module
  */
 import { fail, ok, type Result } from "../../base/failure.ts";
-import { type Clock, pause } from "../../client/clock.ts";
+import { type Clock, pause, type Polling, until } from "../../client/clock.ts";
 import { type ClusterTable, isWithout, memberTables } from "../../config/agreed.ts";
 import { withEdits } from "../../config/edits.ts";
 import { configIn, knownIn } from "../../host/member_client.ts";
@@ -113,7 +113,7 @@ export class LiveMembers implements LiveView {
       await this.#settled(id);
     if (!result.ok || !wasAlive || result.value.warning !== undefined) return result;
     // The removed server starts again alone, and the next request may be for it.
-    await holdsWithin(this.#clock, MEET_MS, async () => {
+    await until(this.#polling(MEET_MS), async () => {
       const seen = await this.#requests.look(address);
       return seen.ok && seen.value.number === 0;
     });
@@ -140,7 +140,7 @@ export class LiveMembers implements LiveView {
       ? undefined
       : await this.#change((members) => [...others(members), member], { force });
     if (failure !== undefined) return failure;
-    if (await holdsWithin(this.#clock, MEET_MS, () => this.#alive.includes(member.id))) {
+    if (await until(this.#polling(MEET_MS), () => this.#alive.includes(member.id))) {
       return await this.#settled(member.id);
     }
     if (!isMember) await this.#change(others);
@@ -178,7 +178,7 @@ export class LiveMembers implements LiveView {
   /** Waits until the move that adds or removes `id` has ended on this replica. */
   async #settled(id: string): Promise<Changed> {
     let last: ConfigStatus | undefined;
-    const isOver = await holdsWithin(this.#clock, CHANGE_MS, async () => {
+    const isOver = await until(this.#polling(CHANGE_MS), async () => {
       const current = await this.#configuration();
       // This server may be the removed one, which starts again alone.
       if (current === undefined || current.number < (last?.number ?? 0)) return true;
@@ -191,6 +191,10 @@ export class LiveMembers implements LiveView {
     const warning =
       `${id} did not answer: writes that only it has are lost unless it comes back within hint_age_max_ms`;
     return ok({ ...this.#report(id), ...(isAbsent && { warning }) });
+  }
+
+  #polling(withinMs: number): Polling {
+    return { clock: this.#clock, everyMs: POLL_MS, withinMs };
   }
 
   async #configuration(): Promise<ConfigStatus | undefined> {
@@ -217,19 +221,6 @@ export class LiveMembers implements LiveView {
 
 function unavailable(message: string): Changed {
   return fail({ code: "unavailable", message });
-}
-
-async function holdsWithin(
-  clock: Clock,
-  ms: number,
-  holds: () => boolean | Promise<boolean>,
-): Promise<boolean> {
-  const endMs = clock.nowMs() + ms;
-  while (!await holds()) {
-    if (clock.nowMs() > endMs) return false;
-    await pause(clock, POLL_MS);
-  }
-  return true;
 }
 
 /**

@@ -5,6 +5,7 @@
  * @module
  */
 import { join, resolve } from "@std/path";
+import { isAddress, splitAddress } from "../../base/address.ts";
 import { utf8ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { hash64, hexOf } from "../../base/hash64.ts";
@@ -144,8 +145,9 @@ function aloneAt(
 }
 
 function parsePlace(name: string, text: string): Result<Place, string> {
-  const [, host, port] = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):([^:]*)$/.exec(text) ?? [];
-  if (host === undefined || port === undefined) {
+  // `placeAt` checks the port, which has a smaller range here.
+  const [, host = "", port = ""] = /^(.*):([^:]*)$/.exec(text) ?? [];
+  if (!isAddress(`${host}:1`)) {
     return fail(
       `${name}: ${JSON.stringify(text)} is not an address and a port; write IP:PORT, such as 10.0.0.1:8080`,
     );
@@ -155,7 +157,7 @@ function parsePlace(name: string, text: string): Result<Place, string> {
       `${name}: ${text} is not an address that other members can connect to; use the address of the machine`,
     );
   }
-  return placeAt(name, text, host.replace(/^\[|\]$/g, ""), port);
+  return placeAt(name, text, splitAddress(text).host, port);
 }
 
 /** Whether a host is a wildcard address such as `0.0.0.0`, which other members cannot connect to. */

@@ -3,6 +3,7 @@
  * `--`, and a word that starts with `-` and a digit is a value, so `put 7 -1` works.
  * @module
  */
+import { isAddress, splitAddress } from "../../base/address.ts";
 import type { Problem } from "../../base/problem.ts";
 import { parseArgs } from "node:util";
 import { nearestOf } from "../../base/nearest.ts";
@@ -188,14 +189,9 @@ export function parseLimit(text: string | undefined): number {
  * `UsageError`.
  */
 export function parseAddress(text: string, flag?: string): { host: string; port: number } {
-  const [, host = "", port = ""] = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/.exec(plainWord(text)) ??
-    [];
-  if (host === "" || Number(port) < 1 || Number(port) > 65_535) {
-    throw new UsageError(
-      `${
-        flag === undefined ? text : `--${flag} ${text}`
-      }: not an address; allowed: HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:7411`,
-    );
-  }
-  return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
+  if (isAddress(plainWord(text))) return splitAddress(plainWord(text));
+  const given = flag === undefined ? text : `--${flag} ${text}`;
+  throw new UsageError(
+    `${given}: not an address; allowed: HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:7411`,
+  );
 }

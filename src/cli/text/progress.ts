@@ -25,16 +25,20 @@ export class Progress {
   /** Begins a phase, and returns the function that reports how much of it is done. */
   begin(phase: Phase): (done: number) => void {
     const beganMs = performance.now();
+    return (done) => this.show(() => progressText(phase, done, performance.now() - beganMs));
+  }
+
+  /** Draws the line, unless it was drawn a moment ago. */
+  show(text: () => string): void {
     const { widthErr, isJson } = this.#output;
-    return (done) => {
-      if (widthErr === undefined || isJson || performance.now() - this.#drawnMs < DRAW_MS) return;
-      this.#drawnMs = performance.now();
-      this.#isShown = true;
-      writeAll(
-        Deno.stderr,
-        `\r${cut(progressText(phase, done, this.#drawnMs - beganMs), widthErr - 1)}\x1b[K`,
-      );
-    };
+    if (widthErr === undefined || isJson || performance.now() - this.#drawnMs < DRAW_MS) return;
+    this.#drawnMs = performance.now();
+    this.#isShown = true;
+    writeAll(Deno.stderr, `\r${cut(text(), widthErr - 1)}\x1b[K`);
+  }
+
+  [Symbol.dispose](): void {
+    this.clear();
   }
 
   /** Removes the line, so that other text can follow. */

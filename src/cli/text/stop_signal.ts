@@ -2,6 +2,8 @@
  * Handles Ctrl-C for long-running verbs: the first signal stops a verb gracefully, the second at once.
  * @module
  */
+import { pause } from "../../client/clock.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
 
 /** Exit code of a command that was interrupted by Ctrl-C. Shells use the same code. */
 export const EXIT_STOPPED = 130;
@@ -32,14 +34,5 @@ export class StopSignal implements Disposable {
 
 /** Resolves after `ms` milliseconds, or as soon as the signal is aborted. */
 export function pauseFor(ms: number, signal: AbortSignal): Promise<void> {
-  if (ms <= 0 || signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener("abort", end);
-  });
+  return ms <= 0 ? Promise.resolve() : pause(REAL_CLOCK, ms, signal);
 }

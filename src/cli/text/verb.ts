@@ -30,6 +30,9 @@ export interface Call {
   readonly mayRepeat?: true;
 }
 
+/** The part of a call that is needed to ask replicas. */
+export type Asking = Pick<Call, "caller" | "timeoutMs">;
+
 /** Runs the verb and returns the exit code. */
 export type Action = (call: Call) => Promise<number>;
 

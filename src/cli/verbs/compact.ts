@@ -1,5 +1,6 @@
 /** `compact`: makes replicas give back the disk space of deleted, expired and replaced values now. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { ask } from "../../client/ask.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { presentCluster } from "../cluster/present.ts";
@@ -7,7 +8,6 @@ import { type Arguments, UsageError } from "../text/arguments.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { unexpectedAnswer } from "../view/cluster.ts";
 import { bytesText } from "../../view/machines.ts";
 
 /** Without `--timeout`, each replica has this long to answer. */
@@ -63,7 +63,7 @@ async function compact(call: Call, named: readonly string[]): Promise<number> {
   const answers: CompactAnswer[] = [];
   // The replicas are asked in turn, so that only one of them is slowed down at a time.
   for (const id of named.length === 0 ? ids : new Set(named)) {
-    const answer = { id, result: await ask(call, id) };
+    const answer = { id, result: await compactOn(call, id) };
     answers.push(answer);
     if (!output.isJson) print(call, answer);
   }
@@ -72,14 +72,13 @@ async function compact(call: Call, named: readonly string[]): Promise<number> {
   return failure === undefined ? 0 : ERRORS[failure.code].exit;
 }
 
-async function ask({ caller, timeoutMs }: Call, id: string): Promise<Result<Sizes, Failure>> {
-  const { result } = await caller.ask(id, { op: "compact" }, timeoutMs ?? TIMEOUT_MS);
+async function compactOn({ caller, timeoutMs }: Call, id: string): Promise<Result<Sizes, Failure>> {
+  const result = await ask(caller, id, { op: "compact" }, timeoutMs ?? TIMEOUT_MS);
   if (!result.ok) {
     // The request has no fields, so only a replica that does not know it can call it malformed.
     if (result.failure.code !== "malformed_request") return result;
     return fail({ code: "unavailable", message: `${id} runs an older version without compact; upgrade it` });
   }
-  if (result.value.kind !== "compacted") return fail(unexpectedAnswer(result.value.kind));
   const { before_bytes, after_bytes } = result.value;
   return ok({ before_bytes, after_bytes });
 }

@@ -1,6 +1,7 @@
 /** `fault`: injects faults into a running cluster, lists them, and ends them. @module */
 import { causeOf } from "../../base/problem.ts";
-import { fail, ok, type Result } from "../../base/failure.ts";
+import { ok, type Result } from "../../base/failure.ts";
+import { ask } from "../../client/ask.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
@@ -12,7 +13,6 @@ import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { unexpectedAnswer } from "../view/cluster.ts";
 import { faultRows } from "../../view/faults.ts";
 import { type FaultAction, type FaultPlanner, parseFaultAction, parseFaultPlan } from "./fault_words.ts";
 
@@ -102,10 +102,8 @@ async function healOrList(call: Call, action: Extract<FaultAction, "list" | "hea
 }
 
 async function askReplica({ caller }: Call, id: string, request: FaultRequest): Promise<FaultAnswer> {
-  const { result } = await caller.ask(id, request);
-  if (!result.ok) return { id, result };
-  if (result.value.kind === "faults") return { id, result: ok(result.value.faults) };
-  return { id, result: fail(unexpectedAnswer(result.value.kind)) };
+  const result = await ask(caller, id, request);
+  return { id, result: result.ok ? ok(result.value.faults) : result };
 }
 
 /** Prints the answers of the replicas, and returns the exit code. */

@@ -1,6 +1,7 @@
 /** `transfer-leader` and `watch-leader`: change and monitor the leader of a strong keyspace. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { plainWord } from "../../base/typed_text.ts";
+import { silenceMs } from "../../client/ask.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { presentCluster } from "../cluster/present.ts";
@@ -94,7 +95,7 @@ async function alreadyLed(
 ): Promise<Reply | undefined> {
   const cluster = to === undefined ? undefined : await presentCluster(call);
   if (!cluster?.ok) return undefined;
-  const groups = groupsIn(await askStatuses(call.caller, cluster.value.members, ANSWER_MS));
+  const groups = groupsIn(await askStatuses(call.caller, cluster.value.members, silenceMs(call, ANSWER_MS)));
   const leader = leaderOf(groups.get(keyspace) ?? []);
   if (leader?.id !== to) return undefined;
   return { kind: "led", keyspace, leader: leader!.id, term: leader!.group.term };
@@ -116,7 +117,7 @@ async function watchLeader(
   const beginMs = performance.now();
   while (!stop.aborted && !output.isUnread) {
     const askedMs = performance.now();
-    const groups = groupsIn(await askStatuses(caller, cluster.value.members, ANSWER_MS));
+    const groups = groupsIn(await askStatuses(caller, cluster.value.members, silenceMs(call, ANSWER_MS)));
     const answeredMs = performance.now();
     const views = (groups.get(keyspace) ?? []).map((view): GroupView => ({ ...view, askedMs, answeredMs }));
     const change = watch.look(answeredMs, views);

@@ -1,4 +1,5 @@
 /** Refreshes the output of `top` and `status --watch` until interrupted or until `--for` expires. @module */
+import { silenceMs } from "../../client/ask.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { type Arguments, parseDurationMs } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
@@ -45,11 +46,11 @@ export async function refresh(
   while (!signal.stop.signal.aborted && !output.isUnread && !screen.isUnread) {
     const askedMs = performance.now();
     const [views, next] = await Promise.all([
-      askStatuses(caller, members, everyMs),
+      askStatuses(caller, members, silenceMs(call, everyMs)),
       presentCluster(call),
     ]);
     if (next.ok) members = next.value.members;
-    show(await Promise.all(views.map((view) => explainSilence(caller, view))), screen);
+    show(await Promise.all(views.map((view) => explainSilence(call, view))), screen);
     const nowMs = performance.now();
     if (nowMs - beginMs >= forMs) break;
     await pauseFor(Math.min(askedMs + everyMs, beginMs + forMs) - nowMs, signal.stop.signal);

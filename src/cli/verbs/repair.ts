@@ -1,5 +1,6 @@
 /** `repair`: makes the replicas compare and repair their copies now. @module */
-import { fail, ok, type Result } from "../../base/failure.ts";
+import { ok, type Result } from "../../base/failure.ts";
+import { ask } from "../../client/ask.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
@@ -11,7 +12,6 @@ import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { cut, formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { unexpectedAnswer } from "../view/cluster.ts";
 import { bytesText } from "../../view/machines.ts";
 
 /** The maximum number and width of differing keys printed per replica pair. `--json` may print more. */
@@ -68,7 +68,7 @@ async function repair(
   // The replicas are asked in turn. Why: a replica takes part in one comparison at a time, so parallel
   // comparisons could end as busy.
   for (const { id } of cluster.value.members) {
-    answers.push(await ask(call, id, keyspace, isDryRun));
+    answers.push(await repairOn(call, id, keyspace, isDryRun));
     const last = answers.at(-1)!.result;
     if (!last.ok && ERRORS[last.failure.code].exit === 2) return reportFailure(last.failure, call.output);
   }
@@ -78,17 +78,15 @@ async function repair(
   return exit;
 }
 
-async function ask(
+async function repairOn(
   { caller, timeoutMs }: Call,
   id: string,
   keyspace: string | undefined,
   isDryRun: boolean,
 ): Promise<RepairAnswer> {
   const request = { op: "repair", keyspace, dry_run: isDryRun ? true : undefined } as const;
-  const { result } = await caller.ask(id, request, timeoutMs ?? REPAIR_MS_MAX + GRACE_MS);
-  if (!result.ok) return { id, result };
-  if (result.value.kind === "repaired") return { id, result: ok(result.value.peers) };
-  return { id, result: fail(unexpectedAnswer(result.value.kind)) };
+  const result = await ask(caller, id, request, timeoutMs ?? REPAIR_MS_MAX + GRACE_MS);
+  return { id, result: result.ok ? ok(result.value.peers) : result };
 }
 
 function exitOf(answers: readonly RepairAnswer[]): number {

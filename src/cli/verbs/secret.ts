@@ -1,5 +1,6 @@
 /** `secret` makes a new secret for a running cluster, and `certificate` prints its authority. @module */
 import { X509Certificate } from "node:crypto";
+import { silenceMs } from "../../client/ask.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import { AUTHORITIES_KEPT } from "../../protocol/limits.ts";
 import { isGenerated } from "../../protocol/secret_text.ts";
@@ -105,11 +106,13 @@ async function newSecret(call: Call): Promise<number> {
 }
 
 /** The authority of the cluster as PEM: the one that a replica has proven, else the one that it would have with TLS. */
-export async function authorityOf({ caller, credentials = {} }: Call): Promise<string | undefined> {
+export async function authorityOf(call: Call): Promise<string | undefined> {
+  const { caller, credentials = {} } = call;
+  const timeoutMs = silenceMs(call, CONNECT_MS);
   const members = await caller.members();
   const proven: string[] = [];
   for (const place of members.ok ? members.value : []) {
-    const connection = await Connection.open({ ...credentials, ...place, timeoutMs: CONNECT_MS }).catch(
+    const connection = await Connection.open({ ...credentials, ...place, timeoutMs }).catch(
       (error) => {
         if (!(error instanceof ConnectError)) throw error;
       },

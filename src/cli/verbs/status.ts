@@ -69,7 +69,7 @@ EXAMPLES
       const cluster = await presentCluster(call);
       if (!cluster.ok) return reportFailure(cluster.failure, output);
       const views = await Promise.all(
-        (await askStatuses(caller, cluster.value.members)).map((view) => explainSilence(caller, view)),
+        (await askStatuses(caller, cluster.value.members)).map((view) => explainSilence(call, view)),
       );
       const { state } = healthIn(views);
       if (flags.has("check") && state === "unknown") {

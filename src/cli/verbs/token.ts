@@ -1,6 +1,7 @@
 /** `token`: creates, lists and revokes the tokens of applications. @module */
 import { randomBytes } from "node:crypto";
 import { ok, type Result } from "../../base/failure.ts";
+import { until } from "../../client/clock.ts";
 import { configOf, membersOf } from "../../config/agreed.ts";
 import type { ConfigStatus, Grant } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -162,7 +163,12 @@ async function change(
   waiting: { readonly waitsForAll: boolean },
 ): Promise<Result<string[], Failure>> {
   const request = { op: "configure", number: base.number, content: base.content, tokens } as const;
-  const number = await propose(call, base, request, performance.now() + (call.timeoutMs ?? TIMEOUT_MS));
+  const number = await propose(
+    call,
+    base,
+    request,
+    call.caller.clock.nowMs() + (call.timeoutMs ?? TIMEOUT_MS),
+  );
   return number.ok ? ok(await lateReplicas(call, { ...base, number: number.value }, waiting)) : number;
 }
 
@@ -173,13 +179,13 @@ async function lateReplicas(
   { waitsForAll }: { readonly waitsForAll: boolean },
 ): Promise<string[]> {
   let late = membersOf(config);
-  for (const endMs = performance.now() + (call.timeoutMs ?? TIMEOUT_MS);;) {
+  const polling = { clock: call.caller.clock, everyMs: POLL_MS, withinMs: call.timeoutMs ?? TIMEOUT_MS };
+  await until(polling, async () => {
     const known = answered(await askConfigurations(call));
     late = late.filter((id) =>
       !known.some(({ replica, running }) => replica === id && running >= config.number)
     );
-    const isAwaited = late.some((id) => waitsForAll || known.some(({ replica }) => replica === id));
-    if (!isAwaited || performance.now() > endMs) return late;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+    return !late.some((id) => waitsForAll || known.some(({ replica }) => replica === id));
+  });
+  return late;
 }

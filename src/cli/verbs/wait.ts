@@ -1,5 +1,7 @@
 /** `wait`: waits until all replicas are up, hold the same data, or can do without one of them. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
+import { unlessAborted } from "../../client/abort.ts";
+import { until } from "../../client/clock.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
@@ -55,43 +57,32 @@ EXAMPLES
 };
 
 async function waitFor(call: Call, condition: Condition, ids: string | undefined): Promise<number> {
-  const { output } = call;
-  const beginMs = performance.now();
+  const { output, caller: { clock } } = call;
+  const beginMs = clock.nowMs();
   const timeoutMs = call.timeoutMs ?? TIMEOUT_DEFAULT_MS;
   const comparison = new CopyComparison(call);
   let reasons = "no answer yet";
-  while (true) {
-    const leftMs = beginMs + timeoutMs - performance.now();
-    const missing = leftMs > 0
-      ? await within(leftMs, missingFor(call, condition, ids, comparison))
-      : undefined;
-    if (missing === undefined) {
-      const message = `not ${condition} after ${timeoutMs} ms: ${reasons}`;
-      return reportFailure({ code: "timeout", message, definite: true }, output);
+  // The timeout also ends a poll that is waiting for a silent replica.
+  const end = new AbortController();
+  const cancel = clock.after(timeoutMs, () => end.abort());
+  const { signal } = end;
+  const result = await until({ clock, everyMs: POLL_INTERVAL_MS, withinMs: timeoutMs, signal }, async () => {
+    if (signal.aborted) return undefined;
+    const missing = await unlessAborted(missingFor(call, condition, ids, comparison), signal);
+    if (missing === undefined || (missing.ok ? missing.value.length === 0 : isHopeless(missing.failure))) {
+      return missing;
     }
-    if (missing.ok && missing.value.length === 0) {
-      const waitedMs = Math.round(performance.now() - beginMs);
-      if (output.isJson) output.json({ ok: true, waited_ms: waitedMs });
-      else output.note(`${output.paintErr.green("ok")}  ${condition} after ${waitedMs} ms`);
-      return 0;
-    }
-    if (!missing.ok && isHopeless(missing.failure)) return reportFailure(missing.failure, output);
     reasons = missing.ok ? missing.value.join("; ") : missing.failure.message;
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+  }).finally(cancel);
+  if (result === undefined) {
+    const message = `not ${condition} after ${timeoutMs} ms: ${reasons}`;
+    return reportFailure({ code: "timeout", message, definite: true }, output);
   }
-}
-
-/** Waits for `work` and returns its result, or undefined after the timeout. */
-async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const timeout = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), timeoutMs);
-  });
-  try {
-    return await Promise.race([work, timeout]);
-  } finally {
-    clearTimeout(timer);
-  }
+  if (!result.ok) return reportFailure(result.failure, output);
+  const waitedMs = Math.round(clock.nowMs() - beginMs);
+  if (output.isJson) output.json({ ok: true, waited_ms: waitedMs });
+  else output.note(`${output.paintErr.green("ok")}  ${condition} after ${waitedMs} ms`);
+  return 0;
 }
 
 /** Whether waiting will probably not help, for example because the secret or the keyspace is wrong. */

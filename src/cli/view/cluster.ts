@@ -2,7 +2,9 @@
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { plainWord } from "../../base/typed_text.ts";
+import { answerTo, ask, silenceMs } from "../../client/ask.ts";
 import type { Caller } from "../../client/caller.ts";
+import { inspectPages } from "../../client/pages.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
@@ -11,7 +13,7 @@ import type { WireKey } from "../../protocol/request.ts";
 import { isLimited } from "../../protocol/rights.ts";
 import type { StatusView } from "../../view/statuses.ts";
 import { UsageError } from "../text/arguments.ts";
-import type { Call } from "../text/verb.ts";
+import type { Asking, Call } from "../text/verb.ts";
 import { type Digest, KeyHolders, keyspacesIn, type PlacementConfig, placementIn } from "./holders.ts";
 
 /** The copies of one key. */
@@ -67,9 +69,8 @@ export function askStatuses(
   timeoutMs?: number,
 ): Promise<StatusView[]> {
   return Promise.all(replicas.map(async (replica): Promise<StatusView> => {
-    const { result } = await caller.ask(replica.id, { op: "status" }, timeoutMs);
+    const result = await ask(caller, replica.id, { op: "status" }, timeoutMs);
     if (!result.ok) return { replica, result };
-    if (result.value.kind !== "status") return { replica, result: fail(unexpectedAnswer(result.value.kind)) };
     const { status } = result.value;
     return { replica, result: ok(status), ...(isLimited(status) && { isLimited: true }) };
   }));
@@ -123,9 +124,8 @@ export async function findPlacement(
 
 /** Asks a replica for the digest of its configuration. */
 export async function askDigest(caller: Caller): Promise<Result<Digest, Failure>> {
-  const { result } = await caller.request({ op: "status" });
+  const result = answerTo("status", (await caller.request({ op: "status" })).result);
   if (!result.ok) return result;
-  if (result.value.kind !== "status") return fail(unexpectedAnswer(result.value.kind));
   return ok(result.value.status.digest ?? {});
 }
 
@@ -181,37 +181,22 @@ async function askReplica(
   const request = { op: "inspect" as const, keyspace };
   for (let at = 0; at < keys.length;) {
     const asked = keys.slice(at, at + PAGE_COUNT_MAX);
-    const page = await askPage(caller, replica, { ...request, keys: asked });
+    const page = await ask(caller, replica, { ...request, keys: asked });
     if (!page.ok) return page;
     entries.push(...page.value.entries);
     // With large values an answer may lack the last keys, but always has at least one key.
     at += page.value.more ? Math.max(1, page.value.entries.length) : asked.length;
   }
-  let hasMore = keys.length === 0;
-  for (let pages = 0; hasMore && pages < pagesMax; pages++) {
-    const last = entries.at(-1);
-    const page = await askPage(caller, replica, { ...request, after: last ? last.key : undefined });
+  if (keys.length > 0) return ok({ entries, isCut: false });
+  let pageCount = 0;
+  for await (const page of inspectPages((after) => ask(caller, replica, { ...request, after }))) {
     if (!page.ok) return page;
     entries.push(...page.value.entries);
-    // An empty page ends the listing. Why: an empty page with `more` would be requested again forever.
-    hasMore = page.value.more && page.value.entries.length > 0;
+    if (++pageCount >= pagesMax) {
+      return ok({ entries, isCut: page.value.more && page.value.entries.length > 0 });
+    }
   }
-  return ok({ entries, isCut: hasMore });
-}
-
-async function askPage(
-  caller: Pick<Caller, "ask">,
-  replica: string,
-  request: { op: "inspect"; keyspace?: string; keys?: readonly string[]; after?: WireKey },
-): Promise<Result<{ entries: readonly Held[]; more: boolean }, Failure>> {
-  const { result } = await caller.ask(replica, request);
-  if (!result.ok) return result;
-  return result.value.kind === "held" ? ok(result.value) : fail(unexpectedAnswer(result.value.kind));
-}
-
-/** The failure for an answer of the wrong kind. */
-export function unexpectedAnswer(kind: string): Failure {
-  return { code: "internal", message: `the replica sent an unexpected answer: "${kind}"` };
+  return ok({ entries, isCut: false });
 }
 
 function compareKeys(a: WireKey, b: WireKey): number {
@@ -223,10 +208,15 @@ function compareKeys(a: WireKey, b: WireKey): number {
  * Explains the timeout of a replica that `fault` has paused: such a replica only answers requests about
  * faults.
  */
-export async function explainSilence(caller: Caller, view: StatusView): Promise<StatusView> {
+export async function explainSilence(call: Asking, view: StatusView): Promise<StatusView> {
   if (view.result.ok || view.result.failure.code !== "timeout") return view;
-  const { result } = await caller.ask(view.replica.id, { op: "fault", action: "list" }, FAULTS_MS);
-  if (!result.ok || result.value.kind !== "faults") return view;
+  const result = await ask(
+    call.caller,
+    view.replica.id,
+    { op: "fault", action: "list" },
+    silenceMs(call, FAULTS_MS),
+  );
+  if (!result.ok) return view;
   const pause = result.value.faults.find(({ kind }) => kind === "pause");
   if (pause === undefined) return view;
   const message = `paused by a fault for another ${spanText(pause.left_ms)} ("fault heal" ends it)`;

@@ -3,6 +3,7 @@
  * repairing anything.
  * @module
  */
+import { ask } from "../../client/ask.ts";
 import { REPAIR_NAMED_MAX } from "../../protocol/limits.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import type { Call } from "../text/verb.ts";
@@ -40,11 +41,11 @@ export class CopyComparison {
     // peer without that tombstone.
     for (const id of ids) {
       const request = { op: "repair", keyspace: name, dry_run: true, brief: true } as const;
-      const { result } = await this.#call.caller.ask(id, request);
+      const result = await ask(this.#call.caller, id, request);
       if (!result.ok) {
         if (result.failure.code === "overloaded") isBusy = true;
         else open.push(`${id} was not compared (${result.failure.message})`);
-      } else if (result.value.kind === "repaired") {
+      } else {
         for (const peer of result.value.peers.filter((peer) => ids.includes(peer.id))) {
           for (const { key } of peer.keys) keys.add(key);
           hasMore ||= peer.differing > peer.keys.length;

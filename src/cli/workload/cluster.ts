@@ -4,13 +4,13 @@
  * @module
  */
 import { encodeCopies, encodeDiskLoss, encodeFault, encodeHolders } from "../../checker/history/encoder.ts";
-import type { Caller } from "../../client/caller.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { changedConfig } from "../cluster/present.ts";
+import type { Asking } from "../text/verb.ts";
 import { KeyHolders } from "../view/holders.ts";
 import type { HistoryWriter } from "./history_writer.ts";
 
@@ -18,7 +18,7 @@ import type { HistoryWriter } from "./history_writer.ts";
 export class WorkloadCluster {
   /** The ids of the members. The list is changed in place, because the clients hold a reference to it. */
   readonly ids: string[];
-  readonly #caller: Caller;
+  readonly #call: Asking;
   readonly #keys: readonly WireKey[];
   #members: readonly ReplicaAddress[];
   #keyspace: KeyspaceConfig;
@@ -30,14 +30,14 @@ export class WorkloadCluster {
   #isMoving = false;
 
   constructor(
-    caller: Caller,
+    call: Asking,
     { config: { members }, keyspace, keys }: {
       readonly config: ClusterConfig;
       readonly keyspace: KeyspaceConfig;
       readonly keys: readonly WireKey[];
     },
   ) {
-    this.#caller = caller;
+    this.#call = call;
     this.#keys = keys;
     this.#members = members;
     this.ids = members.map(({ id }) => id);
@@ -73,7 +73,7 @@ export class WorkloadCluster {
 
   /** Asks the members for a changed configuration, and applies it. */
   async follow(history: HistoryWriter): Promise<void> {
-    const changed = await changedConfig(this.#caller, this.ids);
+    const changed = await changedConfig(this.#call, this.ids);
     const config = changed && configOf(changed);
     if (!config?.ok) return;
     const { number, step, gone = [] } = changed!;
@@ -92,7 +92,7 @@ export class WorkloadCluster {
       // The replica has left without handing over its writes.
       if (gone.includes(id)) history.write(encodeDiskLoss({ replica: id, atMs }));
     }
-    this.#caller.learn(members);
+    this.#call.caller.learn(members);
     this.ids.splice(0, Infinity, ...ids);
     this.#members = members;
     this.#keyspace = keyspace;

@@ -5,10 +5,11 @@
  */
 import { causeOf } from "../../base/problem.ts";
 import { encodeDiskLoss, encodeFault } from "../../checker/history/encoder.ts";
-import type { Caller } from "../../client/caller.ts";
+import { ask, silenceMs } from "../../client/ask.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Status } from "../../protocol/status.ts";
 import { pauseFor } from "../text/stop_signal.ts";
+import type { Asking } from "../text/verb.ts";
 import { explainSilence } from "../view/cluster.ts";
 import { faultText } from "../../view/faults.ts";
 import type { WorkloadCluster } from "./cluster.ts";
@@ -45,7 +46,7 @@ interface Watched {
 
 /** Polls the status of every replica, and records faults. */
 export class ClusterWatch {
-  readonly #caller: Caller;
+  readonly #call: Asking;
   readonly #history: HistoryWriter;
   readonly #cluster: WorkloadCluster;
   /** All replicas that have been members. */
@@ -59,8 +60,8 @@ export class ClusterWatch {
   #greatestMs = -Infinity;
   #restarts = 0;
 
-  constructor(caller: Caller, cluster: WorkloadCluster, history: HistoryWriter) {
-    this.#caller = caller;
+  constructor(call: Asking, cluster: WorkloadCluster, history: HistoryWriter) {
+    this.#call = call;
     this.#cluster = cluster;
     this.#history = history;
   }
@@ -143,15 +144,16 @@ export class ClusterWatch {
 
   async #poll(replica: ReplicaAddress): Promise<void> {
     const askedMs = this.#history.nowMs();
-    const { result: answer } = await this.#caller.ask(replica.id, { op: "status" }, SILENCE_MS);
+    const limitMs = silenceMs(this.#call, SILENCE_MS);
+    const answer = await ask(this.#call.caller, replica.id, { op: "status" }, limitMs);
     const answeredMs = this.#history.nowMs();
     const watched = this.#watchedOf(replica.id, askedMs);
-    if (answer.ok && answer.value.kind === "status") {
+    if (answer.ok) {
       return this.#onStatus(watched, answer.value.status, askedMs, answeredMs);
     }
     watched.isHealthy = false;
-    if (watched.down !== undefined || answer.ok) return;
-    const { result } = await explainSilence(this.#caller, { replica, result: answer });
+    if (watched.down !== undefined) return;
+    const { result } = await explainSilence(this.#call, { replica, result: answer });
     const text = result.ok ? "silent" : causeOf(result.failure);
     watched.down = { sinceMs: askedMs, text: `did not answer: ${text}` };
   }

@@ -14,10 +14,10 @@ import {
   type Snapshot,
 } from "../../checker/history/history.ts";
 import type { Caller } from "../../client/caller.ts";
+import { until } from "../../client/clock.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Held } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
-import { pauseFor } from "../text/stop_signal.ts";
 import { askHoldings, type HoldingsView } from "../view/cluster.ts";
 import type { WorkloadClients } from "./clients.ts";
 import type { WorkloadCluster } from "./cluster.ts";
@@ -103,12 +103,13 @@ export async function compareAfter(
   leave: AbortSignal,
 ): Promise<Comparison> {
   const { watch, history, caller, clients, cluster, note } = ends;
-  let unhealthy: readonly string[] = [];
-  await eventually(
-    async () => (unhealthy = await watch.unhealthy()).length === 0 && !cluster.isMoving,
-    HEALTHY_WITHIN_MS,
-    history,
-    leave,
+  const polling = { clock: caller.clock, everyMs: RETRY_MS, signal: leave };
+  const raised = (usualMs: number): number => Math.max(usualMs, caller.timeoutMs);
+  const healthyMs = raised(HEALTHY_WITHIN_MS);
+  const unhealthy = await until(
+    { ...polling, withinMs: healthyMs },
+    () => watch.unhealthy(),
+    (ids) => ids.length === 0 && !cluster.isMoving,
   );
   if (unhealthy.length > 0) {
     // If some replicas are down, the message names only those. Why: the other replicas may be unhealthy only
@@ -116,55 +117,37 @@ export async function compareAfter(
     const causes = (watch.down.length > 0 ? watch.down : unhealthy).join(" ");
     if (!leave.aborted) {
       note(
-        `copies are not compared: ${causes} did not become healthy within ${HEALTHY_WITHIN_MS / 1000} s ` +
+        `copies are not compared: ${causes} did not become healthy within ${healthyMs / 1000} s ` +
           "(see status). The history cannot show whether a write was lost",
       );
     }
     return "skipped";
   }
-  const untilMs = history.nowMs() + READ_WITHIN_MS;
+  const untilMs = history.nowMs() + raised(READ_WITHIN_MS);
   for (const key of ends.keys) {
     const level = ends.isStrong ? "LINEARIZABLE" : "ALL";
     const request = { op: "get", keyspace: ends.keyspace, key, level } as const;
-    while ((await clients.ask(CLIENT_AFTER, caller, request)).outcome !== "ok") {
-      if (history.nowMs() > untilMs || leave.aborted) break;
-      await pauseFor(RETRY_MS, leave);
-    }
+    await until(
+      { ...polling, withinMs: untilMs - history.nowMs() },
+      () => clients.ask(CLIENT_AFTER, caller, request),
+      ({ outcome }) => outcome === "ok",
+    );
   }
-  const isEqual = await eventually(
-    async () => {
-      const view = await look(ends);
-      const atMs = history.nowMs();
-      for (const id of view.replicas) {
-        if (view.holders!.any.has(id) && !view.failures.has(id)) {
-          history.write(encodeSnapshot(snapshotOf(view, id, atMs)));
-        }
+  const isEqual = await until({ ...polling, withinMs: raised(EQUAL_WITHIN_MS) }, async () => {
+    const view = await look(ends);
+    const atMs = history.nowMs();
+    for (const id of view.replicas) {
+      if (view.holders!.any.has(id) && !view.failures.has(id)) {
+        history.write(encodeSnapshot(snapshotOf(view, id, atMs)));
       }
-      return view.failures.size === 0 && view.keys.every((key) => key.isEqual);
-    },
-    EQUAL_WITHIN_MS,
-    history,
-    leave,
-  );
+    }
+    return view.failures.size === 0 && view.keys.every((key) => key.isEqual);
+  });
   return isEqual ? "equal" : "different";
 }
 
 function look({ caller, cluster, keyspace, keys }: WorkloadEnds): Promise<HoldingsView> {
   return askHoldings(caller, cluster.members, keyspace, keys.map(String), cluster.holders);
-}
-
-async function eventually(
-  holds: () => boolean | Promise<boolean>,
-  withinMs: number,
-  history: HistoryWriter,
-  leave: AbortSignal,
-): Promise<boolean> {
-  const untilMs = history.nowMs() + withinMs;
-  for (;;) {
-    if (await holds()) return true;
-    if (history.nowMs() > untilMs || leave.aborted) return false;
-    await pauseFor(RETRY_MS, leave);
-  }
 }
 
 /** The distinct versions of a key, each with the replicas that hold it. */

@@ -93,7 +93,7 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
     { length: plan.keys },
     (_, index) => keyspace.keys === "byte" ? index : `${run}-${index}`,
   );
-  const cluster = new WorkloadCluster(caller, { config, keyspace, keys });
+  const cluster = new WorkloadCluster(call, { config, keyspace, keys });
   history.write(encodeHeader({
     keyspace: keyspace.name,
     copies: keyspace.replication,
@@ -101,7 +101,7 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
     clockSpreadMs: Infinity,
     collectsTombstones: collectsTombstones(keyspace),
   }));
-  const watch = new ClusterWatch(caller, cluster, history);
+  const watch = new ClusterWatch(call, cluster, history);
   const ends: WorkloadEnds = {
     caller,
     history,

@@ -7,6 +7,7 @@
  * ```
  * @module
  */
+import { isAddress, splitAddress } from "../../base/address.ts";
 import { type Credentials, credentialsOf } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import type { Level } from "../../protocol/level.ts";
@@ -53,8 +54,6 @@ export interface ConnectOptions {
 
 /** A healthy replica answers at most this much later than `request_timeout_ms`. */
 const GRACE_MS = 500;
-
-const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):(\d{1,5})$/;
 
 /** The replicas to connect to, and the time limit of one attempt. */
 interface Cluster {
@@ -145,10 +144,7 @@ async function clusterIn(path: string, options: ConnectOptions): Promise<Cluster
 }
 
 function placeOf(text: string): { readonly host: string; readonly port: number } {
-  const [, host = "", port] = ADDRESS.exec(text) ?? [];
-  if (host !== "" && Number(port) >= 1 && Number(port) <= 65_535) {
-    return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
-  }
+  if (isAddress(String(text))) return splitAddress(String(text));
   throw new TypeError(
     `"${withoutSecrets(String(text))}" is not an address; allowed: HOST:PORT, such as 127.0.0.1:7411`,
   );

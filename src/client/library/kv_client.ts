@@ -20,6 +20,7 @@ import type { VersionName } from "../../protocol/version_name.ts";
 import { show, unknownField, wrongField } from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { changeExpiry } from "../expire.ts";
+import { scanPages } from "../pages.ts";
 import { CallQueue, type Send } from "./call_queue.ts";
 import { type CallOptions, type Calls, isTemporary } from "./calls.ts";
 import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
@@ -27,7 +28,7 @@ import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./l
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
 import { optionsProblem } from "./options.ts";
-import { QuartetError } from "./quartet_error.ts";
+import { orThrow, QuartetError } from "./quartet_error.ts";
 import { SessionToken } from "./session_token.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
 
@@ -195,7 +196,7 @@ export class KvClient implements AsyncDisposable {
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
     const { context } = this.#checked(options);
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
-    return receiptOf(valueOf(await this.#write(request, options)));
+    return receiptOf(orThrow(await this.#write(request, options)));
   }
 
   /**
@@ -225,7 +226,7 @@ export class KvClient implements AsyncDisposable {
         });
       return changeExpiry(ask, { ...change, session: this.#session?.token });
     });
-    return isMissing(result) ? undefined : receiptOf(valueOf(result));
+    return isMissing(result) ? undefined : receiptOf(orThrow(result));
   }
 
   /**
@@ -246,7 +247,7 @@ export class KvClient implements AsyncDisposable {
       : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
     const result = await this.#write(request, options);
     if (!result.ok && result.failure.code === "conflict") return undefined;
-    return receiptOf(valueOf(result));
+    return receiptOf(orThrow(result));
   }
 
   /**
@@ -277,7 +278,7 @@ export class KvClient implements AsyncDisposable {
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
     const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
     const request = { op: "txn", ...lists, ...this.#where(this.#checked(options)) } as const;
-    const { succeeded, results } = expected("transacted", valueOf(await this.#write(request, options)));
+    const { succeeded, results } = expected("transacted", orThrow(await this.#write(request, options)));
     return { succeeded, results };
   }
 
@@ -475,7 +476,7 @@ export class KvClient implements AsyncDisposable {
     const ttl_ms = ttlMsOf(options);
     const increment = { op: "increment", key, by } as const;
     if (ttl_ms === undefined) {
-      return expected("value", valueOf(await this.#write({ ...increment, ...this.#where(options) }, options)))
+      return expected("value", orThrow(await this.#write({ ...increment, ...this.#where(options) }, options)))
         .value;
     }
     // A transaction, because older replicas would ignore a new field of an increment.
@@ -537,18 +538,19 @@ export class KvClient implements AsyncDisposable {
     const { prefix, level = this.#defaults.level } = given;
     const { keyspace } = this.#defaults;
     const request = { op: "scan", keyspace, prefix: prefix || undefined, level, keys_only } as const;
-    let { after, limit: left = Infinity } = given;
+    let { limit: left = Infinity } = given;
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
       throw new QuartetError(wrongField("limit", left, "a number of keys"));
     }
-    while (left > 0) {
+    const pages = scanPages(async (after) => {
+      if (left <= 0) return undefined;
       const next = { ...request, after, limit: left < PAGE_COUNT_MAX ? left : undefined };
-      const result = await this.#queue.run(given, (limits) => this.#parts.calls.send(next, limits));
-      const { page } = expected("page", valueOf(result));
-      yield* page.entries.slice(0, left);
-      if (!page.more) return;
-      left -= page.entries.length;
-      after = page.last;
+      return await this.#queue.run(given, (limits) => this.#parts.calls.send(next, limits));
+    }, given.after);
+    for await (const page of pages) {
+      const { entries } = orThrow(page);
+      yield* entries.slice(0, left);
+      left -= entries.length;
     }
   }
 }
@@ -621,12 +623,6 @@ function withTtlMs(operations: readonly Operation[]): readonly WireOperation[] {
   });
 }
 
-/** Returns the reply, or throws `QuartetError` if the request failed. */
-function valueOf<Value>(result: Result<Value, Failure>): Value {
-  if (result.ok) return result.value;
-  throw new QuartetError(result.failure);
-}
-
 /** Calls a function once the caller's `await` is linked to the result, so that the stack of an error names the caller. */
 async function later<T>(fn: () => T): Promise<T> {
   await undefined;
@@ -640,18 +636,18 @@ function whole(answer: Answer): Result<Reply, Failure> {
 }
 
 function receiptIn(answer: Answer): Receipt {
-  return receiptOf(valueOf(answer));
+  return receiptOf(orThrow(answer));
 }
 
 function textOf(answer: Answer): string | undefined {
   if (isMissing(answer)) return undefined;
-  const reply = valueOf(answer);
+  const reply = orThrow(answer);
   return reply.kind === "found" ? reply.value : expected("value", reply).value;
 }
 
 function readingIn(key: WireKey, answer: Answer): Reading {
   if (isMissing(answer)) return readingOf(key, answer.failure);
-  const reply = valueOf(answer);
+  const reply = orThrow(answer);
   if (reply.kind === "found") return { key, value: reply.value, version: reply.version };
   const { value, siblings, receipt } = expected("value", reply);
   return { ...readingOf(key, receipt), value, ...(siblings && { siblings }) };

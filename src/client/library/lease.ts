@@ -5,6 +5,7 @@ import type { Reply } from "../../protocol/reply.ts";
 import type { Condition, Operation, WireKey } from "../../protocol/request.ts";
 import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
+import { pause } from "../clock.ts";
 import { type Calls, isTemporary } from "./calls.ts";
 import type { OnceWrites } from "./once_writes.ts";
 import { QuartetError } from "./quartet_error.ts";
@@ -95,7 +96,7 @@ export class RenewedKey implements Lease {
       const stamp = await this.#write([this.condition], this.#safeUntilMs - clock.nowMs(), this.#end.signal);
       if (typeof stamp === "number") return this.signal.aborted ? undefined : stamp;
       if (!isTemporary(stamp) && stamp.code !== "session_expired") this.#lose(stamp.message);
-      else if (!this.signal.aborted) await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+      else if (!this.signal.aborted) await pause(clock, RETRY_MS);
     }
     return undefined;
   }

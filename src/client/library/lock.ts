@@ -12,13 +12,14 @@
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
 import type { PageEntry } from "../../protocol/reply.ts";
-import type { WireKey } from "../../protocol/request.ts";
 import { onAbort, unlessAborted } from "../abort.ts";
+import { pause } from "../clock.ts";
+import { scanPages } from "../pages.ts";
 import { watchKeys } from "../watch.ts";
 import { aborted, type CallOptions, CLOSED, isTemporary } from "./calls.ts";
 import { watchPorts } from "./changes.ts";
 import { type Lease, type LeasePlace, RenewedKey } from "./lease.ts";
-import { QuartetError } from "./quartet_error.ts";
+import { orThrow, QuartetError } from "./quartet_error.ts";
 
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
@@ -76,7 +77,7 @@ export async function acquire(
         if (wait.signal.aborted) break;
         if (!(error instanceof QuartetError && mayPass(error.failure))) throw error;
         cause = error.message;
-        await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
+        await pause(clock, RETRY_MS);
       }
     }
     throw wait.signal.reason;
@@ -144,19 +145,22 @@ class Contender {
     const { calls, keyspace } = this.#place;
     const { signal } = this.#end;
     let nearest: PageEntry | undefined;
-    let after: WireKey | undefined;
-    for (let more = true; more;) {
+    const pages = scanPages(async (after) => {
       const request = { op: "scan", keyspace, prefix: this.#prefix, after, level: "LINEARIZABLE" } as const;
-      const result = await calls.send(request, calls.begin({ signal }));
+      for (;;) {
+        const result = await calls.send(request, calls.begin({ signal }));
+        if (signal.aborted || result.ok || !isTemporary(result.failure)) return result;
+      }
+    });
+    for await (const page of pages) {
       if (signal.aborted) return undefined;
-      if (!result.ok && !isTemporary(result.failure)) throw new QuartetError(result.failure);
-      if (!result.ok || result.value.kind !== "page") continue;
-      for (const entry of result.value.page.entries) {
+      const { entries, coordinator } = orThrow(page);
+      for (const entry of entries) {
         // Keys with a further slash belong to locks with longer names.
         const isAhead = !String(entry.key).includes("/", this.#prefix.length) && ticketOf(entry) < ticket;
         if (isAhead && (nearest === undefined || ticketOf(entry) > ticketOf(nearest))) nearest = entry;
       }
-      ({ last: after, more, coordinator: this.#leader } = result.value.page);
+      this.#leader = coordinator;
     }
     return nearest && String(nearest.key);
   }

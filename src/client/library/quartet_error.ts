@@ -1,4 +1,5 @@
 /** The error of failed calls in the client library. @module */
+import type { Result } from "../../base/failure.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 
@@ -20,4 +21,10 @@ export class QuartetError extends Error {
     this.definite = isDefinite(failure);
     this.failure = failure;
   }
+}
+
+/** Returns the value of a result, or throws its failure as a `QuartetError`. */
+export function orThrow<T>(result: Result<T, Failure>): T {
+  if (result.ok) return result.value;
+  throw new QuartetError(result.failure);
 }

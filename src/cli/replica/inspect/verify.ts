@@ -1,13 +1,14 @@
 /** `quartet replica verify`: checks the whole data directory of a stopped replica. @module */
 import { resolve } from "@std/path";
 import { counted } from "../../../base/counted.ts";
+import { bytesText } from "../../../view/machines.ts";
 import { type Arguments, UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
+import { Progress } from "../../text/progress.ts";
 import { wrapLine } from "../../text/table.ts";
 import type { LocalVerb } from "../../text/verb.ts";
 import { exitOf, FAIL_EXIT, type Finding, findingLine, findingsObject } from "../finding.ts";
-import { Progress } from "./progress.ts";
 import { InspectionRefusedError, refusalOf, StoppedDirectory } from "./stopped_directory.ts";
 import { DAMAGE_MEND, Verification } from "./verification.ts";
 
@@ -46,11 +47,16 @@ async function verify(given: Arguments, output: Output): Promise<number> {
   let verification: Verification | undefined;
   try {
     using directory = await StoppedDirectory.open(resolve(path));
-    using progress = output.isJson ? undefined : new Progress(await directory.dataBytes());
-    verification = new Verification(directory, (bytes) => progress?.add(bytes));
+    using progress = new Progress(output);
+    const total = output.isJson ? 0 : await directory.dataBytes();
+    let done = 0;
+    verification = new Verification(directory, (bytes) => {
+      done += bytes;
+      progress.show(() => `${Math.min(99, Math.floor(100 * done / total))} % of ${bytesText(total)} checked`);
+    });
     for await (const finding of verification.run()) {
       findings.push(finding);
-      progress?.clear();
+      progress.clear();
       show(finding, output);
     }
   } catch (cause) {

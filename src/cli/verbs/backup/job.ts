@@ -7,11 +7,13 @@ import { chunksOf, InputError } from "../../../backup/files/text.ts";
 import { copyPart, type Part, type Reading, type Sink } from "../../../backup/read.ts";
 import { compared, type Comparison, writePart, type Written } from "../../../backup/write.ts";
 import { counted } from "../../../base/counted.ts";
+import { ask, silenceMs } from "../../../client/ask.ts";
 import type { Caller } from "../../../client/caller.ts";
+import { pause } from "../../../client/clock.ts";
 import { isTemporary } from "../../../client/library/calls.ts";
 import type { KvClient } from "../../../client/library/kv_client.ts";
 import { ATTEMPT_MS, openClient } from "../../../client/library/open_client.ts";
-import { QuartetError } from "../../../client/library/quartet_error.ts";
+import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";
 import { configOf } from "../../../config/agreed.ts";
 import type { ClusterConfig } from "../../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
@@ -33,8 +35,6 @@ import { reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
 import { durationText } from "../../../view/time.ts";
 import type { Call } from "../../text/verb.ts";
-import { askStatuses } from "../../view/cluster.ts";
-import { statusesIn } from "../../../view/statuses.ts";
 
 /** Without `--timeout`, a job waits this long for replicas that are away. */
 const PATIENCE_MS = 30_000;
@@ -57,20 +57,30 @@ export function runJob(call: Call, path: string, work: (job: Job) => Promise<voi
   return reportingErrors(call.output, path, async (progress) => {
     const timeoutMs = call.config ? call.config.settings.requestTimeoutMs + 500 : ATTEMPT_MS;
     // The job has connections of its own, which its client closes.
-    const caller = call.caller.another(timeoutMs);
+    const caller = call.caller.another(silenceMs(call, timeoutMs));
     if (caller.isGiven(call.caller.coordinator)) caller.turnTo(call.caller.coordinator, { stays: false });
-    const agreed = await newestConfiguration(call);
-    if (!agreed.ok) throw new QuartetError(agreed.failure);
-    const statuses = await statusesOf(call);
+    const agreed = orThrow(await newestConfiguration(call));
+    // This also opens the job's connections. A request that may fail over has less time for connecting.
+    const { statuses, offsetMs } = await survey(call, caller);
     await using client = await openClient(caller, {});
-    await work(new Job({ call, caller, client, progress, statuses }, agreed.value));
+    await work(new Job({ call, caller, client, progress, statuses, offsetMs }, agreed));
   });
 }
 
-/** The statuses of the replicas that answer soon. */
-async function statusesOf({ caller }: Call): Promise<Status[]> {
-  const members = await caller.members();
-  return statusesIn(await askStatuses(caller, members.ok ? members.value : [], SILENT_MS));
+/** The statuses of the replicas that answer soon, and how far the median of their clocks is ahead. */
+async function survey(call: Call, caller: Caller): Promise<{ statuses: Status[]; offsetMs: number }> {
+  const known = await call.caller.members();
+  const members = known.ok ? known.value : [];
+  const offsets: number[] = [];
+  const statuses = await Promise.all(members.map(async ({ id }) => {
+    const through = caller.isGiven(id) ? caller : call.caller;
+    const answer = await ask(through, id, { op: "status" }, silenceMs(call, SILENT_MS));
+    if (!answer.ok) return [];
+    const { status } = answer.value;
+    if (status.wall_ms !== undefined) offsets.push(status.wall_ms - Date.now());
+    return [status];
+  }));
+  return { statuses: statuses.flat(), offsetMs: offsets.sort((a, b) => a - b)[offsets.length >> 1] ?? 0 };
 }
 
 /** Runs work, and prints the errors of clusters and drafts. Throws `UsageError` for those of the input `path`. */
@@ -113,6 +123,7 @@ interface JobParts {
   readonly client: KvClient;
   readonly progress: Progress;
   readonly statuses: readonly Status[];
+  readonly offsetMs: number;
 }
 
 export class Job {
@@ -127,15 +138,13 @@ export class Job {
   /** The first and the last failure of the present wait. */
   #wait = { beganMs: -Infinity, lastMs: -Infinity, isReported: false };
 
-  constructor({ call, caller, client, progress, statuses }: JobParts, agreed: ConfigStatus) {
+  constructor({ call, caller, client, progress, statuses, offsetMs }: JobParts, agreed: ConfigStatus) {
     const config = configOf({ content: agreed.content });
     if (!config.ok) {
       throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
     }
     [this.call, this.progress, this.agreed, this.config] = [call, progress, agreed, config.value];
     this.#statuses = statuses;
-    const clocks = statuses.flatMap(({ wall_ms }) => wall_ms ?? []).sort((a, b) => a - b);
-    const offsetMs = (clocks[clocks.length >> 1] ?? Date.now()) - Date.now();
     // A smaller offset is the time that the answers took.
     const aheadMs = Math.abs(offsetMs) > 2 * SILENT_MS ? offsetMs : 0;
     this.cluster = {
@@ -148,9 +157,9 @@ export class Job {
         if (!result.ok && isTemporary(result.failure)) caller.turnAway(replica);
         return result;
       },
-      nowMs: () => performance.now(),
+      nowMs: () => caller.clock.nowMs(),
       wallMs: () => Date.now() + aheadMs,
-      pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+      pause: (ms) => pause(caller.clock, ms),
       uniqueName: () => crypto.randomUUID(),
       onWait: (failure) => this.#onWait(failure),
     };
@@ -168,7 +177,7 @@ export class Job {
 
   /** Throws if another cluster has taken the addresses since the job began: its pages would have passed unnoticed. */
   async checkSameCluster(): Promise<void> {
-    const present = await statusesOf(this.call);
+    const { statuses: present } = await survey(this.call, this.call.caller);
     if (
       present.length === 0 || this.#statuses.length === 0 ||
       present.some(({ epoch }) => this.#statuses.some((first) => first.epoch === epoch))
@@ -261,7 +270,7 @@ export class Job {
 
   #onWait(failure: Failure): void {
     const nowMs = performance.now();
-    if (nowMs - this.#wait.lastMs > 3 * ATTEMPT_MS) {
+    if (nowMs - this.#wait.lastMs > 3 * silenceMs(this.call, ATTEMPT_MS)) {
       this.#wait = { beganMs: nowMs, lastMs: nowMs, isReported: false };
     }
     this.#wait.lastMs = nowMs;

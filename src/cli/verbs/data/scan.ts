@@ -1,9 +1,11 @@
 /** `keys` and `scan`: list keys page by page. @module */
-import { fail, ok, type Result } from "../../../base/failure.ts";
+import type { Result } from "../../../base/failure.ts";
+import { unlessAborted } from "../../../client/abort.ts";
+import { scanPages } from "../../../client/pages.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { PAGE_COUNT_MAX } from "../../../protocol/limits.ts";
-import type { Page, PageEntry } from "../../../protocol/reply.ts";
+import type { Page, PageEntry, Reply } from "../../../protocol/reply.ts";
 import type { Request, WireKey } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { quoteWord } from "../../console/words.ts";
@@ -13,7 +15,6 @@ import { replyObject, reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
 import { widthOf } from "../../text/table.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
-import { unexpectedAnswer } from "../../view/cluster.ts";
 import { levelFlag } from "./keys.ts";
 
 /** On a terminal, values are aligned in a column, except after keys longer than this. */
@@ -96,25 +97,20 @@ async function list(call: Call, range: Range & { readonly isKeysOnly: boolean })
   // No signal handler is installed in a console or a script. Why: a console handles Ctrl-C itself, and Ctrl-C
   // ends a script at once.
   using signal = call.isStdinTaken === true ? undefined : new StopSignal(() => {});
-  const stopped = stopOf(signal);
   let count = 0;
   let after: WireKey | undefined = range.after;
-  for (;;) {
-    const page: Result<Page, Failure> | undefined = await Promise.race([
-      askPage(call, range, after, range.limit - count),
-      stopped,
-    ]);
-    if (page === undefined) {
-      output.note(`${output.paintErr.yellow("stopped")} after ${countText(count)}${onwardText(after)}`);
-      return EXIT_STOPPED;
-    }
+  const pages = scanPages(
+    (last) => unlessAborted(askPage(call, range, last, range.limit - count), signal?.stop.signal),
+    after,
+  );
+  for await (const page of pages) {
     if (!page.ok) {
       const code = reportEnd(page.failure, { output, count, after });
       if (range.prefix === "*") output.note("PREFIX is not a pattern: omit it to list all keys");
       else noteAdvice(call, page.failure, { key: range.prefix ?? range.after });
       return code;
     }
-    const { entries, more, last }: Page = page.value;
+    const { entries, more, last } = page.value;
     count += entries.length;
     after = last ?? after;
     show(output, page.value);
@@ -128,13 +124,8 @@ async function list(call: Call, range: Range & { readonly isKeysOnly: boolean })
       return 0;
     }
   }
-}
-
-/** Resolves to undefined when the user stops the verb. */
-function stopOf(signal: StopSignal | undefined): Promise<undefined> {
-  return new Promise((resolve) =>
-    signal?.stop.signal.addEventListener("abort", () => resolve(undefined), { once: true })
-  );
+  output.note(`${output.paintErr.yellow("stopped")} after ${countText(count)}${onwardText(after)}`);
+  return EXIT_STOPPED;
 }
 
 async function askPage(
@@ -142,7 +133,7 @@ async function askPage(
   { prefix, isKeysOnly, level = stateLevel }: Range & { readonly isKeysOnly: boolean },
   after: WireKey | undefined,
   limit: number,
-): Promise<Result<Page, Failure>> {
+): Promise<Result<Reply, Failure>> {
   const request: Request = {
     op: "scan",
     keyspace,
@@ -152,15 +143,7 @@ async function askPage(
     level,
     keys_only: isKeysOnly ? true : undefined,
   };
-  const { result } = await caller.request(request);
-  if (!result.ok) return result;
-  if (result.value.kind !== "page") return fail(unexpectedAnswer(result.value.kind));
-  const { page } = result.value;
-  // A page that does not advance is an error. Why: the same page would be requested again forever.
-  if (page.more && (page.last === undefined || page.last === after)) {
-    return fail({ code: "internal", message: "the replica sent a page that does not advance the listing" });
-  }
-  return ok(page);
+  return (await caller.request(request)).result;
 }
 
 function show(output: Output, page: Page): void {

@@ -1,0 +1,54 @@
+/**
+ * Reads listings page by page. A page is requested when the reader asks for it, and a failure is the last item.
+ * @module
+ */
+import { fail, ok, type Result } from "../base/failure.ts";
+import type { Failure } from "../protocol/failure.ts";
+import type { Held, Page, Reply } from "../protocol/reply.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { answerTo } from "./ask.ts";
+
+/** Requests the page after a key. Resolving to undefined ends the listing, for example after an abort. */
+type Send = (after: WireKey | undefined) => Promise<Result<Reply, Failure> | undefined>;
+
+/** Yields the pages of a `scan`. */
+export async function* scanPages(
+  send: Send,
+  after?: WireKey,
+): AsyncGenerator<Result<Page, Failure>, void, void> {
+  for (;;) {
+    const result = await send(after);
+    if (result === undefined) return;
+    const answer = answerTo("scan", result);
+    if (!answer.ok) return yield answer;
+    const { page } = answer.value;
+    // Without this check, the same page would be requested forever.
+    if (page.more && (page.last ?? after) === after) {
+      return yield fail({
+        code: "internal",
+        message: "the replica sent a page that does not advance the listing",
+      });
+    }
+    yield ok(page);
+    if (!page.more) return;
+    after = page.last;
+  }
+}
+
+/** Yields the pages of an `inspect`. They name no last key, so an empty page ends the listing. */
+export async function* inspectPages(
+  send: Send,
+): AsyncGenerator<
+  Result<{ readonly entries: readonly Held[]; readonly more: boolean }, Failure>,
+  void,
+  void
+> {
+  for (let after: WireKey | undefined;;) {
+    const result = await send(after);
+    if (result === undefined) return;
+    const answer = answerTo("inspect", result);
+    yield answer;
+    if (!answer.ok || !answer.value.more || answer.value.entries.length === 0) return;
+    after = answer.value.entries.at(-1)!.key;
+  }
+}
