@@ -1,6 +1,6 @@
 /** Generates the type declarations of the npm package with `deno pack`. @module */
 import { join } from "@std/path";
-import { cpSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import deno from "../../deno.json" with { type: "json" };
 import { runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
@@ -24,6 +24,10 @@ export async function writeDeclarations(directory: string): Promise<string | und
   try {
     for (const source of SOURCES) cpSync(join(ROOT, source), join(copy, source), { recursive: true });
     for (const name of DESCRIBED) await writeOutTypes(name, copy);
+    // Messages between replicas follow from shapes too, and only this method would make them public.
+    const run = join(copy, "src/sim/sim_run.ts");
+    const meter = ["onSent(message: Message)", "onSent(message: { readonly type: string })"] as const;
+    await Deno.writeTextFile(run, (await Deno.readTextFile(run)).replace(...meter));
     await Deno.copyFile(join(ROOT, "LICENSE"), join(copy, "LICENSE"));
     await Deno.copyFile(join(ROOT, "deno.lock"), join(copy, "deno.lock"));
     // The copy gets another package name. Why: `deno pack` accepts only names with a scope.
@@ -36,7 +40,9 @@ export async function writeDeclarations(directory: string): Promise<string | und
     const { success, stderr } = await tar.output();
     if (!success) return new TextDecoder().decode(stderr);
     await copyDeclarations(join(copy, "package"), directory);
-    return undefined;
+    // `deno pack` succeeds without any declaration if one public type needs inference.
+    if (existsSync(directory)) return undefined;
+    return "a public type must be inferred; deno lint --rules-include=no-slow-types lists the candidates";
   } finally {
     await Deno.remove(copy, { recursive: true });
   }
