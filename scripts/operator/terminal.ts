@@ -1,8 +1,9 @@
 /** Runs the verbs of `quartet client` against a simulated cluster. @module */
 import { ok } from "../../src/base/failure.ts";
-import { changeConfiguration, changeOptions } from "../../src/cli/cluster/change.ts";
+import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../../src/cli/cluster/change.ts";
 import { parseArguments, UsageError } from "../../src/cli/text/arguments.ts";
 import { Output } from "../../src/cli/text/output.ts";
+import { parseFlags } from "../../src/cli/text/syntax.ts";
 import type { Action } from "../../src/cli/text/verb.ts";
 import { APPLY } from "../../src/cli/verbs/apply.ts";
 import { KEYSPACE } from "../../src/cli/verbs/keyspace.ts";
@@ -48,6 +49,9 @@ function actionOf(line: string, { file: { content } }: Lab): Action {
   const given = parseArguments(words, verb.flags);
   if (verb !== APPLY || given.flags.has("cancel")) return verb.parse(given);
   // `apply` itself would read the file from a real disk.
-  const options = { ...changeOptions(given.flags), isForced: given.flags.has("force") };
+  const options = {
+    ...changeOptions(parseFlags(CHANGE_FLAGS, given.flags)),
+    isForced: given.flags.has("force"),
+  };
   return (call) => changeConfiguration(call, () => ok(content), options);
 }

@@ -43,7 +43,8 @@ export async function* inspectPages(
   void,
   void
 > {
-  for (let after: WireKey | undefined;;) {
+  let after: WireKey | undefined;
+  for (;;) {
     const result = await send(after);
     if (result === undefined) return;
     const answer = answerTo("inspect", result);

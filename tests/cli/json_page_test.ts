@@ -4,7 +4,7 @@
  * @module
  */
 import { assert, assertEquals } from "@std/assert";
-import { STATUS } from "../../src/protocol/status.ts";
+import { STATUS, type Status } from "../../src/protocol/status.ts";
 import { utf8ByteString } from "../../src/base/bytes.ts";
 import { fail, ok } from "../../src/base/failure.ts";
 import { parseModel } from "../../src/checker/judge.ts";
@@ -34,7 +34,6 @@ import { workloadObject } from "../../src/cli/workload/verb.ts";
 import { dataKey, hintKey } from "../../src/placement/store_keys.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Change, Held } from "../../src/protocol/reply.ts";
-import type { Status } from "../../src/protocol/status.ts";
 import { encodeHint } from "../../src/replica/feed/old_hint.ts";
 import type { Finding as RunFinding } from "../../src/sim/run_judges.ts";
 import { drawScenario } from "../../src/sim/scenario/draw.ts";
@@ -103,7 +102,7 @@ Deno.test("JSON.md: the examples for receipts match the output", () => {
 Deno.test("JSON.md: the examples for workload match the output", () => {
   for (const example of examples("workload")) {
     const { history, clients, seed, seconds, done, refused, unknown, clock_spread_ms } = example;
-    const plan = parseWorkload(new Map([["history", String(history)], ["clients", String(clients)]]));
+    const plan = parseWorkload({ history: String(history), clients: Number(clients) });
     const counts = { ok: Number(done), fail: Number(refused), info: Number(unknown) };
     const shown = workloadObject({
       plan,

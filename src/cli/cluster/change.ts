@@ -23,8 +23,8 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { FORCE } from "../../protocol/remedy.ts";
 import type { Request } from "../../protocol/request.ts";
-import type { Flags } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
+import type { FlagRules, FlagValues } from "../text/syntax.ts";
 import type { Asking, Call } from "../text/verb.ts";
 import { afterChange } from "../../placement/changes.ts";
 import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
@@ -47,10 +47,10 @@ const ANSWER_MS = 2000;
 const DOWN_MS = 5000;
 
 /** The flags of most verbs that change the configuration. */
-export const CHANGE_FLAGS: Flags = {
+export const CHANGE_FLAGS = {
   "dry-run": { help: "print the changes without applying them" },
   yes: { help: "do not ask for confirmation" },
-};
+} satisfies FlagRules;
 
 /** How to make a change. */
 export interface ChangeOptions {
@@ -75,8 +75,8 @@ type ConfigureRequest = Extract<Request, { readonly op: "configure" }>;
 type InEffect = ConfigStatus & { readonly down: readonly string[] };
 
 /** Reads `CHANGE_FLAGS`. */
-export function changeOptions(flags: ReadonlyMap<string, string>): ChangeOptions {
-  return { isDryRun: flags.has("dry-run"), isAgreed: flags.has("yes") };
+export function changeOptions(flags: FlagValues<typeof CHANGE_FLAGS>): ChangeOptions {
+  return { isDryRun: flags["dry-run"], isAgreed: flags.yes };
 }
 
 /** Changes the content of the configuration with `edit`. Returns the exit code. */

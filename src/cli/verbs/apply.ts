@@ -2,13 +2,14 @@
 import { fail, ok } from "../../base/failure.ts";
 import { configOf } from "../cluster/access.ts";
 import { CHANGE_FLAGS, changeConfiguration, type ChangeOptions, changeOptions } from "../cluster/change.ts";
-import { UsageError, wordCountError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
+import { defineVerb } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { withAddresses } from "../cluster/edits.ts";
 import { memberTables } from "../../config/agreed.ts";
 
 /** The `apply` verb. */
-export const APPLY: Verb = {
+export const APPLY: Verb = defineVerb({
   name: "apply",
   words: "",
   summary: "applies the edited cluster file to the running cluster",
@@ -34,19 +35,19 @@ EXAMPLES
   quartet client apply --dry-run
   quartet client apply --yes
   quartet client apply --cancel      keys that are being copied stay where they are`,
+  operands: {},
   flags: {
     ...CHANGE_FLAGS,
     cancel: { help: "return to the configuration before the current move" },
     force: { help: "change without a majority; removed replicas that are down count as lost" },
   },
-  parse({ words, flags }): Action {
-    if (words.length > 0) throw wordCountError(this, words);
+  prepare(_, flags): Action {
     const options = {
       ...changeOptions(flags),
-      isForced: flags.has("force"),
-      command: `quartet client apply${flags.has("cancel") ? " --cancel" : ""}`,
+      isForced: flags.force,
+      command: `quartet client apply${flags.cancel ? " --cancel" : ""}`,
     };
-    if (!flags.has("cancel")) return (call) => applyFile(call, options);
+    if (!flags.cancel) return (call) => applyFile(call, options);
     return (call) =>
       changeConfiguration(
         call,
@@ -57,7 +58,7 @@ EXAMPLES
         options,
       );
   },
-};
+});
 
 async function applyFile(call: Call, options: ChangeOptions): Promise<number> {
   if (call.file === undefined) throw new UsageError("name the cluster file with --config FILE");

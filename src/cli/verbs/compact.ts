@@ -4,17 +4,18 @@ import { ask } from "../../client/ask.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Arguments, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
-import type { Action, Call, Verb } from "../text/verb.ts";
+import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
+import type { Call, Verb } from "../text/verb.ts";
 import { bytesText } from "../../view/machines.ts";
 
 /** Without `--timeout`, each replica has this long to answer. */
 const TIMEOUT_MS = 10 * 60_000;
 
 /** `compact [REPLICA…]` */
-export const COMPACT: Verb = {
+export const COMPACT: Verb = defineVerb({
   name: "compact",
   words: "[REPLICA…]",
   summary: "frees the disk space of deleted and expired values now",
@@ -33,11 +34,10 @@ EXAMPLES
   quartet client compact
   quartet client compact r2
   quartet client --json compact`,
+  operands: { ids: OTHER_WORDS },
   flags: {},
-  parse({ words }: Arguments): Action {
-    return (call) => compact(call, words);
-  },
-};
+  prepare: ({ ids }) => (call) => compact(call, ids),
+});
 
 /** The size of a replica's data before and after. */
 interface Sizes {

@@ -2,13 +2,13 @@
 import { stringify } from "smol-toml";
 import { findMove } from "../cluster/change.ts";
 import { askConfigurations, newestConfiguration } from "../cluster/newest.ts";
+import { defineVerb } from "../text/syntax.ts";
 import { moveLines } from "../view/change_plan.ts";
-import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
-import type { Action, Call, Verb } from "../text/verb.ts";
+import type { Call, Verb } from "../text/verb.ts";
 
 /** The `config` verb. */
-export const CONFIG: Verb = {
+export const CONFIG: Verb = defineVerb({
   name: "config",
   words: "",
   summary: "shows the configuration on which the replicas have agreed",
@@ -19,12 +19,10 @@ grows with each change, any replicas that run a different configuration, and the
 EXAMPLES
   quartet client config
   quartet client config > new.toml    then add the secret, if there is one, and rename the file to cluster.toml`,
+  operands: {},
   flags: {},
-  parse({ words }): Action {
-    if (words.length > 0) throw wordCountError(this, words);
-    return showConfig;
-  },
-};
+  prepare: () => showConfig,
+});
 
 async function showConfig(call: Call): Promise<number> {
   const { output } = call;

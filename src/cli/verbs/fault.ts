@@ -8,16 +8,17 @@ import type { ActiveFault } from "../../protocol/fault.ts";
 import { FAULT_MS_DEFAULT, FAULT_MS_MAX } from "../../protocol/limits.ts";
 import type { FaultRequest } from "../../protocol/request.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Arguments, parseDurationMs, UsageError, wordCountError } from "../text/arguments.ts";
+import { parseDurationMs, UsageError, wordCountError } from "../text/arguments.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
+import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../text/syntax.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { faultRows } from "../../view/faults.ts";
 import { type FaultAction, type FaultPlanner, parseFaultAction, parseFaultPlan } from "./fault_words.ts";
 
 /** `fault KIND [IDS…]` */
-export const FAULT: Verb = {
+export const FAULT: Verb = defineVerb({
   name: "fault",
   words: "KIND [IDS…]",
   summary: "injects a fault into a running cluster for a limited time",
@@ -49,23 +50,24 @@ EXAMPLES
   quartet client fault skew r2 +60s
   quartet client fault list
   quartet client fault heal`,
-  flags: { for: { value: "TIME", help: "how long the fault lasts; default 1m, at most 1h" } },
-  parse({ words: [word, ...words], flags }: Arguments): Action {
+  operands: { word: OPTIONAL_WORD, words: OTHER_WORDS },
+  flags: {
+    for: { value: "TIME", help: "how long the fault lasts; default 1m, at most 1h", parse: parseForMs },
+  },
+  prepare({ word, words }, { for: forMs }): Action {
     const action = parseFaultAction(word);
-    const forText = flags.get("for");
     if (action !== "list" && action !== "heal") {
       const planner = parseFaultPlan(action, words);
-      const forMs = forText === undefined ? FAULT_MS_DEFAULT : parseForMs(forText);
-      return (call) => breakCluster(call, planner, forMs);
+      return (call) => breakCluster(call, planner, forMs ?? FAULT_MS_DEFAULT);
     }
     if (words.length > 0) {
       const hint = action === "heal" ? "; it ends all faults on all replicas" : "";
       throw wordCountError({ name: `fault ${action}`, words: "no arguments" }, words, hint);
     }
-    if (forText !== undefined) throw new UsageError(`fault ${action} takes no --for`);
+    if (forMs !== undefined) throw new UsageError(`fault ${action} takes no --for`);
     return (call) => healOrList(call, action);
   },
-};
+});
 
 function parseForMs(text: string): number {
   const forMs = parseDurationMs(text, "for");

@@ -8,6 +8,7 @@ import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
 import { versionText } from "../../view/steps.ts";
+import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
 import { cut, formatTable, widthOf } from "../text/table.ts";
 import { expiryText } from "../../view/time.ts";
 import type { Action, Verb } from "../text/verb.ts";
@@ -24,7 +25,7 @@ const VALUE_WIDTH_MIN = 4;
 const STAMP_DIGITS = 5;
 
 /** `inspect [KEY…]` */
-export const INSPECT: Verb = {
+export const INSPECT: Verb = defineVerb({
   name: "inspect",
   words: "[KEY…]",
   summary: "shows the copies of each key on all replicas, side by side",
@@ -43,11 +44,12 @@ EXAMPLES
   quartet client inspect
   quartet client inspect 7 12 --replica r1,r3
   quartet client inspect --differs`,
+  operands: { keys: OTHER_WORDS },
   flags: {
     replica: { value: "IDS", help: "only these replicas, such as r1,r3" },
     differs: { help: "only keys whose copies differ" },
   },
-  parse({ words, flags }): Action {
+  prepare({ keys }, flags): Action {
     return async (call) => {
       const { caller, output, keyspace } = call;
       const cluster = await presentCluster(call);
@@ -55,9 +57,9 @@ EXAMPLES
       const { members, config } = cluster.value;
       const view = await askHoldings(
         caller,
-        pickReplicas(members, flags.get("replica")),
+        pickReplicas(members, flags.replica),
         keyspace,
-        words,
+        keys,
         await findHolders({ caller, config }, members, keyspace),
       );
       const isAnyUp = view.failures.size === 0 || view.failures.size < countOfAsked(view);
@@ -67,11 +69,11 @@ EXAMPLES
       // If all replicas fail, and at least one refuses the request, one error is enough.
       if (refusal !== undefined && !isAnyUp) {
         const code = reportFailure(refusal, output);
-        noteAdvice(call, refusal, { key: words.find((word) => !/^\d+$/.test(word)) });
+        noteAdvice(call, refusal, { key: keys.find((word) => !/^\d+$/.test(word)) });
         return code;
       }
       if (!isAnyUp) return reportFailure(noAnswer(view, caller.wayOut), output);
-      const shown = flags.has("differs") ? view.keys.filter((key) => !key.isEqual) : view.keys;
+      const shown = flags.differs ? view.keys.filter((key) => !key.isEqual) : view.keys;
       if (output.isJson) {
         output.json(holdingsObject(view, shown));
       } else {
@@ -81,7 +83,7 @@ EXAMPLES
       return 0;
     };
   },
-};
+});
 
 /** The number of replicas that were asked for their copies. */
 function countOfAsked({ replicas, holders }: HoldingsView): number {

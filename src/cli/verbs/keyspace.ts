@@ -2,11 +2,12 @@
 import { ok } from "../../base/failure.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
 import { valueOf, withKeyspace, withoutKeyspace } from "../cluster/edits.ts";
-import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { UsageError, wordCountError } from "../text/arguments.ts";
+import { defineVerb, OTHER_WORDS, WORD } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The `keyspace` verb. */
-export const KEYSPACE: Verb = {
+export const KEYSPACE: Verb = defineVerb({
   name: "keyspace",
   words: "create|drop NAME [OPTION=VALUE…]",
   summary: "creates and drops keyspaces without downtime",
@@ -21,11 +22,11 @@ EXAMPLES
   quartet client keyspace create accounts mode=strong
   quartet client keyspace drop carts
   quartet client keyspace drop carts --purge`,
+  commands: ["create", "drop"],
+  operands: { name: WORD, given: OTHER_WORDS },
   flags: { ...CHANGE_FLAGS, purge: { help: "with drop: delete the data, and free the disk" } },
-  parse({ words, flags }): Action {
-    const [word, name, ...given] = words;
-    const command = parseCommand("keyspace", word, ["create", "drop"]);
-    if (name === undefined || command === "drop" && given.length > 0) throw wordCountError(this, words);
+  prepare({ command, name, given }, flags, { words }): Action {
+    if (command === "drop" && given.length > 0) throw wordCountError(KEYSPACE, words);
     const options = given.map((word, at): [string, unknown] => {
       const [, option, value] = /^([a-z_]+)=(.+)$/.exec(word) ?? [];
       if (option === undefined) throw new UsageError(`${word}: write OPTION=VALUE, such as replication=3`);
@@ -34,7 +35,7 @@ EXAMPLES
       }
       return [option, valueOf(option, value!)];
     });
-    const isPurged = flags.has("purge");
+    const isPurged = flags.purge;
     if (isPurged && command === "create") throw new UsageError("--purge applies only to keyspace drop");
     const agreed = {
       ...changeOptions(flags),
@@ -57,4 +58,4 @@ EXAMPLES
         agreed,
       );
   },
-};
+});

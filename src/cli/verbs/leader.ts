@@ -5,12 +5,12 @@ import { silenceMs } from "../../client/ask.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { parseDurationMs, wordCountError } from "../text/arguments.ts";
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { replyObject, reportFailure } from "../text/receipt.ts";
 import { pauseFor, StopSignal } from "../text/stop_signal.ts";
 import { durationText, momentText } from "../../view/time.ts";
+import { defineVerb, durationFlag, optional } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { askDigest, askStatuses } from "../view/cluster.ts";
 import { groupsIn, leaderOf } from "../../view/groups.ts";
@@ -22,7 +22,7 @@ const INTERVAL_MS = 100;
 const ANSWER_MS = 300;
 
 /** `transfer-leader [KEYSPACE]` */
-export const TRANSFER_LEADER: Verb = {
+export const TRANSFER_LEADER: Verb = defineVerb({
   name: "transfer-leader",
   words: "[KEYSPACE]",
   summary: "moves the leadership of a strong keyspace to another replica",
@@ -34,10 +34,9 @@ mode = "strong".
 EXAMPLES
   quartet client transfer-leader
   quartet client transfer-leader ledger --to r2`,
+  operands: { word: optional(plainWord) },
   flags: { to: { value: "ID", help: "the new leader" } },
-  parse({ words, flags }): Action {
-    const word = atMostOne(this, words);
-    const to = flags.get("to");
+  prepare({ word }, { to }): Action {
     return async (call) => {
       const { caller, output } = call;
       const keyspace = await keyspaceIn(call, word);
@@ -59,10 +58,10 @@ EXAMPLES
       return 0;
     };
   },
-};
+});
 
 /** `watch-leader [KEYSPACE]` */
-export const WATCH_LEADER: Verb = {
+export const WATCH_LEADER: Verb = defineVerb({
   name: "watch-leader",
   words: "[KEYSPACE]",
   summary: "prints each change of the leader of a strong keyspace",
@@ -74,18 +73,16 @@ after the time given with --for. KEYSPACE can be omitted if only one keyspace ha
 EXAMPLES
   quartet client watch-leader
   quartet client watch-leader ledger --for 30s --json`,
-  flags: { for: { value: "TIME", help: "stop after this time, such as 30s; default: run until Ctrl-C" } },
-  parse({ words, flags }): Action {
-    const word = atMostOne(this, words);
-    const text = flags.get("for");
-    const forMs = text === undefined ? Infinity : parseDurationMs(text, "for");
+  operands: { word: optional(plainWord) },
+  flags: { for: durationFlag("stop after this time, such as 30s; default: run until Ctrl-C") },
+  prepare({ word }, { for: forMs = Infinity }): Action {
     return async (call) => {
       const keyspace = await keyspaceIn(call, word);
       if (!keyspace.ok) return reportFailure(keyspace.failure, call.output);
       return await watchLeader(call, keyspace.value, forMs);
     };
   },
-};
+});
 
 /** Returns a successful reply if `to` is already the leader, else undefined. */
 async function alreadyLed(
@@ -155,11 +152,6 @@ export function changeObject(
     ...(leader === undefined ? {} : { leader }),
     ...(withoutMs === undefined ? {} : { without_ms: withoutMs }),
   };
-}
-
-function atMostOne(verb: Verb, words: readonly string[]): string | undefined {
-  if (words.length > 1) throw wordCountError(verb, words);
-  return words[0] === undefined ? undefined : plainWord(words[0]);
 }
 
 /**

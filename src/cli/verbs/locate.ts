@@ -8,12 +8,12 @@ import type { Held } from "../../protocol/reply.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import { noteAdvice } from "../cluster/advice.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { wordCountError } from "../text/arguments.ts";
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
+import { defineVerb, WORD } from "../text/syntax.ts";
 import { formatTable } from "../text/table.ts";
-import type { Action, Call, Verb } from "../text/verb.ts";
+import type { Call, Verb } from "../text/verb.ts";
 import { askHoldings, askStatuses, findPlacement } from "../view/cluster.ts";
 import type { StatusView } from "../../view/statuses.ts";
 import { KeyHolders, keyspaceOf, levelsOf } from "../view/holders.ts";
@@ -21,7 +21,7 @@ import { type KeyPlace, keyPlaceOf, type Token } from "../view/key_place.ts";
 import { versionsText } from "./inspect.ts";
 
 /** `locate KEY` */
-export const LOCATE: Verb = {
+export const LOCATE: Verb = defineVerb({
   name: "locate",
   words: "KEY",
   summary: "shows the token of a key, its replicas, and their copies",
@@ -37,13 +37,10 @@ no token: every key has the same replicas. In a strong keyspace the leader and t
 EXAMPLES
   quartet client locate user:1 --keyspace items
   quartet client locate 7 --json`,
+  operands: { key: WORD },
   flags: {},
-  parse({ words }): Action {
-    const [key, ...rest] = words;
-    if (key === undefined || rest.length > 0) throw wordCountError(this, words);
-    return (call) => locate(call, key);
-  },
-};
+  prepare: ({ key }) => (call) => locate(call, key),
+});
 
 /** The state of a replica. In eventual keyspaces only answers of an `up` replica count towards a level. */
 export type HolderState = "up" | "starting" | "recovering" | "down";

@@ -4,14 +4,15 @@ import type { ClusterTable } from "../../config/agreed.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
 import { withAddresses, withMember, withoutMember } from "../cluster/edits.ts";
-import { parseAddress, parseCommand, wordCountError } from "../text/arguments.ts";
+import { parseAddress, wordCountError } from "../text/arguments.ts";
+import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The arguments of each `member` subcommand. */
 const COMMANDS = { add: "ID HOST:PORT", remove: "ID", replace: "OLD ID HOST:PORT", forget: "ID" } as const;
 
 /** The `member` verb. */
-export const MEMBER: Verb = {
+export const MEMBER: Verb = defineVerb({
   name: "member",
   words: "add|remove|replace|forget ID…",
   summary: "adds, removes and replaces replicas without downtime",
@@ -29,21 +30,21 @@ EXAMPLES
   quartet client member add r5 10.0.0.5:7411 --http 10.0.0.5:8411
   quartet client member replace r3 r6 10.0.0.6:7411 --gone
   quartet client member remove r5`,
+  commands: Object.keys(COMMANDS) as (keyof typeof COMMANDS)[],
+  operands: { ids: OTHER_WORDS },
   flags: {
     ...CHANGE_FLAGS,
     http: { value: "HOST:PORT", help: "the HTTP address of the new replica" },
     gone: { help: "the removed replica is permanently lost" },
     force: { help: "change without a majority, because the other replicas are lost too" },
   },
-  parse({ words, flags }): Action {
-    const [word, ...ids] = words;
-    const command = parseCommand("member", word, Object.keys(COMMANDS) as (keyof typeof COMMANDS)[]);
+  prepare({ command, ids }, flags, typed): Action {
     const form = COMMANDS[command];
     if (ids.length !== form.split(" ").length) {
       throw wordCountError({ name: `member ${command}`, words: form }, ids);
     }
     const isNew = command === "add" || command === "replace";
-    const http = flags.get("http");
+    const { http } = flags;
     if (isNew) parseAddress(ids.at(-1)!);
     if (http !== undefined) parseAddress(http, "http");
     const joining = isNew ? { id: ids.at(-2)!, address: ids.at(-1)!, http } : undefined;
@@ -62,16 +63,16 @@ EXAMPLES
       }
       return joining === undefined || !rest.ok ? rest : withMember(rest.value, joining);
     };
-    const isGone = command === "forget" || flags.has("gone");
-    const given = [...flags].filter(([name]) => name in this.flags).map(([name, value]) =>
+    const isGone = command === "forget" || flags.gone;
+    const given = [...typed.flags].filter(([name]) => name in MEMBER.flags).map(([name, value]) =>
       name === "http" ? `--http ${value}` : `--${name}`
     );
     const options = {
       ...changeOptions(flags),
-      isForced: flags.has("force"),
-      command: `quartet client member ${[...words, ...given].join(" ")}`,
+      isForced: flags.force,
+      command: `quartet client member ${[...typed.words, ...given].join(" ")}`,
       ...(isGone && leaving !== undefined && { gone: [leaving] }),
     };
     return (call) => changeConfiguration(call, edit, options);
   },
-};
+});

@@ -1,10 +1,10 @@
 /** Refreshes the output of `top` and `status --watch` until interrupted or until `--for` expires. @module */
 import { silenceMs } from "../../client/ask.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Arguments, parseDurationMs } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { Screen, stopAtQ } from "../text/screen.ts";
 import { pauseFor, StopSignal } from "../text/stop_signal.ts";
+import { durationFlag, type FlagValues } from "../text/syntax.ts";
 import type { Call } from "../text/verb.ts";
 import { askStatuses, explainSilence } from "../view/cluster.ts";
 import type { StatusView } from "../../view/statuses.ts";
@@ -14,25 +14,16 @@ const EVERY_MS = 1000;
 
 /** Flags of the verbs that refresh their output. */
 export const REFRESH_FLAGS = {
-  every: { value: "TIME", help: "time between two refreshes, such as 500ms; default 1s" },
-  for: { value: "TIME", help: "stop after this time, such as 30s; default: run until Ctrl-C or q" },
-} as const;
+  every: durationFlag("time between two refreshes, such as 500ms; default 1s"),
+  for: durationFlag("stop after this time, such as 30s; default: run until Ctrl-C or q"),
+};
 
-/** Parses the durations given with `--every` and `--for`. Throws `UsageError`. */
-export function refreshTimes(
-  flags: Arguments["flags"],
-): { readonly everyMs: number; readonly forMs: number } {
-  const [every, forText] = [flags.get("every"), flags.get("for")];
-  return {
-    everyMs: every === undefined ? EVERY_MS : parseDurationMs(every, "every"),
-    forMs: forText === undefined ? Infinity : parseDurationMs(forText, "for"),
-  };
-}
+export type RefreshTimes = FlagValues<typeof REFRESH_FLAGS>;
 
 /** Shows the statuses of all replicas repeatedly, until Ctrl-C, `q` or the time limit. */
 export async function refresh(
   call: Call,
-  { everyMs, forMs }: { readonly everyMs: number; readonly forMs: number },
+  { every: everyMs = EVERY_MS, for: forMs = Infinity }: RefreshTimes,
   show: (views: readonly StatusView[], screen: Screen) => void,
 ): Promise<number> {
   const { caller, output } = call;

@@ -6,12 +6,12 @@ import type { Failure } from "../../protocol/failure.ts";
 import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
 import type { RepairedPeer } from "../../protocol/reply.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Arguments, wordCountError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
+import { defineVerb, OPTIONAL_WORD } from "../text/syntax.ts";
 import { cut, formatTable } from "../text/table.ts";
-import type { Action, Call, Verb } from "../text/verb.ts";
+import type { Call, Verb } from "../text/verb.ts";
 import { bytesText } from "../../view/machines.ts";
 
 /** The maximum number and width of differing keys printed per replica pair. `--json` may print more. */
@@ -22,7 +22,7 @@ const KEY_WIDTH_MAX = 40;
 const GRACE_MS = 5000;
 
 /** `repair [KEYSPACE]` */
-export const REPAIR: Verb = {
+export const REPAIR: Verb = defineVerb({
   name: "repair",
   words: "[KEYSPACE]",
   summary: "compares all copies now, and repairs those that differ",
@@ -42,14 +42,12 @@ EXAMPLES
   quartet client repair --dry-run
   quartet client repair main
   quartet client --json repair`,
+  operands: { keyspace: OPTIONAL_WORD },
   flags: { "dry-run": { help: "compare only, repair nothing" } },
   isWrite: true,
-  parse({ words, flags }: Arguments): Action {
-    const [keyspace, ...rest] = words;
-    if (rest.length > 0) throw wordCountError(this, words);
-    return (call) => repair(call, keyspace ?? call.keyspace, { isDryRun: flags.has("dry-run") });
-  },
-};
+  prepare: ({ keyspace }, flags) => (call) =>
+    repair(call, keyspace ?? call.keyspace, { isDryRun: flags["dry-run"] }),
+});
 
 /** The comparisons of one replica with its peers, or the failure of the request. */
 export interface RepairAnswer {

@@ -12,12 +12,13 @@ import { changeQuietly } from "../cluster/change.ts";
 import { wholeConfiguration } from "../cluster/newest.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
 const CONNECT_MS = 2000;
 const UNUSED_MAX = 4;
 
-export const SECRET: Verb = {
+export const SECRET: Verb = defineVerb({
   name: "secret",
   words: "",
   summary: "generates the next secret of the cluster",
@@ -34,15 +35,14 @@ quartet help security has more.
 
 EXAMPLES
   (umask 077; quartet client secret > secret.new)`,
+  countError: ({ name }, words) => wordCountError({ name, words: "no arguments" }, words),
+  operands: {},
   flags: {},
   isOfShell: true,
-  parse({ words }): Action {
-    if (words.length > 0) throw wordCountError({ name: "secret", words: "no arguments" }, words);
-    return newSecret;
-  },
-};
+  prepare: () => newSecret,
+});
 
-export const CERTIFICATE: Verb = {
+export const CERTIFICATE: Verb = defineVerb({
   name: "certificate",
   words: "",
   summary: "prints the certificate of the cluster's authority",
@@ -53,10 +53,11 @@ system that you use for other things: whoever has the secret can sign a certific
 EXAMPLES
   quartet client certificate > quartet.pem
   curl --cacert quartet.pem https://10.0.0.1:8411/healthz`,
+  countError: ({ name }, words) => wordCountError({ name, words: "no arguments" }, words),
+  operands: {},
   flags: {},
   isOfShell: true,
-  parse({ words }): Action {
-    if (words.length > 0) throw wordCountError({ name: "certificate", words: "no arguments" }, words);
+  prepare(): Action {
     return async (call) => {
       const certificate = await authorityOf(call);
       if (certificate === undefined) {
@@ -72,7 +73,7 @@ EXAMPLES
       return 0;
     };
   },
-};
+});
 
 async function newSecret(call: Call): Promise<number> {
   const { output, credentials: { secret: present = "", oldSecret } = {} } = call;

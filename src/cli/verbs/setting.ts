@@ -1,14 +1,15 @@
 /** `setting`: lists the settings of the running cluster, or changes one. @module */
 import { configOf } from "../../config/agreed.ts";
-import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
+import { CHANGE_FLAGS, changeConfiguration } from "../cluster/change.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
 import { withSetting } from "../cluster/edits.ts";
 import { wordCountError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb, OPTIONAL_WORD } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 
 /** The `setting` verb. */
-export const SETTING: Verb = {
+export const SETTING: Verb = defineVerb({
   name: "setting",
   words: "[NAME VALUE]",
   summary: "lists the settings of the running cluster, or changes one",
@@ -22,16 +23,16 @@ EXAMPLES
   quartet client setting failure_timeout_ms 2000
   quartet client setting anti_entropy_interval_ms 10s
   quartet client setting main.default_level TWO`,
-  flags: { "dry-run": CHANGE_FLAGS["dry-run"]! },
-  parse({ words, flags }): Action {
-    const [name, value] = words;
-    if (words.length === 0) return listSettings;
-    if (words.length !== 2) throw wordCountError(this, words);
+  operands: { name: OPTIONAL_WORD, value: OPTIONAL_WORD },
+  flags: { "dry-run": CHANGE_FLAGS["dry-run"] },
+  prepare({ name, value }, flags): Action {
+    if (name === undefined) return listSettings;
+    if (value === undefined) throw wordCountError(SETTING, [name]);
     // No confirmation is requested. Why: the command line already states the exact change.
-    const options = { ...changeOptions(flags), isAgreed: true };
-    return (call) => changeConfiguration(call, ({ content }) => withSetting(content, name!, value!), options);
+    const options = { isDryRun: flags["dry-run"], isAgreed: true };
+    return (call) => changeConfiguration(call, ({ content }) => withSetting(content, name, value), options);
   },
-};
+});
 
 async function listSettings(call: Call): Promise<number> {
   const { output } = call;

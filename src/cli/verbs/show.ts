@@ -6,9 +6,10 @@ import { REPAIR_MS_MAX } from "../../protocol/limits.ts";
 import { MECHANISMS, show } from "../../view/mechanisms.ts";
 import type { Table } from "../../view/table.ts";
 import { newestConfiguration } from "../cluster/newest.ts";
-import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { UsageError, wordCountError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
 import { wrapLine } from "../text/table.ts";
 import type { Action, Verb } from "../text/verb.ts";
 import { headedTable, joinTables } from "../view/page.ts";
@@ -16,7 +17,7 @@ import { headedTable, joinTables } from "../view/page.ts";
 /** Without `--all`, a table has at most this many rows. */
 const ROWS_MAX = 30;
 
-export const SHOW: Verb = {
+export const SHOW: Verb = defineVerb({
   name: "show",
   words: `${MECHANISMS.join("|")} [KEY]`,
   summary: "shows a mechanism at work: the ring, gossip, vector clocks and more",
@@ -36,16 +37,12 @@ EXAMPLES
   quartet client show ring --keyspace items
   quartet client show clocks cart:1 --keyspace carts
   quartet client show events`,
+  commands: MECHANISMS,
+  operands: { keys: OTHER_WORDS },
   flags: { all: { help: `show all rows of a table, not only the first ${ROWS_MAX}` } },
-  parse({ words, flags }): Action {
-    const [word, key] = words;
-    const mechanism = parseCommand("show", word, MECHANISMS);
-    if (words.length !== (mechanism === "clocks" ? 2 : 1)) {
-      throw wordCountError({
-        name: `show ${mechanism}`,
-        words: mechanism === "clocks" ? "KEY" : "no arguments",
-      }, words.slice(1));
-    }
+  prepare({ command: mechanism, keys }, flags): Action {
+    const [count, words] = mechanism === "clocks" ? [1, "KEY"] : [0, "no arguments"];
+    if (keys.length !== count) throw wordCountError({ name: `show ${mechanism}`, words }, keys);
     return async (call) => {
       const { caller, output, timeoutMs } = call;
       const agreed = await newestConfiguration(call);
@@ -55,13 +52,15 @@ EXAMPLES
         throw new UsageError(`this client cannot read the configuration: ${problemsText(config.failure)}`);
       }
       const shown = await show(mechanism, {
-        ...{ config: config.value, keyspace: call.keyspace ?? agreed.value.foreign_default, key },
+        config: config.value,
+        keyspace: call.keyspace ?? agreed.value.foreign_default,
+        key: keys[0],
         ask: async (id, request) =>
           (await caller.ask(id, request, request.op === "repair" ? timeoutMs ?? REPAIR_MS_MAX : timeoutMs))
             .result,
       });
       if (!shown.ok) return reportFailure(shown.failure, output);
-      const rowsMax = flags.has("all") ? Infinity : ROWS_MAX;
+      const rowsMax = flags.all ? Infinity : ROWS_MAX;
       if (output.isJson) output.json({ ok: true, tables: shown.value });
       else {for (const line of joinTables(shown.value.map((table) => linesOf(table, rowsMax, output)))) {
           output.line(line);
@@ -69,7 +68,7 @@ EXAMPLES
       return 0;
     };
   },
-};
+});
 
 function linesOf({ rows, notes = [] }: Table, rowsMax: number, { paintOut, widthOut }: Output): string[] {
   const shown = rows.length < 2 ? [] : rows.slice(0, rowsMax + 1).map((row) => row.map(printable));

@@ -3,14 +3,15 @@ import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { lacksMonitor } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
-import { type Arguments, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { failureObject, reportFailure } from "../text/receipt.ts";
+import { defineVerb, strayWordError } from "../text/syntax.ts";
 import { formatTable, widthOf, wrapLine } from "../text/table.ts";
 import { durationText } from "../../view/time.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
-import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
+import { refresh, REFRESH_FLAGS, type RefreshTimes } from "./refresh.ts";
 import { findMove } from "../cluster/change.ts";
 import { answered, askConfigurations } from "../cluster/newest.ts";
 import { presentCluster } from "../cluster/present.ts";
@@ -21,7 +22,7 @@ import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/stat
 import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
 
 /** The `status` verb. */
-export const STATUS: Verb = {
+export const STATUS: Verb = defineVerb({
   name: "status",
   words: "",
   summary: "shows the state of every replica: links, clocks, disks, memory",
@@ -51,19 +52,17 @@ EXAMPLES
   quartet client status --watch
   quartet client --connect 127.0.0.1:7411 status
   quartet client --json status`,
+  countError: strayWordError,
+  operands: {},
   flags: {
     check: { help: "exit with 5 unless the cluster is healthy" },
     watch: { help: "refresh until q or Ctrl-C" },
-    ...REFRESH_FLAGS,
+    every: { ...REFRESH_FLAGS.every, needs: "watch" },
+    for: { ...REFRESH_FLAGS.for, needs: "watch" },
   },
-  parse({ words, flags }: Arguments): Action {
-    if (words.length > 0) throw new UsageError(`status takes no arguments, but "${words[0]}" was given`);
-    if (flags.has("watch") && flags.has("check")) {
-      throw new UsageError("status takes --watch or --check, not both");
-    }
-    if (flags.has("watch")) return (call) => watch(call, refreshTimes(flags));
-    const foreign = Object.keys(REFRESH_FLAGS).find((name) => flags.has(name));
-    if (foreign !== undefined) throw new UsageError(`--${foreign} needs --watch`);
+  prepare(_, flags): Action {
+    if (flags.watch && flags.check) throw new UsageError("status takes --watch or --check, not both");
+    if (flags.watch) return (call) => watch(call, flags);
     return async (call) => {
       const { caller, output } = call;
       const cluster = await presentCluster(call);
@@ -72,7 +71,7 @@ EXAMPLES
         (await askStatuses(caller, cluster.value.members)).map((view) => explainSilence(call, view)),
       );
       const { state } = healthIn(views);
-      if (flags.has("check") && state === "unknown") {
+      if (flags.check && state === "unknown") {
         return reportFailure(lacksMonitor("status --check"), output);
       }
       const isAnyUp = views.some(({ result }) => result.ok);
@@ -91,10 +90,10 @@ EXAMPLES
       if (!isAnyUp && !isRefused && !output.isJson && caller.wayOut !== undefined) {
         output.note(`no replica answers; ${caller.wayOut}`);
       }
-      return (flags.has("check") ? state === "healthy" : isAnyUp) ? 0 : ERRORS.unavailable.exit;
+      return (flags.check ? state === "healthy" : isAnyUp) ? 0 : ERRORS.unavailable.exit;
     };
   },
-};
+});
 
 /** Replicas whose cluster files differ from the agreed configuration in the same way. */
 interface DifferingFiles {
@@ -121,7 +120,7 @@ function fileLines(files: readonly DifferingFiles[], widthMax: number | undefine
 }
 
 /** Refreshes the tables on a terminal, or prints them repeatedly to a pipe or a file. */
-function watch(call: Call, times: ReturnType<typeof refreshTimes>): Promise<number> {
+function watch(call: Call, times: RefreshTimes): Promise<number> {
   const { output } = call;
   if (call.isStdinTaken) {
     throw new UsageError("--watch works only from the shell, not in a console or a script");

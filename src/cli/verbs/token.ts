@@ -10,9 +10,10 @@ import { bearerOf } from "../../transport/secret_proof.ts";
 import { parseCertificate } from "../../transport/tls/certificate.ts";
 import { propose } from "../cluster/change.ts";
 import { answered, askConfigurations, wholeConfiguration } from "../cluster/newest.ts";
-import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { UsageError, wordCountError } from "../text/arguments.ts";
 import { printable } from "../../base/printable.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb, OPTIONAL_WORD, type TypedFlag } from "../text/syntax.ts";
 import { formatTable } from "../text/table.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { authorityOf } from "./secret.ts";
@@ -21,7 +22,7 @@ import { authorityOf } from "./secret.ts";
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
 
-export const TOKEN: Verb = {
+export const TOKEN: Verb = defineVerb({
   name: "token",
   words: "create|list|revoke [NAME]",
   summary: "gives applications rights to some keyspaces",
@@ -37,22 +38,22 @@ EXAMPLES
   quartet client token create prometheus --monitor
   quartet client token list
   quartet client token revoke shop`,
+  commands: ["create", "list", "revoke"],
+  operands: { name: OPTIONAL_WORD },
   flags: {
-    read: { value: "KEYSPACES", help: "with create: may get, scan and watch the keys of these keyspaces" },
-    write: { value: "KEYSPACES", help: "with create: may also write and delete them" },
+    read: keyspacesFlag("with create: may get, scan and watch the keys of these keyspaces"),
+    write: keyspacesFlag("with create: may also write and delete them"),
     monitor: { help: "with create: may see status and metrics, but no keys" },
   },
   isOfShell: true,
-  parse({ words, flags }): Action {
-    const [word, name = ""] = words;
-    const command = parseCommand("token", word, ["create", "list", "revoke"]);
-    if (words.length !== (command === "list" ? 1 : 2)) throw wordCountError(this, words);
+  prepare({ command, name = "" }, { read = [], write = [], monitor }, { words }): Action {
+    if (words.length !== (command === "list" ? 1 : 2)) throw wordCountError(TOKEN, words);
     if (command !== "list" && !TOKEN_NAME.test(name)) {
       throw new UsageError(
         `"${name}" is no name for a token; allowed: 1 to 32 of a–z, 0–9, - and _, not starting with - or _`,
       );
     }
-    const hasRights = Object.keys(this.flags).some((flag) => flags.has(flag));
+    const hasRights = monitor || read.length > 0 || write.length > 0;
     if (hasRights !== (command === "create")) {
       throw new UsageError(
         `token ${command} ${
@@ -60,21 +61,23 @@ EXAMPLES
         } of --read, --write and --monitor`,
       );
     }
-    const [read, write] = ["read", "write"].map((flag) =>
-      flags.get(flag)?.split(",").map((each) => each.trim().toLowerCase()) ?? []
-    );
     return async (call) => {
       const base = await wholeConfiguration(call);
       if (!base.ok) return reportFailure(base.failure, call.output);
       if (command === "list") return list(call, base.value);
       if (command === "revoke") return await revoke(call, base.value, name);
-      return await create(call, base.value, {
-        name,
-        rights: { read: read!, write: write!, monitor: flags.has("monitor") },
-      });
+      return await create(call, base.value, { name, rights: { read, write, monitor } });
     };
   },
-};
+});
+
+function keyspacesFlag(help: string): TypedFlag<string[]> {
+  return {
+    value: "KEYSPACES",
+    help,
+    parse: (text) => text.split(",").map((name) => name.trim().toLowerCase()),
+  };
+}
 
 function list({ output }: Call, { tokens = {} }: ConfigStatus): number {
   const all = Object.entries(tokens).map(([name, { read, write, monitor }]) => ({

@@ -1,19 +1,19 @@
 /** `top`: shows an overview of the cluster, by default refreshed every second. @module */
 import { placeText } from "../../config/cluster.ts";
-import { type Arguments, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
 import type { Paint } from "../text/output.ts";
 import { printable } from "../../base/printable.ts";
 import { durationText, momentText } from "../../view/time.ts";
+import { defineVerb, strayWordError } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
-import { statusesIn, type StatusView } from "../../view/statuses.ts";
+import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
 import { bytesText } from "../../view/machines.ts";
 import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
 import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
-import { refresh, REFRESH_FLAGS, refreshTimes } from "./refresh.ts";
-import { hintsText, stateOf } from "../../view/statuses.ts";
+import { refresh, REFRESH_FLAGS } from "./refresh.ts";
 
 /** The `top` verb. */
-export const TOP: Verb = {
+export const TOP: Verb = defineVerb({
   name: "top",
   words: "",
   summary: "shows the cluster at a glance, refreshed every second",
@@ -29,11 +29,11 @@ siblings_max. Press q or Ctrl-C to quit.
 EXAMPLES
   quartet client top
   quartet client top --every 5s`,
+  countError: strayWordError,
+  operands: {},
   flags: REFRESH_FLAGS,
   isOfShell: true,
-  parse({ words, flags }: Arguments): Action {
-    if (words.length > 0) throw new UsageError(`top takes no arguments, but "${words[0]}" was given`);
-    const times = refreshTimes(flags);
+  prepare(_, times): Action {
     return async (call) => {
       if (call.output.isJson) throw new UsageError("top prints no JSON: use status --watch --json");
       let before: ReadonlyMap<string, Look> = new Map();
@@ -44,7 +44,7 @@ EXAMPLES
       });
     };
   },
-};
+});
 
 function looksOf(views: readonly StatusView[]): Map<string, Look> {
   const atMs = performance.now();

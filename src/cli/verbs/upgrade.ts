@@ -3,12 +3,13 @@ import { fail, ok } from "../../base/failure.ts";
 import { membersOf } from "../../config/agreed.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
 import { answered, askConfigurations } from "../cluster/newest.ts";
-import { parseCommand, UsageError, wordCountError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb, optional } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The `upgrade` verb. */
-export const UPGRADE: Verb = {
+export const UPGRADE: Verb = defineVerb({
   name: "upgrade",
   words: "finish [IDS]",
   summary: "ends an upgrade when all replicas run the new release",
@@ -20,15 +21,14 @@ too, so each replica can still go back.
 EXAMPLES
   quartet client upgrade finish
   quartet client upgrade finish --gone r3  # r3 is down for good`,
+  commands: ["finish"],
+  operands: { gone: optional((ids) => ids.split(",")) },
   flags: {
     ...CHANGE_FLAGS,
     gone: { help: "the replicas IDS, such as r3,r4, need not be upgraded first" },
   },
-  parse({ words, flags }): Action {
-    parseCommand("upgrade", words[0], ["finish"]);
-    if (words.length > 2) throw wordCountError(this, words);
-    const gone = words[1]?.split(",") ?? [];
-    if (flags.has("gone") !== gone.length > 0) {
+  prepare({ gone = [] }, flags): Action {
+    if (flags.gone !== gone.length > 0) {
       throw new UsageError("name lost replicas like this: upgrade finish --gone r3,r4");
     }
     return async (call) => {
@@ -49,4 +49,4 @@ EXAMPLES
       }, { ...changeOptions(flags), isAgreed: true, isUpgrade: true, gone });
     };
   },
-};
+});

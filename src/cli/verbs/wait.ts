@@ -11,6 +11,7 @@ import { newestConfiguration } from "../cluster/newest.ts";
 import { presentCluster } from "../cluster/present.ts";
 import { UsageError } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
+import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { askHoldings, askStatuses, findHolders, pickReplicas } from "../view/cluster.ts";
 import { statusesIn } from "../../view/statuses.ts";
@@ -25,7 +26,7 @@ const POLL_INTERVAL_MS = 100;
 type Condition = "up" | "converged" | "safe-to-stop";
 
 /** The `wait` verb. */
-export const WAIT: Verb = {
+export const WAIT: Verb = defineVerb({
   name: "wait",
   words: "up|converged|safe-to-stop ID",
   summary: "waits for the replicas to be up, equal, or able to spare one",
@@ -41,20 +42,21 @@ EXAMPLES
   quartet client wait up --timeout 30s
   quartet client wait converged --replica r1,r3
   quartet client wait safe-to-stop r2 --timeout 1m`,
+  operands: { words: OTHER_WORDS },
   flags: { replica: { value: "IDS", help: "only these replicas, such as r1,r3" } },
-  parse({ words, flags }): Action {
+  prepare({ words }, flags): Action {
     const [condition, ...rest] = words;
     if (condition === "safe-to-stop" && rest.length === 1) {
-      if (flags.has("replica")) throw new UsageError("--replica does not apply to safe-to-stop");
+      if (flags.replica !== undefined) throw new UsageError("--replica does not apply to safe-to-stop");
       return (call) => waitFor(call, condition, rest[0]);
     }
     if ((condition !== "up" && condition !== "converged") || rest.length > 0) {
       const given = words.length === 0 ? "nothing" : `"${words.join(" ")}"`;
       throw new UsageError(`wait takes up, converged or safe-to-stop ID, but ${given} was given`);
     }
-    return (call) => waitFor(call, condition, flags.get("replica"));
+    return (call) => waitFor(call, condition, flags.replica);
   },
-};
+});
 
 async function waitFor(call: Call, condition: Condition, ids: string | undefined): Promise<number> {
   const { output, caller: { clock } } = call;

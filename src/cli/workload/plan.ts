@@ -3,7 +3,8 @@ import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount } from "../../protocol/level.ts";
-import { type Arguments, type Flags, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
+import type { FlagRules, FlagValues, TypedFlag } from "../text/syntax.ts";
 import { levelFlag } from "../verbs/data/keys.ts";
 
 /** The number of keys in a keyspace with byte keys. */
@@ -30,43 +31,49 @@ export interface WorkloadPlan {
 }
 
 /** Flags of `workload`. */
-export const WORKLOAD_FLAGS: Flags = {
+export const WORKLOAD_FLAGS = {
   history: { value: "FILE", help: "write the history to this file, overwriting it" },
-  seconds: { value: "SECONDS", help: "duration of the workload, in seconds or such as 1h30m; default 60" },
-  clients: { value: "N", help: "number of clients, each with one request at a time; default 8" },
-  mix: { value: "SHARE", help: "share of gets, from 0 to 1; default 0.5; a tenth of the rest are deletes" },
-  keys: { value: "N", help: "number of keys; default 16" },
-  rate: { value: "N", help: "operations per second across all clients; default 200" },
-  "write-level": {
-    value: "LEVEL",
-    help: "level of puts and deletes; default QUORUM, or LINEARIZABLE in strong keyspaces",
+  seconds: {
+    value: "SECONDS",
+    help: "duration of the workload, in seconds or such as 1h30m; default 60",
+    parse: numberIn([0.1, 86_400]),
   },
-  "read-level": { value: "LEVEL", help: "level of gets; same default as --write-level" },
+  clients: integerFlag("number of clients, each with one request at a time; default 8", [1, 100]),
+  mix: {
+    value: "SHARE",
+    help: "share of gets, from 0 to 1; default 0.5; a tenth of the rest are deletes",
+    parse: numberIn([0, 1]),
+  },
+  keys: integerFlag("number of keys; default 16", [1, 10_000]),
+  rate: integerFlag("operations per second across all clients; default 200", [1, 10_000]),
+  "write-level": levelFlag("level of puts and deletes; default QUORUM, or LINEARIZABLE in strong keyspaces"),
+  "read-level": levelFlag("level of gets; same default as --write-level"),
   sessions: { help: "each client uses one session on all replicas" },
-  seed: { value: "N", help: "repeat the requests of an earlier run; default random, printed at the end" },
+  seed: integerFlag("repeat the requests of an earlier run; default random, printed at the end", [
+    0,
+    999_999_999_999_999,
+  ]),
   "no-final": { help: "skip the final reads and the comparison of the copies" },
-};
+} satisfies FlagRules;
 
-/** Parses the flags. Throws `UsageError`. */
-export function parseWorkload(flags: Arguments["flags"]): WorkloadPlan {
-  const history = flags.get("history");
+/** Adds the defaults. Throws `UsageError`. */
+export function parseWorkload(flags: Partial<FlagValues<typeof WORKLOAD_FLAGS>>): WorkloadPlan {
+  const { history } = flags;
   if (history === undefined) {
     throw new UsageError("workload needs a file for the history: --history FILE");
   }
   return {
     history,
-    seconds: numberOf(flags, "seconds", { fallback: 60, min: 0.1, max: 86_400 }),
-    clients: integerOf(flags, "clients", { fallback: 8, min: 1, max: 100 }),
-    getPerMille: Math.round(numberOf(flags, "mix", { fallback: 0.5, min: 0, max: 1 }) * 1000),
-    keys: integerOf(flags, "keys", { fallback: 16, min: 1, max: 10_000 }),
-    rate: integerOf(flags, "rate", { fallback: 200, min: 1, max: 10_000 }),
-    writeLevel: levelFlag(flags, "write-level"),
-    readLevel: levelFlag(flags, "read-level"),
-    seed: flags.has("seed")
-      ? integerOf(flags, "seed", { fallback: 0, min: 0, max: 999_999_999_999_999 })
-      : undefined,
-    isCompared: !flags.has("no-final"),
-    hasSessions: flags.has("sessions"),
+    seconds: flags.seconds ?? 60,
+    clients: flags.clients ?? 8,
+    getPerMille: Math.round((flags.mix ?? 0.5) * 1000),
+    keys: flags.keys ?? 16,
+    rate: flags.rate ?? 200,
+    writeLevel: flags["write-level"],
+    readLevel: flags["read-level"],
+    seed: flags.seed,
+    isCompared: !flags["no-final"],
+    hasSessions: flags.sessions ?? false,
   };
 }
 
@@ -104,23 +111,22 @@ export function keyspaceOf(
   return keyspace;
 }
 
-interface Range {
-  readonly fallback: number;
-  readonly min: number;
-  readonly max: number;
+type Range = readonly [min: number, max: number];
+
+function integerFlag(help: string, range: Range): TypedFlag<number> {
+  const parse = (text: string, name: string): number => {
+    const number = numberIn(range)(text, name);
+    if (Number.isInteger(number)) return number;
+    throw new UsageError(`--${name} ${text}: not an integer; allowed: ${range.join(" to ")}`);
+  };
+  return { value: "N", help, parse };
 }
 
-function integerOf(flags: Arguments["flags"], flag: string, range: Range): number {
-  const number = numberOf(flags, flag, range);
-  if (Number.isInteger(number)) return number;
-  throw new UsageError(`--${flag} ${flags.get(flag)}: not an integer; allowed: ${range.min} to ${range.max}`);
-}
-
-function numberOf(flags: Arguments["flags"], flag: string, { fallback, min, max }: Range): number {
-  const text = flags.get(flag);
-  if (text === undefined) return fallback;
-  const spanMs = flag === "seconds" ? parseSpan(text) : undefined;
-  const number = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (spanMs ?? NaN) / 1000;
-  if (number >= min && number <= max) return number;
-  throw new UsageError(`--${flag} ${text}: not a number from ${min} to ${max}`);
+function numberIn([min, max]: Range): TypedFlag<number>["parse"] {
+  return (text, name) => {
+    const spanMs = name === "seconds" ? parseSpan(text) : undefined;
+    const number = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (spanMs ?? NaN) / 1000;
+    if (number >= min && number <= max) return number;
+    throw new UsageError(`--${name} ${text}: not a number from ${min} to ${max}`);
+  };
 }

@@ -4,10 +4,11 @@ import { encodeClocks, encodeHeader } from "../../checker/history/encoder.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../../config/keyspace.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { type Arguments, UsageError } from "../text/arguments.ts";
+import { UsageError } from "../text/arguments.ts";
 import { EXIT_OUTPUT_LOST } from "../text/exit_codes.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../text/stop_signal.ts";
+import { defineVerb, strayWordError } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { WorkloadClients } from "./clients.ts";
 import { WorkloadCluster } from "./cluster.ts";
@@ -19,7 +20,7 @@ import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS, type WorkloadPlan } from "./
 const PROGRESS_MS = 5000;
 
 /** `workload --history FILE` */
-export const WORKLOAD: Verb = {
+export const WORKLOAD: Verb = defineVerb({
   name: "workload",
   words: "--history FILE",
   summary: "runs clients against the cluster, and records a history for check",
@@ -48,18 +49,19 @@ EXAMPLES
   quartet client workload --sessions --write-level ONE --read-level ONE --history out.ndjson
   quartet client check out.ndjson --model causal
   quartet client workload --keyspace ledger --history out.ndjson`,
+  countError: strayWordError,
+  operands: {},
   flags: WORKLOAD_FLAGS,
   isWrite: true,
   isOfShell: true,
-  parse({ words, flags }: Arguments): Action {
-    if (words.length > 0) throw new UsageError(`workload takes no arguments, but "${words[0]}" was given`);
-    if (flags.has("coordinator")) {
+  prepare(_, flags, given): Action {
+    if (given.flags.has("coordinator")) {
       throw new UsageError("workload takes no --coordinator: its clients use all replicas");
     }
     const plan = parseWorkload(flags);
     return (call) => runWorkload(call, plan);
   },
-};
+});
 
 /** The result of a workload. */
 export interface WorkloadSummary {

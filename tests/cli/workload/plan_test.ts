@@ -1,11 +1,14 @@
 /** Tests of `src/cli/workload/plan.ts`. @module */
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { UsageError } from "../../../src/cli/text/arguments.ts";
-import { keyspaceOf, parseWorkload } from "../../../src/cli/workload/plan.ts";
+import { parseFlags } from "../../../src/cli/text/syntax.ts";
+import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS } from "../../../src/cli/workload/plan.ts";
 import { type ClusterConfig, parseClusterConfig } from "../../../src/config/cluster.ts";
 
 function planOf(flags: Readonly<Record<string, string>>): ReturnType<typeof parseWorkload> {
-  return parseWorkload(new Map(Object.entries({ history: "out.ndjson", ...flags })));
+  return parseWorkload(
+    parseFlags(WORKLOAD_FLAGS, new Map(Object.entries({ history: "out.ndjson", ...flags }))),
+  );
 }
 
 function clusterOf(): ClusterConfig {
@@ -24,7 +27,7 @@ function clusterOf(): ClusterConfig {
 }
 
 Deno.test("All flags except --history have a default, and levels are case-insensitive", () => {
-  assertThrows(() => parseWorkload(new Map()), UsageError, "--history FILE");
+  assertThrows(() => parseWorkload({}), UsageError, "--history FILE");
   assertEquals(planOf({}), {
     history: "out.ndjson",
     seconds: 60,

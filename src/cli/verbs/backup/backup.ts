@@ -16,12 +16,13 @@ import { type Arguments, UsageError, wordCountError } from "../../text/arguments
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import type { Progress } from "../../text/progress.ts";
+import { defineVerb, WORD } from "../../text/syntax.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { bytesText } from "../../../view/machines.ts";
 import { inputChunks, type Job, keysText, openInput, reportingErrors, runJob, writeOutput } from "./job.ts";
 
-export const BACKUP: Verb = {
+export const BACKUP: Verb = defineVerb({
   name: "backup",
   words: "[verify] FILE",
   summary: "copies the running cluster into a file, or verifies one",
@@ -40,14 +41,12 @@ EXAMPLES
   quartet client backup lab.ndjson.gz --timeout 10m --allow-doubt
   quartet client backup verify lab.ndjson.gz
   zcat lab.ndjson.gz | grep '"key":"user:7"'`,
+  operands: { path: WORD },
   flags: {
     "allow-doubt": { help: "after --timeout, go on without replicas that are away, and record that" },
   },
   isOfShell: true,
-  parse({ words, flags }): Action {
-    const [path, ...rest] = words;
-    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
-    const acceptsDoubt = flags.has("allow-doubt");
+  prepare({ path }, { "allow-doubt": acceptsDoubt }): Action {
     return (call) => {
       if (path === "-" && (call.output.isJson || Deno.stdout.isTerminal())) {
         throw new UsageError("a backup to - needs stdout for itself: use a pipe, and leave out --json");
@@ -76,7 +75,7 @@ EXAMPLES
       output.note(`${output.paintErr.green("ok")}  the backup is intact: ${printable(about)}`);
     });
   },
-};
+});
 
 async function backUp(
   job: Job,

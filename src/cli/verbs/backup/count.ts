@@ -3,12 +3,13 @@ import { type Part, scanned } from "../../../backup/read.ts";
 import { noEntries, writeLevel } from "../../../backup/write.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
+import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { quoteWord } from "../../console/words.ts";
-import { DELETE as DELETE_KEY, levelFlag, levelOf } from "../data/keys.ts";
+import { DELETE as DELETE_KEY, levelOf, SCAN_LEVEL_FLAG } from "../data/keys.ts";
 import { type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
 
-export const COUNT: Verb = {
+export const COUNT: Verb = defineVerb({
   name: "count",
   words: "[PREFIX]",
   summary: "counts all keys, or those that start with PREFIX",
@@ -18,16 +19,9 @@ export const COUNT: Verb = {
 EXAMPLES
   quartet client count
   quartet client count user: --keyspace items --level ALL`,
-  flags: {
-    level: {
-      value: "LEVEL",
-      help: "how many replicas of each key must answer; default: the keyspace's default_level",
-    },
-  },
-  parse({ words, flags }): Action {
-    const [prefix, ...rest] = words;
-    if (rest.length > 0) throw wordCountError(this, words);
-    const level = levelFlag(flags, "level");
+  operands: { prefix: OPTIONAL_WORD },
+  flags: { level: SCAN_LEVEL_FLAG },
+  prepare({ prefix }, { level }): Action {
     return (call) =>
       runJob(call, "-", async (job) => {
         const part = askedPart(job, prefix || undefined, level);
@@ -39,35 +33,33 @@ EXAMPLES
         );
       });
   },
-};
+});
 
 /** The verb that deletes one key, with `--prefix` added. */
-export const DELETE: Verb = {
+export const DELETE: Verb = defineVerb({
   ...DELETE_KEY,
   details: `${DELETE_KEY.details}
   quartet client delete --prefix session: --keyspace items --yes`,
+  operands: { words: OTHER_WORDS },
   flags: {
     ...DELETE_KEY.flags,
     prefix: {
-      ...PREFIX_FLAG.prefix!,
+      ...PREFIX_FLAG.prefix,
       help: "instead of KEY: delete all keys that start with this text, at QUORUM or above",
     },
-    yes: { help: "with --prefix: do not ask for confirmation" },
+    yes: { help: "with --prefix: do not ask for confirmation", needs: "prefix" },
   },
-  parse(given): Action {
-    const { words, flags } = given;
-    const prefix = flags.get("prefix");
-    if (prefix === undefined && flags.has("yes")) throw new UsageError("--yes needs --prefix");
+  prepare({ words }, { prefix, yes }, given): Action {
     if (prefix === undefined) return DELETE_KEY.parse(given);
-    const foreign = Object.keys(DELETE_KEY.flags).find((flag) => flags.has(flag));
+    const foreign = Object.keys(DELETE_KEY.flags).find((flag) => given.flags.has(flag));
     if (foreign !== undefined) {
       throw new UsageError(`--${foreign} is for one key, and cannot be used with --prefix`);
     }
     if (words.length > 1) throw wordCountError({ name: "delete --prefix", words: "only a LEVEL" }, words);
-    const { level } = levelOf(words[0], "; with --prefix there is no KEY");
-    return (call) => deletePrefix(call, { prefix, level, isAgreed: flags.has("yes") });
+    const level = levelOf(words[0], "; with --prefix there is no KEY");
+    return (call) => deletePrefix(call, { prefix, level, isAgreed: yes });
   },
-};
+});
 
 /** Unless `isAgreed`, counts the keys and asks first. */
 function deletePrefix(

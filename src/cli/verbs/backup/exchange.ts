@@ -16,15 +16,10 @@ import type { Part } from "../../../backup/read.ts";
 import { counted } from "../../../base/counted.ts";
 import { keyspacesOf } from "../../../placement/keyspace.ts";
 import { TTL_MS_MAX } from "../../../protocol/limits.ts";
-import {
-  type Arguments,
-  type Flags,
-  parseCommand,
-  UsageError,
-  wordCountError,
-} from "../../text/arguments.ts";
+import { parseCommand, UsageError } from "../../text/arguments.ts";
+import { defineVerb, type FlagRules, type FlagValues, OPTIONAL_WORD, WORD } from "../../text/syntax.ts";
 import type { Action, Verb } from "../../text/verb.ts";
-import { levelFlag } from "../data/keys.ts";
+import { SCAN_LEVEL_FLAG } from "../data/keys.ts";
 import {
   countsText,
   inputChunks,
@@ -37,16 +32,20 @@ import {
   writeOutput,
 } from "./job.ts";
 import { isBackup } from "./backup.ts";
-import { RESTORE } from "./restore.ts";
+import { RESTORE_FLAGS } from "./restore.ts";
 
-const FORMAT_FLAG: Flags = {
-  format: { value: "FORMAT", help: "ndjson, csv or json; default: as the file suggests" },
-};
+const FORMAT_FLAG = {
+  format: {
+    value: "FORMAT",
+    help: "ndjson, csv or json; default: as the file suggests",
+    parse: (text) => parseCommand("--format", text, Object.keys(FORMATS) as Format[]),
+  },
+} satisfies FlagRules;
 
 /** A smaller expiry time was probably given in seconds. */
 const SECONDS_MAX = 1e11;
 
-export const EXPORT: Verb = {
+export const EXPORT: Verb = defineVerb({
   name: "export",
   words: "[FILE]",
   summary: "writes the keys of a keyspace as NDJSON, CSV or JSON",
@@ -64,19 +63,15 @@ EXAMPLES
   quartet client export items.csv --keyspace items
   quartet client export --keyspace items --prefix user: | jq .value
   quartet client export --format json --level ALL`,
+  operands: { path: OPTIONAL_WORD },
   flags: {
     ...PREFIX_FLAG,
     ...FORMAT_FLAG,
-    level: {
-      value: "LEVEL",
-      help: "how many replicas of each key must answer; default: the keyspace's default_level",
-    },
+    level: SCAN_LEVEL_FLAG,
   },
   isOfShell: true,
-  parse({ words, flags }): Action {
-    const [path = "-", ...rest] = words;
-    if (rest.length > 0) throw wordCountError(this, words);
-    if (path === "-" && flags.has("json")) {
+  prepare({ path = "-" }, { prefix, level, format = formatOfName(path) ?? "ndjson" }, given): Action {
+    if (path === "-" && given.flags.has("json")) {
       throw new UsageError("--json reports on an export to a FILE; for JSON on stdout, write --format json");
     }
     if (/\.(gz|zip|toml|tsv|xlsx?|ods)$/i.test(path)) {
@@ -84,18 +79,13 @@ EXAMPLES
         `${path}: export writes no such file; name one that ends with .ndjson, .csv or .json`,
       );
     }
-    const format = formatIn(flags) ?? formatOfName(path) ?? "ndjson";
-    const level = levelFlag(flags, "level");
     return (call) =>
       runJob(call, path, (job) => {
         const keyspace = job.keyspace();
-        return exportPart(job, partOf(keyspace, flags.get("prefix"), level ?? keyspace.defaultLevel), {
-          path,
-          format,
-        });
+        return exportPart(job, partOf(keyspace, prefix, level ?? keyspace.defaultLevel), { path, format });
       });
   },
-};
+});
 
 async function exportPart(
   job: Job,
@@ -125,7 +115,50 @@ async function exportPart(
   );
 }
 
-export const IMPORT: Verb = {
+const IMPORT_FLAGS = {
+  ...PREFIX_FLAG,
+  ...FORMAT_FLAG,
+  replace: RESTORE_FLAGS.replace,
+  "dry-run": RESTORE_FLAGS["dry-run"],
+  level: RESTORE_FLAGS.level,
+  "key-column": {
+    value: "NAME",
+    help: "the column or field with the key; in CSV also its number (default: key)",
+  },
+  "value-column": {
+    value: "NAME",
+    help: "the column or field with the value (default: value); others are left out",
+  },
+  "row-as-json": { help: "store the whole row as a JSON object", excludes: "value-column" },
+  "keep-last": { help: "if a key is repeated with another value, take the last one" },
+  "skip-lines": {
+    value: "COUNT",
+    help: "pass over this many lines first, such as a title",
+    parse: parseLineCount,
+  },
+  header: {
+    help: "with columns that are given by number: the first row of the CSV is a header",
+    excludes: "no-header",
+  },
+  "no-header": { help: "the first row of the CSV is data: the key, then the value" },
+  delimiter: {
+    value: "CHARACTER",
+    help: "the separator of the CSV, such as ; or tab",
+    parse: parseDelimiter,
+  },
+  spaces: {
+    value: "keep|trim",
+    help: "what to do with spaces around the cells of the CSV",
+    parse: (text) => parseCommand("--spaces", text, ["keep", "trim"] as const),
+  },
+  encoding: {
+    value: "NAME",
+    help: "of a file without a byte-order mark, such as windows-1252 (default: utf-8)",
+    parse: parseEncoding,
+  },
+} satisfies FlagRules;
+
+export const IMPORT: Verb = defineVerb({
   name: "import",
   words: "FILE",
   summary: "puts the keys of an NDJSON, CSV or JSON file",
@@ -142,97 +175,66 @@ EXAMPLES
   quartet client import people.csv --key-column email --row-as-json --dry-run
   quartet client import prices.csv --skip-lines 2 --header --key-column 1 --value-column 4
   quartet client export --keyspace items | quartet client import - --keyspace ledger`,
-  flags: {
-    ...PREFIX_FLAG,
-    ...FORMAT_FLAG,
-    replace: RESTORE.flags.replace!,
-    "dry-run": RESTORE.flags["dry-run"]!,
-    level: RESTORE.flags.level!,
-    "key-column": {
-      value: "NAME",
-      help: "the column or field with the key; in CSV also its number (default: key)",
-    },
-    "value-column": {
-      value: "NAME",
-      help: "the column or field with the value (default: value); others are left out",
-    },
-    "row-as-json": { help: "store the whole row as a JSON object" },
-    "keep-last": { help: "if a key is repeated with another value, take the last one" },
-    "skip-lines": { value: "COUNT", help: "pass over this many lines first, such as a title" },
-    header: { help: "with columns that are given by number: the first row of the CSV is a header" },
-    "no-header": { help: "the first row of the CSV is data: the key, then the value" },
-    delimiter: { value: "CHARACTER", help: "the separator of the CSV, such as ; or tab" },
-    spaces: { value: "keep|trim", help: "what to do with spaces around the cells of the CSV" },
-    encoding: {
-      value: "NAME",
-      help: "of a file without a byte-order mark, such as windows-1252 (default: utf-8)",
-    },
-  },
+  operands: { path: WORD },
+  flags: IMPORT_FLAGS,
   isOfShell: true,
   isWrite: true,
-  parse({ words, flags }): Action {
-    const [path, ...rest] = words;
-    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
-    const [options, level] = [importOptions(path, flags), levelFlag(flags, "level")];
+  prepare({ path }, flags): Action {
     return (call) =>
       runJob(call, path, async (job) => {
-        const part = {
-          ...partOf(job.keyspace(), flags.get("prefix"), level),
-          replaces: flags.has("replace"),
-        };
+        const part = { ...partOf(job.keyspace(), flags.prefix, flags.level), replaces: flags.replace };
         using draft = Draft.temporary();
         const source = await spool(job, part, {
-          options,
-          sorted: new SortedRows(draft, { keepsLast: flags.has("keep-last") }),
+          options: importOptions(path, flags),
+          sorted: new SortedRows(draft, { keepsLast: flags["keep-last"] }),
         });
         if (part.replaces && source.live === 0) {
           throw new InputError(
             "there are no keys to import, or all have expired, so --replace would only delete; use quartet client delete --prefix",
           );
         }
-        const dry_run = flags.has("dry-run");
+        const dry_run = flags["dry-run"];
         const counts = await (dry_run ? job.compare(part, source) : job.write("import", part, source));
         const { name: keyspace } = part.keyspace;
         const receipt = dry_run ? "nothing was written" : `${keysText(source.total!)} in the file`;
         job.report({ dry_run, keyspace, ...counts }, [`${keyspace}: ${countsText(counts)}`], receipt);
       });
   },
-};
+});
 
-function formatIn(flags: Arguments["flags"]): Format | undefined {
-  const word = flags.get("format");
-  return word === undefined ? undefined : parseCommand("--format", word, Object.keys(FORMATS) as Format[]);
+function parseLineCount(text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text);
+  throw new UsageError(`--skip-lines ${text}: not a number of lines`);
 }
 
-function importOptions(path: string, flags: Arguments["flags"]): ImportOptions {
-  const [skipped = "0", encoding, spaces] = ["skip-lines", "encoding", "spaces"].map((name) =>
-    flags.get(name)
-  );
-  const delimiter = flags.get("delimiter")?.replace(/^(tab|\\t)$/i, "\t");
-  if (!/^\d{1,9}$/.test(skipped)) throw new UsageError(`--skip-lines ${skipped}: not a number of lines`);
-  if (delimiter !== undefined && !/^[^"\r\n]$/u.test(delimiter)) {
-    throw new UsageError(`--delimiter ${delimiter}: allowed is tab, or one character other than a quote`);
-  }
-  for (const [one, other] of [["row-as-json", "value-column"], ["header", "no-header"]] as const) {
-    if (flags.has(one) && flags.has(other)) {
-      throw new UsageError(`--${one} and --${other} cannot be used together`);
-    }
-  }
+function parseDelimiter(text: string): string {
+  if (/^(tab|\\t)$/i.test(text)) return "\t";
+  if (/^[^"\r\n]$/u.test(text)) return text;
+  throw new UsageError(`--delimiter ${text}: allowed is tab, or one character other than a quote`);
+}
+
+function parseEncoding(text: string): string {
   try {
-    new TextDecoder(encoding);
+    new TextDecoder(text);
+    return text;
   } catch {
-    throw new UsageError(
-      `--encoding ${encoding}: unknown; examples: utf-8, utf-16le, windows-1252, shift_jis`,
-    );
+    throw new UsageError(`--encoding ${text}: unknown; examples: utf-8, utf-16le, windows-1252, shift_jis`);
   }
+}
+
+function importOptions(path: string, flags: FlagValues<typeof IMPORT_FLAGS>): ImportOptions {
   return {
-    ...{ path, format: formatIn(flags), encoding, skipped: Number(skipped), delimiter },
-    keyColumn: flags.get("key-column"),
-    valueColumn: flags.get("value-column"),
-    isRowValue: flags.has("row-as-json") || undefined,
-    hasHeader: flags.has("header") || undefined,
-    hasNoHeader: flags.has("no-header") || undefined,
-    spaces: spaces === undefined ? undefined : parseCommand("--spaces", spaces, ["keep", "trim"] as const),
+    path,
+    format: flags.format,
+    encoding: flags.encoding,
+    skipped: flags["skip-lines"] ?? 0,
+    delimiter: flags.delimiter,
+    keyColumn: flags["key-column"],
+    valueColumn: flags["value-column"],
+    isRowValue: flags["row-as-json"] || undefined,
+    hasHeader: flags.header || undefined,
+    hasNoHeader: flags["no-header"] || undefined,
+    spaces: flags.spaces,
   };
 }
 

@@ -26,7 +26,7 @@ import type { Failure } from "../../../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../../../protocol/level.ts";
 import type { Status } from "../../../protocol/status.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
-import { type Flags, UsageError } from "../../text/arguments.ts";
+import { UsageError } from "../../text/arguments.ts";
 import { EXIT_OUTPUT_LOST } from "../../text/exit_codes.ts";
 import { type Output, writeWhole } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
@@ -34,6 +34,7 @@ import { type Phase, Progress } from "../../text/progress.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
 import { durationText } from "../../../view/time.ts";
+import type { FlagRules } from "../../text/syntax.ts";
 import type { Call } from "../../text/verb.ts";
 
 /** Without `--timeout`, a job waits this long for replicas that are away. */
@@ -42,9 +43,9 @@ const PATIENCE_MS = 30_000;
 /** A wait is reported when it has lasted this long. */
 const SILENT_MS = 1000;
 
-export const PREFIX_FLAG: Flags = {
+export const PREFIX_FLAG = {
   prefix: { value: "PREFIX", help: "only keys that start with this text" },
-};
+} satisfies FlagRules;
 
 /** The entries of a file for one part, which can be read once, and their number. */
 export interface Source {

@@ -13,7 +13,8 @@ import { kindOf } from "../../../placement/key_kinds.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { changeQuietly } from "../../cluster/change.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
-import { type Arguments, UsageError, wordCountError } from "../../text/arguments.ts";
+import { UsageError, wordCountError } from "../../text/arguments.ts";
+import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { levelFlag } from "../data/keys.ts";
 import { namesIn, type OpenBackup, openBackup } from "./backup.ts";
@@ -31,7 +32,18 @@ import {
 /** A short `--timeout` does not cut a change of the configuration short. */
 const CHANGE_MS = 30_000;
 
-export const RESTORE: Verb = {
+export const RESTORE_FLAGS = {
+  ...PREFIX_FLAG,
+  into: { value: "KEYSPACE", help: "write one keyspace of the backup to a keyspace with this name" },
+  merge: { help: "overwrite the keys that the backup has, and keep the others", excludes: "replace" },
+  replace: { help: "overwrite the keys that the file has, and delete the others" },
+  "dry-run": { help: "count new, changed, equal and surplus keys, and write nothing" },
+  level: levelFlag("level in eventual keyspaces; default: writes at QUORUM or above, comparisons at ALL"),
+  "allow-doubt": { help: "with --replace: delete keys although the backup records that it may lack some" },
+  cancel: { help: "without FILE: give up an incomplete restore, and keep the keys as they are" },
+} satisfies FlagRules;
+
+export const RESTORE: Verb = defineVerb({
   name: "restore",
   words: "FILE",
   summary: "writes the keys of a backup to the running cluster",
@@ -48,38 +60,30 @@ EXAMPLES
   quartet client restore lab.ndjson.gz --keyspace items --prefix user: --dry-run
   quartet client restore lab.ndjson.gz --keyspace ledger --into ledger-monday
   quartet client restore lab.ndjson.gz --replace`,
-  flags: {
-    ...PREFIX_FLAG,
-    into: { value: "KEYSPACE", help: "write one keyspace of the backup to a keyspace with this name" },
-    merge: { help: "overwrite the keys that the backup has, and keep the others" },
-    replace: { help: "overwrite the keys that the file has, and delete the others" },
-    "dry-run": { help: "count new, changed, equal and surplus keys, and write nothing" },
-    level: {
-      value: "LEVEL",
-      help: "level in eventual keyspaces; default: writes at QUORUM or above, comparisons at ALL",
-    },
-    "allow-doubt": { help: "with --replace: delete keys although the backup records that it may lack some" },
-    cancel: { help: "without FILE: give up an incomplete restore, and keep the keys as they are" },
-  },
+  operands: { words: OTHER_WORDS },
+  flags: RESTORE_FLAGS,
   isOfShell: true,
   isWrite: true,
-  parse({ words, flags }): Action {
-    if (flags.has("cancel")) {
-      if (words.length > 0 || Object.keys(this.flags).some((flag) => flag !== "cancel" && flags.has(flag))) {
+  prepare({ words }, flags, given): Action {
+    if (flags.cancel) {
+      const count = Object.keys(RESTORE_FLAGS).filter((name) => given.flags.has(name)).length;
+      if (words.length > 0 || count > 1) {
         throw new UsageError("restore --cancel takes no FILE, and no other flag of restore");
       }
       return (call) => runJob(call, "-", cancel);
     }
     const [path, ...rest] = words;
-    if (path === undefined || rest.length > 0) throw wordCountError(this, words);
-    const options = optionsOf(flags);
+    if (path === undefined || rest.length > 0) throw wordCountError(RESTORE, words);
+    const { prefix, into, level, "dry-run": isDryRun, "allow-doubt": acceptsDoubt } = flags;
+    const mode = flags.merge ? "merge" : flags.replace ? "replace" : undefined;
+    const options: Options = { prefix, into, level, mode, isDryRun, acceptsDoubt };
     return (call) =>
       runJob(call, path, async (job) => {
         using backup = await openBackup(path, job.progress);
         await new Restore(job, backup, options).run();
       });
   },
-};
+});
 
 interface Options {
   readonly prefix: string | undefined;
@@ -88,22 +92,6 @@ interface Options {
   readonly mode: "merge" | "replace" | undefined;
   readonly isDryRun: boolean;
   readonly acceptsDoubt: boolean;
-}
-
-function optionsOf(flags: Arguments["flags"]): Options {
-  if (flags.has("merge") && flags.has("replace")) {
-    throw new UsageError("--merge and --replace cannot be used together");
-  }
-  const mode = (["merge", "replace"] as const).find((flag) => flags.has(flag));
-  const [prefix, into] = [flags.get("prefix"), flags.get("into")];
-  return {
-    prefix,
-    into,
-    level: levelFlag(flags, "level"),
-    mode,
-    isDryRun: flags.has("dry-run"),
-    acceptsDoubt: flags.has("allow-doubt"),
-  };
 }
 
 /** A keyspace of the backup, and the part of the cluster that gets its keys. */
@@ -304,13 +292,12 @@ class Restore {
   #report(counts: readonly (Written | Comparison)[]): void {
     const { isDryRun } = this.#options;
     const keyspaces = this.#targets.map(({ saved, part, table }, at) => ({
-      ...{
-        name: part.keyspace.name,
-        from: saved.name,
-        created: table !== undefined,
-        copies: part.keyspace.replication,
-      },
-      ...{ doubt: saved.doubt, ...counts[at]! },
+      name: part.keyspace.name,
+      from: saved.name,
+      created: table !== undefined,
+      copies: part.keyspace.replication,
+      doubt: saved.doubt,
+      ...counts[at]!,
     }));
     const lines = keyspaces.map(({ name }, at) => `${name}: ${countsText(counts[at]!)}`);
     const receipt = isDryRun

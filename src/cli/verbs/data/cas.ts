@@ -1,18 +1,24 @@
 /** `cas`: compare-and-set in a strong keyspace. @module */
-import { type Flags, wordCountError } from "../../text/arguments.ts";
+import { wordCountError } from "../../text/arguments.ts";
+import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Verb } from "../../text/verb.ts";
-import { expectationOf, KEY_FLAGS, optionsOf, perform, valueOf } from "./keys.ts";
+import { KEY_FLAGS, optionsOf, parseVersion, perform, valueOf } from "./keys.ts";
 import { TTL_FLAG, ttlFlag } from "./ttl.ts";
 
-const CAS_FLAGS: Flags = {
+const CAS_FLAGS = {
   ...KEY_FLAGS,
   ...TTL_FLAG,
   absent: { help: "instead of EXPECTED: only if the key does not exist" },
-  version: { value: "STAMP", help: "instead of EXPECTED: only if the key has this version" },
-};
+  version: {
+    value: "STAMP",
+    help: "instead of EXPECTED: only if the key has this version",
+    parse: parseVersion,
+    excludes: "absent",
+  },
+} satisfies FlagRules;
 
 /** `cas KEY EXPECTED NEW` */
-export const CAS: Verb = {
+export const CAS: Verb = defineVerb({
   name: "cas",
   words: "KEY [EXPECTED] NEW",
   summary: "stores NEW only if the key holds EXPECTED (strong keyspaces)",
@@ -30,10 +36,12 @@ EXAMPLES
   quartet client cas account 100 90 --keyspace ledger
   quartet client cas account 100 --absent --keyspace ledger
   quartet client cas account 80 --version 3611882619131904 --keyspace ledger`,
+  operands: { words: OTHER_WORDS },
   flags: CAS_FLAGS,
   isWrite: true,
-  parse({ words, flags }): Action {
-    const expect = expectationOf(flags, { version: "version", absent: "absent" });
+  prepare({ words }, flags): Action {
+    const { absent, version } = flags;
+    const expect = absent ? { absent } : version === undefined ? undefined : { version };
     const [key, ...values] = words;
     const value = values.at(-1);
     if (key === undefined || value === undefined || values.length !== (expect === undefined ? 2 : 1)) {
@@ -54,4 +62,4 @@ EXAMPLES
       });
     };
   },
-};
+});

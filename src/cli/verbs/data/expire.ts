@@ -2,16 +2,14 @@
 import { changeExpiry } from "../../../client/expire.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { type Flags, wordCountError } from "../../text/arguments.ts";
 import { receiptText, replyObject, reportFailure } from "../../text/receipt.ts";
+import { defineVerb, WORD } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
-import { LEVEL_HELP, levelOf } from "./keys.ts";
+import { LEVEL, LEVEL_HELP } from "./keys.ts";
 import { parseTtlMs, ttlExitCode } from "./ttl.ts";
 
-const NO_FLAGS: Flags = {};
-
 /** `expire KEY TIME [LEVEL]` */
-export const EXPIRE: Verb = {
+export const EXPIRE: Verb = defineVerb({
   name: "expire",
   words: "KEY TIME [LEVEL]",
   summary: "sets or removes the expiry time of a key",
@@ -27,18 +25,16 @@ ${LEVEL_HELP}
 EXAMPLES
   quartet client expire cart 30m
   quartet client expire cart never`,
-  flags: NO_FLAGS,
+  operands: { key: WORD, time: WORD, level: LEVEL },
+  flags: {},
   isWrite: true,
-  parse({ words }): Action {
-    const [key, time, levelWord, ...rest] = words;
-    if (key === undefined || time === undefined || rest.length > 0) throw wordCountError(this, words);
+  prepare({ key, time, level }): Action {
     const ttlMs = time.toLowerCase() === "never"
       ? undefined
       : parseTtlMs(time, `expire ${key}`, ", or never");
-    const { level } = levelOf(levelWord, "");
     return (call) => expire(call, { key, ttlMs, level: level ?? call.level });
   },
-};
+});
 
 /** The key, its new time to live, and the consistency level. */
 interface Change {

@@ -1,11 +1,12 @@
 /** `increment`: adds to a counter in a strong keyspace. @module */
-import { UsageError, wordCountError } from "../../text/arguments.ts";
-import type { Action, Verb } from "../../text/verb.ts";
+import { UsageError } from "../../text/arguments.ts";
+import { defineVerb, optional, WORD } from "../../text/syntax.ts";
+import type { Verb } from "../../text/verb.ts";
 import { KEY_FLAGS, optionsOf, perform } from "./keys.ts";
 import { stepOf } from "./transaction_text.ts";
 
 /** `increment KEY [BY]` */
-export const INCREMENT: Verb = {
+export const INCREMENT: Verb = defineVerb({
   name: "increment",
   words: "KEY [BY]",
   summary: "adds to a counter and prints its new value (strong keyspaces)",
@@ -23,18 +24,15 @@ EXAMPLES
   quartet client increment visits --keyspace ledger
   quartet client increment stock -5 --keyspace ledger
   id=$(quartet client increment next-id --keyspace ledger)`,
+  operands: { key: WORD, by: optional(parseStep) },
   flags: KEY_FLAGS,
   isWrite: true,
-  parse({ words, flags }): Action {
-    const [key, step, ...rest] = words;
-    if (key === undefined || rest.length > 0) throw wordCountError(this, words);
-    const by = stepOf(step);
-    if (by === undefined) {
-      throw new UsageError(
-        `increment ${step}: not an integer up to ${Number.MAX_SAFE_INTEGER}, such as 1 or -5`,
-      );
-    }
-    const options = optionsOf(flags);
-    return (call) => perform(call, { op: "increment", key, by, ...options });
-  },
-};
+  prepare: ({ key, by = 1 }, flags) => (call) =>
+    perform(call, { op: "increment", key, by, ...optionsOf(flags) }),
+});
+
+function parseStep(word: string): number {
+  const by = stepOf(word);
+  if (by !== undefined) return by;
+  throw new UsageError(`increment ${word}: not an integer up to ${Number.MAX_SAFE_INTEGER}, such as 1 or -5`);
+}

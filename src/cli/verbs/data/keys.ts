@@ -5,11 +5,11 @@ import { ERRORS } from "../../../protocol/error_codes.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, LEVELS, parseLevel, STRONG_LEVELS } from "../../../protocol/level.ts";
 import type { Receipt, Reply } from "../../../protocol/reply.ts";
-import type { Expectation, IncrementRequest, KeyRequest } from "../../../protocol/request.ts";
+import type { IncrementRequest, KeyRequest } from "../../../protocol/request.ts";
 import { parseSession } from "../../../protocol/tokens.ts";
 import type { TraceStep } from "../../../protocol/trace.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { type Arguments, type Flags, UsageError, wordCountError } from "../../text/arguments.ts";
+import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EXIT_STALE } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
@@ -21,6 +21,16 @@ import {
   replyObject,
 } from "../../text/receipt.ts";
 import { foundIn, siblingLines } from "../../text/sibling_text.ts";
+import {
+  defineVerb,
+  type FlagRules,
+  type FlagValues,
+  type Operand,
+  optional,
+  OTHER_WORDS,
+  type TypedFlag,
+  WORD,
+} from "../../text/syntax.ts";
 import { cut } from "../../text/table.ts";
 import { traceLines } from "../../text/trace.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
@@ -32,7 +42,6 @@ import {
   PUT_VALUE_FLAGS,
   readValue,
   type ValueForm,
-  valueFormOf,
   withValueWritten,
 } from "./value_files.ts";
 
@@ -53,24 +62,33 @@ keyspaces ${
   STRONG_LEVELS.join(" or ")
 }, in upper or lower case. The default is the keyspace's default_level.`;
 
+/** The operand `[LEVEL]`. */
+export const LEVEL: Operand<Level | undefined> = optional(levelOf);
+
+/** `--level` of the verbs that read many keys. */
+export const SCAN_LEVEL_FLAG: TypedFlag<Level> = levelFlag(
+  "how many replicas of each key must answer; default: the keyspace's default_level",
+);
+
 /** Flags of `get`, `put`, `delete`, `cas`, `increment` and `txn`. */
-export const KEY_FLAGS: Flags = {
+export const KEY_FLAGS = {
   trace: { help: "show each step of the request and its time; the answer waits for the last step" },
   session: {
     value: "TOKEN",
     help: "continue a session with the TOKEN of its last answer, on any replica; --session new starts one",
+    parse: parseSessionFlag,
   },
-};
+} satisfies FlagRules;
 
 /** The `--context` flag, for writes to a keyspace with siblings. */
-export const CONTEXT_FLAG: Flags = {
+export const CONTEXT_FLAG = {
   context: {
     value: "TOKEN",
     help: "with siblings = true: replace only the versions that were returned with this TOKEN",
   },
-};
+} satisfies FlagRules;
 
-const GET_FLAGS: Flags = {
+const GET_FLAGS = {
   ...KEY_FLAGS,
   "require-fresh": {
     help:
@@ -78,18 +96,26 @@ const GET_FLAGS: Flags = {
   },
   siblings: { help: "list all siblings, numbered, and the context to replace them" },
   ...GET_VALUE_FLAGS,
-};
+} satisfies FlagRules;
 
-const WRITE_FLAGS: Flags = { ...KEY_FLAGS, ...CONTEXT_FLAG };
+const WRITE_FLAGS = { ...KEY_FLAGS, ...CONTEXT_FLAG } satisfies FlagRules;
 
-const DELETE_FLAGS: Flags = {
+const DELETE_FLAGS = {
   ...WRITE_FLAGS,
-  "if-value": { value: "VALUE", help: "in strong keyspaces: only if the key holds this value" },
-  "if-version": { value: "STAMP", help: "in strong keyspaces: only if the key has this version" },
-};
+  "if-value": {
+    value: "VALUE",
+    help: "in strong keyspaces: only if the key holds this value",
+    excludes: "if-version",
+  },
+  "if-version": {
+    value: "STAMP",
+    help: "in strong keyspaces: only if the key has this version",
+    parse: parseVersion,
+  },
+} satisfies FlagRules;
 
 /** `get KEY [LEVEL]` */
-export const GET: Verb = {
+export const GET: Verb = defineVerb({
   name: "get",
   words: "KEY [LEVEL]",
   summary: "prints the value of a key",
@@ -115,17 +141,16 @@ EXAMPLES
   quartet client get 7 --session "$TOKEN" --require-fresh
   quartet client get logo --binary --output logo.png
   quartet client get cart --siblings`,
+  operands: { key: WORD, level: LEVEL },
   flags: GET_FLAGS,
-  parse({ words, flags }): Action {
-    const [key, level] = keyAndLevel(this, words);
-    const mustBeFresh = flags.has("require-fresh");
-    if (mustBeFresh && !flags.has("session")) {
+  prepare({ key, level }, flags): Action {
+    const { "require-fresh": mustBeFresh, siblings: isListed } = flags;
+    if (mustBeFresh && flags.session === undefined) {
       throw new UsageError(
         "--require-fresh needs a session: add --session with the TOKEN of an earlier answer",
       );
     }
-    const isListed = flags.has("siblings");
-    const form = valueFormOf(flags);
+    const form = { path: flags.output, isBinary: flags.binary };
     if (isListed && (form.isBinary || form.path !== undefined)) {
       throw new UsageError("--siblings lists values as text; leave out --output and --binary");
     }
@@ -134,13 +159,13 @@ EXAMPLES
       if (form.isBinary && form.path === undefined && !call.output.isJson && Deno.stdout.isTerminal()) {
         throw new UsageError("--binary would write bytes to the terminal; add --output FILE");
       }
-      return await perform(call, { op: "get", key, ...level, ...options }, { mustBeFresh, isListed, form });
+      return await perform(call, { op: "get", key, level, ...options }, { mustBeFresh, isListed, form });
     };
   },
-};
+});
 
 /** `delete KEY [LEVEL]` */
-export const DELETE: Verb = {
+export const DELETE: Verb = defineVerb({
   name: "delete",
   words: "KEY [LEVEL]",
   summary: "deletes a key; succeeds even if the key does not exist",
@@ -157,18 +182,19 @@ ${LEVEL_HELP}
 EXAMPLES
   quartet client delete 7 QUORUM
   quartet client delete account --if-value 0 --keyspace ledger`,
+  operands: { key: WORD, level: LEVEL },
   flags: DELETE_FLAGS,
   isWrite: true,
-  parse({ words, flags }): Action {
-    const [key, level] = keyAndLevel(this, words);
-    const expect = expectationOf(flags, { value: "if-value", version: "if-version" });
+  prepare({ key, level }, flags): Action {
+    const { "if-value": value, "if-version": version } = flags;
+    const expect = value !== undefined ? { value } : version !== undefined ? { version } : undefined;
     const options = { ...optionsOf(flags), ...(expect && { expect }) };
-    return (call) => perform(call, { op: "delete", key, ...level, ...options });
+    return (call) => perform(call, { op: "delete", key, level, ...options });
   },
-};
+});
 
 /** `put KEY VALUE [LEVEL]` */
-export const PUT: Verb = {
+export const PUT: Verb = defineVerb({
   name: "put",
   words: "KEY VALUE [LEVEL]",
   summary: "stores a value",
@@ -197,13 +223,15 @@ EXAMPLES
   quartet client put logo --binary --file logo.png
   quartet client put -- 7 --verbose
   printf %s "$TEXT" | quartet client put 7 - QUORUM`,
+  operands: { words: OTHER_WORDS },
   flags: { ...WRITE_FLAGS, ...PUT_VALUE_FLAGS, ...TTL_FLAG },
   isWrite: true,
-  parse({ words, flags }): Action {
-    const form = valueFormOf(flags);
-    if (form.path !== undefined) return putFile(words, flags, form);
+  prepare({ words }, flags): Action {
+    const form = { path: flags.file, isBinary: flags.binary };
+    const options = { ...optionsOf(flags), ...ttlFlag(flags) };
+    if (form.path !== undefined) return putFile(words, form, options);
     const [key, value, levelWord, ...rest] = words;
-    if (key === undefined || value === undefined) throw wordCountError(this, words);
+    if (key === undefined || value === undefined) throw wordCountError(PUT, words);
     if (levelWord !== undefined && parseLevel(levelWord) === undefined && CURLY_BEGIN.test(value)) {
       throw new UsageError(
         `curly quotes (“ ” ‘ ’) do not quote: put a value with spaces in ' or ", as in put ${shown(key)} '${
@@ -213,7 +241,7 @@ EXAMPLES
     }
     if (rest.length > 0) {
       const example = `put ${shown(key)} '${shown(words.slice(1).join(" "))}'`;
-      throw wordCountError(this, words, `: put a value with spaces in quotes, as in ${example}`);
+      throw wordCountError(PUT, words, `: put a value with spaces in quotes, as in ${example}`);
     }
     const level = levelOf(
       levelWord,
@@ -224,7 +252,6 @@ EXAMPLES
     if (form.isBinary && value !== "-") {
       throw new UsageError("--binary needs bytes: add --file FILE, or put - as the VALUE to read stdin");
     }
-    const options = { ...optionsOf(flags), ...ttlFlag(flags) };
     return async (call) => {
       if (levelWord === undefined && /[a-z]/i.test(value) && parseLevel(value) !== undefined) {
         call.output.note(
@@ -235,60 +262,59 @@ EXAMPLES
         );
       }
       const text = await valueOf(call, value, `put ${shown(key)} -`, form);
-      return perform(call, { op: "put", key, value: text, ...level, ...options }, { form });
+      return perform(call, { op: "put", key, value: text, level, ...options }, { form });
     };
   },
-};
+});
 
 /** `put KEY [LEVEL] --file PATH` */
-function putFile(words: readonly string[], flags: Arguments["flags"], form: ValueForm): Action {
+function putFile(words: readonly string[], form: ValueForm, options: KeyOptions): Action {
   const [key, levelWord, ...rest] = words;
   if (key === undefined || rest.length > 0) {
     throw wordCountError({ name: "put", words: "KEY [LEVEL] with --file" }, words);
   }
   const level = levelOf(levelWord, "; with --file there is no VALUE");
-  const options = { ...optionsOf(flags), ...ttlFlag(flags) };
   return async (call) =>
-    perform(call, { op: "put", key, value: await readValue(form), ...level, ...options }, { form });
-}
-
-function keyAndLevel(verb: Verb, words: readonly string[]): [key: string, level: { level?: Level }] {
-  const [key, level, ...rest] = words;
-  if (key === undefined || rest.length > 0) throw wordCountError(verb, words);
-  return [key, levelOf(level, "")];
+    perform(call, { op: "put", key, value: await readValue(form), level, ...options }, { form });
 }
 
 /** Parses a level; `hint` is appended to the error. Throws `UsageError`. */
-export function levelOf(word: string | undefined, hint: string): { level?: Level } {
-  if (word === undefined) return {};
+export function levelOf(word: string | undefined, hint = ""): Level | undefined {
+  if (word === undefined) return undefined;
   const level = parseLevel(word);
-  if (level === undefined) {
-    throw new UsageError(`unknown level "${shown(word)}"; allowed: ${LEVELS.join(", ")}${hint}`);
-  }
-  return { level };
+  if (level !== undefined) return level;
+  throw new UsageError(`unknown level "${shown(word)}"; allowed: ${LEVELS.join(", ")}${hint}`);
 }
 
-/** The level given with `--flag`, if any. Throws `UsageError`. */
-export function levelFlag(flags: Arguments["flags"], flag: string): Level | undefined {
-  const text = flags.get(flag);
-  const level = text === undefined ? undefined : parseLevel(text);
-  if (text === undefined || level !== undefined) return level;
-  throw new UsageError(`--${flag} ${text}: unknown level; allowed: ${LEVELS.join(", ")}`);
-}
-
-/** Parses `KEY_FLAGS` and `CONTEXT_FLAG`. Throws `UsageError`. */
-export function optionsOf(flags: Arguments["flags"]): { trace?: true; session?: string; context?: string } {
-  const session = flags.get("session");
-  if (session !== undefined && session !== "new" && parseSession(session) === undefined) {
-    throw new UsageError(
-      `--session ${shown(session)}: not a session token; allowed: the TOKEN of an answer, or new`,
-    );
-  }
-  return {
-    trace: flags.has("trace") ? true : undefined,
-    session: session === "new" ? "" : session,
-    context: flags.get("context"),
+export function levelFlag(help: string): TypedFlag<Level> {
+  const parse = (text: string, name: string): Level => {
+    const level = parseLevel(text);
+    if (level !== undefined) return level;
+    throw new UsageError(`--${name} ${text}: unknown level; allowed: ${LEVELS.join(", ")}`);
   };
+  return { value: "LEVEL", help, parse };
+}
+
+/** A request starts a session with the empty token. */
+function parseSessionFlag(text: string): string {
+  if (text === "new") return "";
+  if (parseSession(text) !== undefined) return text;
+  throw new UsageError(
+    `--session ${shown(text)}: not a session token; allowed: the TOKEN of an answer, or new`,
+  );
+}
+
+/** Parses the stamp given with the flag `name`. Throws `UsageError`. */
+export function parseVersion(text: string, name: string): number {
+  if (/^\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new UsageError(`--${name} ${text}: not a version; allowed: the number after "version" in a receipt`);
+}
+
+type KeyOptions = { trace?: true; session?: string; context?: string };
+
+/** The fields of a request for `KEY_FLAGS` and `CONTEXT_FLAG`. */
+export function optionsOf({ trace, session, context }: Partial<FlagValues<typeof WRITE_FLAGS>>): KeyOptions {
+  return { trace: trace || undefined, session, context };
 }
 
 /** Truncates long user input for use in a message. */
@@ -440,25 +466,4 @@ export function noteSession(
 /** Prints the steps of a traced request. */
 export function noteTrace(output: Output, trace: readonly TraceStep[] | undefined): void {
   for (const line of traceLines(trace ?? [], output.paintErr)) output.note(line);
-}
-
-/** Parses the condition of a write, if any, from the flags listed in `names`. Throws `UsageError`. */
-export function expectationOf(
-  flags: Arguments["flags"],
-  names: { readonly value?: string; readonly version: string; readonly absent?: string },
-): Expectation | undefined {
-  const given = Object.values(names).filter((name) => flags.has(name));
-  if (given.length > 1) {
-    throw new UsageError(`${given.map((name) => `--${name}`).join(" and ")} cannot be used together`);
-  }
-  const value = names.value === undefined ? undefined : flags.get(names.value);
-  if (value !== undefined) return { value };
-  if (names.absent !== undefined && flags.has(names.absent)) return { absent: true };
-  const text = flags.get(names.version);
-  if (text === undefined) return undefined;
-  const version = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
-  if (Number.isSafeInteger(version)) return { version };
-  throw new UsageError(
-    `--${names.version} ${text}: not a version; allowed: the number after "version" in a receipt`,
-  );
 }

@@ -5,13 +5,13 @@ import { openClient } from "../../../client/library/open_client.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
 import { endProcess, type ListedProcess, listProcesses } from "../../local/os_process.ts";
-import { parseDurationMs, wordCountError } from "../../text/arguments.ts";
 import { EXIT_LOCK_LOST, EXIT_NO_COMMAND } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
-import type { Action, Call, Verb } from "../../text/verb.ts";
+import { defineVerb, durationFlag, OTHER_WORDS, WORD } from "../../text/syntax.ts";
+import type { Call, Verb } from "../../text/verb.ts";
 
 /** The time between SIGTERM and SIGKILL if the lock is lost, and after a signal, when it is still held. */
 const LOST_GRACE_MS = 1000;
@@ -21,7 +21,7 @@ const STOP_GRACE_MS = 30_000;
 const QUIET_MS = 1000;
 
 /** `lock NAME -- COMMAND…` */
-export const LOCK: Verb = {
+export const LOCK: Verb = defineVerb({
   name: "lock",
   words: "NAME -- COMMAND…",
   summary: "runs a command while it holds a lock",
@@ -37,21 +37,16 @@ QUARTET_LOCK_KEY, a key that a transaction can require to exist.
 EXAMPLES
   quartet client lock nightly --keyspace ledger -- ./report.sh --all
   quartet client lock deploy --keyspace ledger --ttl 30s --wait 5m -- make deploy`,
+  operands: { name: WORD, program: WORD, args: OTHER_WORDS },
   flags: {
-    ttl: { value: "TIME", help: "how long the lock outlives a holder that has died; default: 10s" },
-    wait: { value: "TIME", help: "exit with 5 if the lock is not free within this time; default: no limit" },
+    ttl: durationFlag("how long the lock outlives a holder that has died; default: 10s", 100),
+    wait: durationFlag("exit with 5 if the lock is not free within this time; default: no limit", 100),
   },
   isWrite: true,
   isOfShell: true,
-  parse({ words, flags }): Action {
-    const [name, ...command] = words;
-    if (name === undefined || command.length === 0) throw wordCountError(this, words);
-    const [ttlMs, waitMs] = ["ttl", "wait"].map((flag) =>
-      flags.has(flag) ? parseDurationMs(flags.get(flag)!, flag, 100) : undefined
-    );
-    return (call) => runLocked(call, { name, command, ttlMs, waitMs });
-  },
-};
+  prepare: ({ name, program, args }, { ttl, wait }) => (call) =>
+    runLocked(call, { name, command: [program, ...args], ttlMs: ttl, waitMs: wait }),
+});
 
 interface Given {
   readonly name: string;

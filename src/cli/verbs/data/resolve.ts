@@ -2,22 +2,27 @@
 import type { Level } from "../../../protocol/level.ts";
 import type { Request } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { type Arguments, type Flags, UsageError, wordCountError } from "../../text/arguments.ts";
+import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { foundIn, siblingLines } from "../../text/sibling_text.ts";
+import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { CONTEXT_FLAG, LEVEL_HELP, levelOf, perform } from "./keys.ts";
 
-const RESOLVE_FLAGS: Flags = {
-  pick: { value: "N", help: "keep the sibling with this number in the list of get --siblings" },
+const RESOLVE_FLAGS = {
+  pick: {
+    value: "N",
+    help: "keep the sibling with this number in the list of get --siblings",
+    parse: parsePick,
+  },
   ...CONTEXT_FLAG,
-};
+} satisfies FlagRules;
 
 /** The value to keep: a new value, or the number of a sibling. */
 type Choice = { readonly value: string } | { readonly pick: number };
 
 /** `resolve KEY VALUE [LEVEL]`, `resolve KEY --pick N [LEVEL]` */
-export const RESOLVE: Verb = {
+export const RESOLVE: Verb = defineVerb({
   name: "resolve",
   words: "KEY [VALUE] [LEVEL]",
   summary: "replaces the siblings of a key with one value",
@@ -35,33 +40,25 @@ EXAMPLES
   quartet client get cart --siblings
   quartet client resolve cart --pick 2
   quartet client resolve cart 'milk, bread' QUORUM`,
+  operands: { words: OTHER_WORDS },
   flags: RESOLVE_FLAGS,
   isWrite: true,
-  parse(given): Action {
-    const [key, ...words] = given.words;
-    if (key === undefined) throw new UsageError(`resolve takes ${this.words}, but no argument was given`);
-    const choice = choiceOf(given, words);
-    const levelWord = "pick" in choice ? words[0] : words[1];
-    const level = levelOf(levelWord, "");
-    const context = given.flags.get("context");
-    return (call) => resolve(call, { key, choice, ...level, context });
+  prepare({ words }, { pick, context }): Action {
+    const [key, ...rest] = words;
+    if (key === undefined) throw new UsageError(`resolve takes ${RESOLVE.words}, but no argument was given`);
+    if (pick === undefined && rest.length === 0) {
+      throw new UsageError("resolve takes a VALUE or --pick N: the value to keep");
+    }
+    const choice = pick === undefined ? { value: rest.shift()! } : { pick };
+    if (rest.length > 1) throw wordCountError(RESOLVE, words);
+    const level = levelOf(rest[0]);
+    return (call) => resolve(call, { key, choice, level, context });
   },
-};
+});
 
-function choiceOf({ words: all, flags }: Arguments, words: readonly string[]): Choice {
-  const pick = flags.get("pick");
-  const mostCount = pick === undefined ? 2 : 1;
-  if (words.length > mostCount) throw wordCountError(RESOLVE, all);
-  if (pick === undefined) {
-    const [value] = words;
-    if (value === undefined) throw new UsageError("resolve takes a VALUE or --pick N: the value to keep");
-    return { value };
-  }
-  const number = /^[0-9]{1,6}$/.test(pick) ? Number(pick) : 0;
-  if (number < 1) {
-    throw new UsageError(`--pick ${pick}: not a positive integer; get --siblings lists the numbers`);
-  }
-  return { pick: number };
+function parsePick(text: string): number {
+  if (/^[0-9]{1,6}$/.test(text) && Number(text) >= 1) return Number(text);
+  throw new UsageError(`--pick ${text}: not a positive integer; get --siblings lists the numbers`);
 }
 
 async function resolve(

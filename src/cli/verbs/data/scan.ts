@@ -9,25 +9,23 @@ import type { Page, PageEntry, Reply } from "../../../protocol/reply.ts";
 import type { Request, WireKey } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { quoteWord } from "../../console/words.ts";
-import { type Arguments, type Flags, parseLimit, wordCountError } from "../../text/arguments.ts";
+import { parseLimit } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { replyObject, reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
+import { defineVerb, type FlagRules, OPTIONAL_WORD } from "../../text/syntax.ts";
 import { widthOf } from "../../text/table.ts";
-import type { Action, Call, Verb } from "../../text/verb.ts";
-import { levelFlag } from "./keys.ts";
+import type { Call, Verb } from "../../text/verb.ts";
+import { SCAN_LEVEL_FLAG } from "./keys.ts";
 
 /** On a terminal, values are aligned in a column, except after keys longer than this. */
 const KEY_WIDTH_MAX = 40;
 
-const PAGE_FLAGS: Flags = {
-  limit: { value: "COUNT", help: "list at most this many keys; default: all" },
+const PAGE_FLAGS = {
+  limit: { value: "COUNT", help: "list at most this many keys; default: all", parse: parseLimit },
   after: { value: "KEY", help: "only keys after this one" },
-  level: {
-    value: "LEVEL",
-    help: "how many replicas of each key must answer; default: the keyspace's default_level",
-  },
-};
+  level: SCAN_LEVEL_FLAG,
+} satisfies FlagRules;
 
 const ORDER_HELP =
   `Text keys are sorted by their bytes, byte keys by number; byte keys have no PREFIX. LEVEL applies to each
@@ -38,7 +36,7 @@ Each line is one key. Control characters are written as \\u000a; bash, zsh and t
 $'a\\u000ab'. With --json each page is one object on a line.`;
 
 /** `keys [PREFIX]` */
-export const KEYS: Verb = {
+export const KEYS: Verb = defineVerb({
   name: "keys",
   words: "[PREFIX]",
   summary: "lists all keys, or those that start with PREFIX",
@@ -49,15 +47,14 @@ EXAMPLES
   quartet client keys user: --limit 20
   quartet client keys --after 100 --level one
   quartet client keys --json | jq -r '.entries[].key'`,
+  operands: { prefix: OPTIONAL_WORD },
   flags: PAGE_FLAGS,
-  parse(given): Action {
-    const range = parseRange(this, given);
-    return (call) => list(call, { ...range, isKeysOnly: true });
-  },
-};
+  prepare: ({ prefix }, { after, level, limit = Infinity }) => (call) =>
+    list(call, { prefix, after, level, limit, isKeysOnly: true }),
+});
 
 /** `scan [PREFIX]` */
-export const SCAN: Verb = {
+export const SCAN: Verb = defineVerb({
   name: "scan",
   words: "[PREFIX]",
   summary: "lists keys with their values",
@@ -69,12 +66,11 @@ ${ORDER_HELP}
 EXAMPLES
   quartet client scan user: --keyspace items
   quartet client scan --json | jq '.entries[]'`,
+  operands: { prefix: OPTIONAL_WORD },
   flags: PAGE_FLAGS,
-  parse(given): Action {
-    const range = parseRange(this, given);
-    return (call) => list(call, { ...range, isKeysOnly: false });
-  },
-};
+  prepare: ({ prefix }, { after, level, limit = Infinity }) => (call) =>
+    list(call, { prefix, after, level, limit, isKeysOnly: false }),
+});
 
 /** The keys to list. */
 interface Range {
@@ -83,13 +79,6 @@ interface Range {
   /** Maximum number of keys over all pages; `Infinity` without a limit. */
   readonly limit: number;
   readonly level: Level | undefined;
-}
-
-function parseRange(verb: Verb, { words, flags }: Arguments): Range {
-  const [prefix, ...rest] = words;
-  if (rest.length > 0) throw wordCountError(verb, words);
-  const level = levelFlag(flags, "level");
-  return { prefix, after: flags.get("after"), limit: parseLimit(flags.get("limit")), level };
 }
 
 async function list(call: Call, range: Range & { readonly isKeysOnly: boolean }): Promise<number> {

@@ -9,6 +9,7 @@ import { parseStrictRequest } from "../../../transport/codec/strict_request.ts";
 import { commandsOf, COMMENT_ADVICE, refuseDoubtfulBlank, splitLines } from "../../console/commands.ts";
 import { isBlankLine, WordReader } from "../../console/words.ts";
 import { parseArguments, UsageError } from "../../text/arguments.ts";
+import { parseFlags } from "../../text/syntax.ts";
 import { cut } from "../../text/table.ts";
 import { valueWarning } from "./keys.ts";
 import { TTL_FLAG, ttlFlag } from "./ttl.ts";
@@ -130,7 +131,7 @@ function operationOf(op: string, [key, value, ...rest]: readonly string[]): Oper
   if (key === undefined) return undefined;
   if (op === "put" && value !== undefined) {
     const { words, flags } = parseArguments(rest, TTL_FLAG, { overridable: {} });
-    return words.length > 0 ? undefined : { op, key, value, ...ttlFlag(flags) };
+    return words.length > 0 ? undefined : { op, key, value, ...ttlFlag(parseFlags(TTL_FLAG, flags)) };
   }
   if (rest.length > 0) return undefined;
   switch (op) {

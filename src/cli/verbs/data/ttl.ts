@@ -4,24 +4,29 @@ import { ERRORS } from "../../../protocol/error_codes.ts";
 import { TTL_MS_MAX } from "../../../protocol/limits.ts";
 import type { Reply } from "../../../protocol/reply.ts";
 import { isTtl, TTL_ALLOWED } from "../../../transport/codec/ttl.ts";
-import { type Arguments, type Flags, UsageError } from "../../text/arguments.ts";
+import { UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
+import type { FlagRules, FlagValues } from "../../text/syntax.ts";
 
 /** The flags of `put` and `cas` that set an expiry time. */
-export const TTL_FLAG: Flags = {
+export const TTL_FLAG = {
   ttl: {
     value: "TIME",
     help: "the value expires after TIME, such as 500ms, 60s, 1h30m or 7d; default: never",
+    parse: (text) => parseTtlMs(text, "--ttl"),
   },
-  "ttl-ms": { value: "N", help: "the same as --ttl, in milliseconds" },
-};
+  "ttl-ms": { value: "N", help: "the same as --ttl, in milliseconds", parse: parseTtlDigits },
+} satisfies FlagRules;
 
 /** Converts `--ttl` or `--ttl-ms`, if given, to the request field `ttl_ms`. Throws `UsageError`. */
-export function ttlFlag(flags: Arguments["flags"]): { ttl_ms?: number } {
-  const [text, digits] = [flags.get("ttl"), flags.get("ttl-ms")];
-  if (digits === undefined) return text === undefined ? {} : { ttl_ms: parseTtlMs(text, "--ttl") };
-  if (text !== undefined) throw new UsageError("--ttl and --ttl-ms are both given; keep one");
-  if (/^\d+$/.test(digits) && isTtl(Number(digits))) return { ttl_ms: Number(digits) };
+export function ttlFlag(flags: FlagValues<typeof TTL_FLAG>): { ttl_ms?: number } {
+  if (flags.ttl && flags["ttl-ms"]) throw new UsageError("--ttl and --ttl-ms are both given; keep one");
+  const ttl_ms = flags.ttl ?? flags["ttl-ms"];
+  return ttl_ms === undefined ? {} : { ttl_ms };
+}
+
+function parseTtlDigits(digits: string): number {
+  if (/^\d+$/.test(digits) && isTtl(Number(digits))) return Number(digits);
   throw new UsageError(`--ttl-ms ${digits}: not an integer from 1 to ${TTL_MS_MAX}`);
 }
 

@@ -5,11 +5,12 @@ import { type Fields, present, show } from "../../../protocol/fields.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { readTextFile } from "../../../config/file/text_file.ts";
 import { orUsageError } from "../../judge/named_file.ts";
-import { UsageError, wordCountError } from "../../text/arguments.ts";
+import { UsageError } from "../../text/arguments.ts";
 import { EXIT_CONFLICT } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
 import { receiptText, replyObject, reportFailure } from "../../text/receipt.ts";
+import { defineVerb, OPTIONAL_WORD } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { KEY_FLAGS, noteSession, noteTrace, optionsOf } from "./keys.ts";
 import { sendOnce } from "./once.ts";
@@ -18,7 +19,7 @@ import { parseTransactionFile } from "./transaction_text.ts";
 import { readText } from "./value_files.ts";
 
 /** `txn [FILE]` */
-export const TXN: Verb = {
+export const TXN: Verb = defineVerb({
   name: "txn",
   words: "[FILE]",
   summary: "checks and writes several keys in one atomic step (strong keyspaces)",
@@ -51,12 +52,11 @@ EXAMPLES
   quartet client txn transfer.txt --keyspace ledger
   printf 'if lock absent\\nthen\\nput lock me\\n' | quartet client txn
   echo '{"then":[{"op":"get","key":"a"}]}' | quartet client txn`,
+  operands: { file: OPTIONAL_WORD },
   flags: KEY_FLAGS,
   isWrite: true,
-  parse({ words, flags }): Action {
-    if (words.length > 1) throw wordCountError(this, words);
-    const [file] = words;
-    const options = present({ ...optionsOf(flags), keyspace: flags.get("keyspace") });
+  prepare({ file }, flags, given): Action {
+    const options = present({ ...optionsOf(flags), keyspace: given.flags.get("keyspace") });
     return async (call) => {
       const { output } = call;
       const request = await parseTransactionFile(
@@ -67,7 +67,7 @@ EXAMPLES
       return await transact(call, { ...request, ...options });
     };
   },
-};
+});
 
 async function textOf({ isStdinTaken, output }: Call, file: string | undefined): Promise<string> {
   if (file !== undefined && file !== "-") {

@@ -5,8 +5,9 @@ import { fileTextProblem, parseTextInput } from "../../../base/text_input.ts";
 import { binaryFailure, type Failure } from "../../../protocol/failure.ts";
 import { VALUE_BYTES_CEILING } from "../../../protocol/limits.ts";
 import type { Reply } from "../../../protocol/reply.ts";
-import { type Arguments, type Flags, UsageError } from "../../text/arguments.ts";
+import { UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
+import type { FlagRules } from "../../text/syntax.ts";
 
 /** Where the client reads or writes a value, and whether the value is binary. */
 export interface ValueForm {
@@ -17,21 +18,16 @@ export interface ValueForm {
 }
 
 /** The flags that control how `put` reads its value. */
-export const PUT_VALUE_FLAGS: Flags = {
+export const PUT_VALUE_FLAGS = {
   file: { value: "FILE", help: "store the content of this file, instead of VALUE" },
   binary: { help: "the file or stdin has bytes, such as an image: store them as base64" },
-};
+} satisfies FlagRules;
 
 /** The flags that control how `get` outputs its value. */
-export const GET_VALUE_FLAGS: Flags = {
+export const GET_VALUE_FLAGS = {
   output: { value: "FILE", help: "write the value to this file, without a newline at its end" },
   binary: { help: "return the bytes of a value that was stored with --binary" },
-};
-
-/** Parses `--file`, `--output` and `--binary`. */
-export function valueFormOf(flags: Arguments["flags"]): ValueForm {
-  return { path: flags.get("file") ?? flags.get("output"), isBinary: flags.has("binary") };
-}
+} satisfies FlagRules;
 
 /** Reads the value of a put from a file or stdin. Throws `UsageError`. */
 export async function readValue({ path, isBinary }: ValueForm): Promise<string> {

@@ -2,18 +2,19 @@
 import { type WatchBatch, watchKeys } from "../../../client/watch.ts";
 import type { Change } from "../../../protocol/reply.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
-import { parseDurationMs, UsageError, wordCountError } from "../../text/arguments.ts";
+import { UsageError } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
 import { reportFailure } from "../../text/receipt.ts";
 import { pauseFor, StopSignal } from "../../text/stop_signal.ts";
 import { momentText } from "../../../view/time.ts";
+import { defineVerb, durationFlag, OPTIONAL_WORD } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 
 /** Interval between checks that the output still has a reader. */
 const LOOK_MS = 100;
 
 /** `watch [PREFIX]` */
-export const WATCH: Verb = {
+export const WATCH: Verb = defineVerb({
   name: "watch",
   words: "[PREFIX]",
   summary: "prints each change of the keys that start with PREFIX",
@@ -31,23 +32,19 @@ EXAMPLES
   quartet client watch --key 7 --for 10s
   quartet client watch --after 0  # first the current values
   quartet client watch --json | jq -r 'select(.key).key'`,
+  operands: { prefix: OPTIONAL_WORD },
   flags: {
     key: { value: "KEY", help: "only this key" },
     after: { value: "CURSOR", help: "continue after this cursor; 0 begins with the current values" },
-    for: { value: "TIME", help: "stop after this time, such as 10s; default: run until Ctrl-C" },
+    for: durationFlag("stop after this time, such as 10s; default: run until Ctrl-C"),
   },
-  parse({ words, flags }): Action {
-    if (words.length > 1) throw wordCountError(this, words);
-    const [prefix] = words;
-    const key = flags.get("key");
+  prepare({ prefix }, { key, after, for: forMs }): Action {
     if (prefix !== undefined && key !== undefined) {
       throw new UsageError(`watch takes PREFIX or --key, but "${prefix}" and --key ${key} were given`);
     }
-    const text = flags.get("for");
-    const forMs = text === undefined ? undefined : parseDurationMs(text, "for");
-    return (call) => watch(call, { prefix, key, after: flags.get("after") }, forMs);
+    return (call) => watch(call, { prefix, key, after }, forMs);
   },
-};
+});
 
 /** The prefix, key and cursor from the command line. */
 interface Given {
