@@ -56,12 +56,26 @@ export type Right = "member" | "read" | "write" | "monitor" | "secret";
 
 /** The right that each request needs. A transaction that writes needs `write`. */
 export const REQUEST_RIGHTS: Readonly<Record<Request["op"], Right>> = {
-  ...{ get: "read", get_many: "read", scan: "read", watch: "read", inspect: "read", txn: "read" },
-  ...{ put: "write", put_many: "write", delete: "write", increment: "write", register: "write" },
+  get: "read",
+  get_many: "read",
+  scan: "read",
+  watch: "read",
+  inspect: "read",
+  txn: "read",
+  put: "write",
+  put_many: "write",
+  delete: "write",
+  increment: "write",
+  register: "write",
   // Without `monitor`, the answers have only the members and the token's own keyspaces.
-  ...{ status: "member", config: "member" },
-  ...{ transfer: "secret", repair: "secret", compact: "secret" },
-  ...{ configure: "secret", vote: "secret", fault: "secret" },
+  status: "member",
+  config: "member",
+  transfer: "secret",
+  repair: "secret",
+  compact: "secret",
+  configure: "secret",
+  vote: "secret",
+  fault: "secret",
 };
 
 /** The right that each HTTP route needs before the requests that it makes are checked, by path or by method and path. */
@@ -163,7 +177,16 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
     status;
   const hints = { hints: 0, hint_bytes: 0 };
   return {
-    ...{ id, cluster, epoch, version, ready, recovering, disk_full, uptime_ms, wall_ms, counters: {} },
+    id,
+    cluster,
+    epoch,
+    version,
+    ready,
+    recovering,
+    disk_full,
+    uptime_ms,
+    wall_ms,
+    counters: {},
     identity: status.identity,
     peers: status.peers.map(({ id, address, alive, recovering }) => ({
       id,
@@ -198,7 +221,12 @@ function ownConfig(
   const foreign_default = isOwn(String(usual)) ? undefined : String(usual);
   const default_keyspace = foreign_default ? Object.keys(keyspace)[0] : usual;
   return {
-    ...{ replica, number, running, format, foreign_default, restores: only(restores, isOwn) },
+    replica,
+    number,
+    running,
+    format,
+    foreign_default,
+    restores: only(restores, isOwn),
     content: { cluster, default_keyspace, replica: members, keyspace, settings },
   };
 }

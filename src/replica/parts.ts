@@ -192,6 +192,7 @@ export class Parts extends Services {
     witness: this.shared.witness,
     acceptLoss: this.shared.acceptLoss ?? [],
     directory: this.directory,
+    mayKeep: (peer, keyspace) => this.configuration?.mayKeep(peer, keyspace) === true,
     isKept: (keyspace) => this.disposal.kept.includes(keyspace),
   });
   readonly strong = new StrongRequests({

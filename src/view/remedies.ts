@@ -13,14 +13,7 @@ import { groupsOf, isMajorityLost, longestLog, splitGroups } from "./groups.ts";
 /** `asked` has the ids of all members. */
 export function remediesOf(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
   const strays = straysAmong(statuses);
-  // Restored copies may know members that the client's file does not list any more.
-  const listed = statuses.filter(({ id }) => !strays.includes(id)).map(({ peers }) =>
-    peers.filter(({ alive }) => !alive).map(({ id }) => id)
-  );
-  const missed = listed[0]?.filter((id) => listed.every((ids) => ids.includes(id))) ?? [];
-  const silent = [...new Set([...asked, ...missed])].filter((id) =>
-    !statuses.some((status) => status.id === id)
-  );
+  const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
   const own = statuses.flatMap(({ remedies = [] }) => remedies);
   const withFile = (ids: readonly string[]): Remedy[] =>
     statuses.length > 0 ? ids.map((id) => useAgreedFile([id])) : [];
@@ -34,14 +27,16 @@ export function remediesOf(asked: readonly string[], statuses: readonly Status[]
       ...withFile(silent),
     ];
   }
+  const unasked = unaskedMembers(asked, statuses.filter(({ id }) => !strays.includes(id)));
   // The other cluster would win an emptied replica back.
   const foreign = statuses.filter(({ id }) => strays.includes(id))
     .flatMap(({ peers }) =>
       peers.filter(({ id, alive }) => alive && !asked.includes(id)).map(({ id }) => id)
     );
   if (foreign.length > 0) return [stopForeign([...new Set(foreign)])];
-  if (strays.length > 0) return [...withFile(strays), ...strays.map(rebuild)];
+  if (strays.length > 0) return [...unasked, ...withFile(strays), ...strays.map(rebuild)];
   const all = [
+    ...unasked,
     ...own.filter(({ if_lost }) => if_lost === undefined),
     ...forksAmong(statuses).map(({ id }) => rebuild(id)),
     ...[...splitGroups(statuses).values()].flatMap((sides) => sides.slice(1).flat().map(rebuild)),
@@ -103,6 +98,18 @@ export function forksAmong(statuses: readonly Status[]): Status[] {
       Math.max(...side.map(({ uptime_ms }) => uptime_ms)),
     ])
   );
+}
+
+/**
+ * For members that the replicas miss, and the client does not know. Restored copies may be older than the client's file,
+ * and a new directory may have a wrong file.
+ */
+function unaskedMembers(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
+  const down = statuses.map(({ peers }) => peers.filter(({ alive }) => !alive).map(({ id }) => id));
+  const missed = down[0]?.filter((id) => !asked.includes(id) && down.every((ids) => ids.includes(id))) ?? [];
+  if (missed.length === 0) return [];
+  const unjoined = statuses.filter(({ directory }) => directory === "new").map(({ id }) => id);
+  return [...missed.map(startAgain), ...[...missed, ...unjoined].map((id) => useAgreedFile([id]))];
 }
 
 function startAgain(id: string): Remedy {

@@ -711,3 +711,22 @@ story("a context that is cut still replaces the siblings of earlier starts", {
   await replace(r1);
   assertEquals((await ask(lab, r1, { op: "get", ...cart })).match(/blind/), null);
 });
+
+story("a restore goes on from the copy of a former replica, if that is the most recent", {
+  founderCount: 4,
+  keyspaces: { ledger: 3 },
+}, async (lab, [r1, r2, r3, r4]) => {
+  const early = copiesOf(r1, r2);
+  await lab.pause(2000);
+  const later = copiesOf(r3);
+  await must(lab, "setting ledger.replication 2");
+  restoreAll(lab, new Map([...early, ...later, ...copiesOf(r4)]));
+  // It learns of the move before the others hear of its copy.
+  for (const { id } of [r1, r2]) {
+    for (const [from, to] of [[id, r3.id], [r3.id, id]]) lab.network.block(from!, to!);
+  }
+  await lab.pause(2000);
+  lab.network.heal();
+  await lab.pause(5000);
+  await assertHealthy(lab);
+});

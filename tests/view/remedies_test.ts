@@ -1,7 +1,7 @@
 /** Tests of `src/view/remedies.ts`: which replicas are told to give up their data. @module */
 import { assertEquals } from "@std/assert";
 import type { Status } from "../../src/protocol/status.ts";
-import { forksAmong, straysAmong } from "../../src/view/remedies.ts";
+import { forksAmong, remediesOf, straysAmong } from "../../src/view/remedies.ts";
 import { ReplicaStage } from "../harness/replica_stage.ts";
 
 function statusOf(id: string, memberCount: number, fields: Partial<Status> = {}): Status {
@@ -23,4 +23,14 @@ Deno.test("Of two configurations on as many replicas, the one that was started l
   const side = (id: string, uptime_ms: number): Status =>
     statusOf(id, 2, { identity: "a", configuration: { number: 2, hash: id }, uptime_ms });
   assertEquals(forksAmong([side("r1", 1000), side("r2", 9000)]).map(({ id }) => id), ["r1"]);
+});
+
+Deno.test("A new directory that waits for a member that the client does not know may have a wrong file", () => {
+  const r1 = new ReplicaStage({ memberCount: 2 });
+  r1.tick();
+  assertEquals(remediesOf(["r1"], [r1.status()]).map(({ command, on }) => `${on}: ${command}`), [
+    "r2: quartet replica --id r2",
+    "r2: quartet client config > cluster.toml",
+    "r1: quartet client config > cluster.toml",
+  ]);
 });

@@ -260,6 +260,12 @@ export class Configuration {
       this.#options.directory.knowsFounders;
   }
 
+  /** Whether a peer has yet to say that it keeps no copy of a strong keyspace that has moved away. */
+  mayKeep(peer: ReplicaId, keyspace: string): boolean {
+    const { running, keeps = [] } = this.#reportOf(peer) ?? {};
+    return running !== this.#running.number || keeps.includes(keyspace);
+  }
+
   /** Whether a replica of a keyspace has reported that this group goes on there, without its former replicas. */
   isHandedOver(keyspace: string, [id, generation]: GroupName): boolean {
     return this.#core.peers.ids().some((peer) => {

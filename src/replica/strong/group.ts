@@ -512,10 +512,13 @@ export class Group {
     return { kind: "free", ...(this.#doubt !== undefined && { doubted: true }) };
   }
 
-  /** Any member may have a later configuration, which names other replicas. */
+  /** Any member may have a later configuration, which names other replicas. A former replica may have the latest copy. */
   get #awaitedCopies(): ReplicaId[] {
     const { selfId, peers } = this.#core;
-    return [...new Set([selfId, ...this.#others, ...peers.ids().filter((id) => !peers.isAlive(id))])];
+    const more = peers.ids().filter((id) =>
+      !peers.isAlive(id) || this.#options.mayKeep(id, this.keyspace.name)
+    );
+    return [...new Set([selfId, ...this.#others, ...more])];
   }
 
   #weighConsent({ leader }: Raft<Command>, endMs: number): void {
@@ -537,7 +540,9 @@ export class Group {
     };
     restoring.onCopy(selfId, { generation, ...copy });
     if (restoring.takeReport(queue.now.monotonicMs)) {
-      const names = this.#others.flatMap((id) => directoryOf(this.#options, id) ?? []);
+      const names = this.#awaitedCopies.filter((id) => id !== selfId).flatMap((id) =>
+        directoryOf(this.#options, id) ?? []
+      );
       this.#send(names, { kind: "restored", ...copy });
       this.#send(names, { kind: "found" });
     }

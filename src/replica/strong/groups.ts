@@ -17,7 +17,7 @@ import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
 
-interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory"> {
+interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | "mayKeep"> {
   readonly core: Core;
   readonly clock: Clock;
   /** All keyspaces of the cluster, including eventual keyspaces. */
@@ -76,7 +76,7 @@ export class Groups {
     keyspace: Keyspace,
     { acceptLoss, isRestored }: Pick<GroupsOptions, "acceptLoss" | "isRestored">,
   ): Group {
-    const { core, clock, entropy, witness, directory, log } = this.#options;
+    const { core, clock, entropy, witness, directory, mayKeep, log } = this.#options;
     const { name } = keyspace;
     const history = new History({ bytesMax: historyBytesMax(core.config.keyspaces.size) });
     const group = new Group({
@@ -85,6 +85,7 @@ export class Groups {
       keyspace,
       isRestored,
       directory,
+      mayKeep,
       log,
       history,
       seed: entropy.uint32(),

@@ -35,6 +35,8 @@ export interface GroupOptions {
   /** Whether all replicas start from copies (`--restore`). */
   readonly isRestored: boolean;
   readonly directory: Pick<Directory, "isInformed" | "lineage">;
+  /** Whether a peer that is no replica of the keyspace may still have a copy. */
+  readonly mayKeep: (peer: ReplicaId, keyspace: string) => boolean;
   readonly log: Log;
   /** The recent changes, for watches. */
   readonly history: History;
