@@ -730,3 +730,16 @@ story("a restore goes on from the copy of a former replica, if that is the most 
   await lab.pause(5000);
   await assertHealthy(lab);
 });
+
+story("--rebuild keeps the data of a dropped keyspace, which nobody would copy back", {
+  founderCount: 2,
+  keyspaces: { items: 2, shelf: 1 },
+}, async (lab, [r1]) => {
+  await must(lab, "keyspace drop shelf --yes");
+  startWith(lab, r1, { isRebuilt: true });
+  await lab.pause(1000);
+  assertStringIncludes(r1.refusal?.message ?? "", "shelf is dropped");
+  startWith(lab, r1, { isRebuilt: true, acceptLoss: ["shelf"] });
+  await lab.pause(1000);
+  assert(r1.replica.isReady);
+});

@@ -104,7 +104,9 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
 /** The current members of the cluster; the members in the cluster file if no replica answers. */
 async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddress[]> {
   const caller = new Caller({ ...options, coordinator: undefined });
-  const present = await presentCluster({ caller }).finally(() => caller.close());
+  const present = await presentCluster({ caller, timeoutMs: options.timeoutMs }).finally(() =>
+    caller.close()
+  );
   return present.ok ? present.value.members : options.replicas;
 }
 

@@ -1,4 +1,5 @@
 /** A client session, which sends the commands from the console or a script to one coordinator. @module */
+import { silenceMs } from "../../client/ask.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { type ErrorCode, ERRORS } from "../../protocol/error_codes.ts";
@@ -151,7 +152,9 @@ export class Session {
     const { coordinator, cluster } = this.state;
     const answers = await Promise.all(cluster.replicas.map(async (id) => ({
       id,
-      result: (await this.caller.ask(id, { op: "status" }, STATUS_MS)).result,
+      result:
+        (await this.caller.ask(id, { op: "status" }, silenceMs({ timeoutMs: this.#timeoutMs }, STATUS_MS)))
+          .result,
     })));
     const own = answers.find(({ id }) => id === coordinator);
     if (own === undefined || own.result.ok || !LOST.has(own.result.failure.code)) return undefined;

@@ -39,7 +39,9 @@ export async function siftConsents(
   // A damaged file is reported later, unless the directory is set aside.
   const stored = await readStored(site).catch(() => undefined);
   const config = stored && configOf(stored.vote.chosen.value);
-  const known = config?.ok ? [...config.value.keyspaces.keys()] : [];
+  const known = config?.ok
+    ? [...config.value.keyspaces.keys(), ...Object.keys(config.value.dropped ?? {})]
+    : [];
   const spent = given.filter((flag) => stored?.consents?.includes(flag));
   // A directory with which the replica cannot start could never forget the flag.
   const isUseless = spent.includes(REBUILD) &&
@@ -67,7 +69,12 @@ export function withConsents(
   const config = configOf(start.stored.vote.chosen.value);
   const keyspaces = config.ok ? [...config.value.keyspaces.values()] : [];
   const named = keyspaces.filter(({ mode }) => isRebuilt || mode === "strong").map(({ name }) => name);
-  const allowed = [...new Set([...named, ...isRebuilt ? known : []])];
+  const allowed = [
+    ...new Set([
+      ...named,
+      ...isRebuilt ? [...known, ...Object.keys(start.stored.vote.chosen.value.dropped ?? {})] : [],
+    ]),
+  ];
   const wrong = acceptLoss.find((name) => !allowed.includes(name));
   if (wrong === undefined) {
     return ok({

@@ -46,7 +46,12 @@ export async function lastCopyProblem(
     );
   const bare = [...keyspacesOf(config).values()]
     .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
-  const names = bare.length === 0 ? [] : await withData(site, bare.map(({ name }) => name));
+  // Nobody copies a dropped keyspace back, so rebuilding one replica after the other would lose it.
+  const dropped = Object.keys(config.dropped ?? {}).filter((name) =>
+    !acceptLoss.includes(name) && !config.purging?.includes(name)
+  );
+  const unsafe = [...bare.map(({ name }) => name), ...dropped];
+  const names = unsafe.length === 0 ? [] : await withData(site, unsafe);
   if (names.length === 0) return undefined;
   if (id !== starting) return await foreignProblem(site, { cluster: found.cluster, id: starting });
   const needed = peers.map((peer) => peer.id).filter((peer) =>
@@ -59,13 +64,18 @@ export async function lastCopyProblem(
     ...startWith([id], accepted, `${id} begins empty`),
     loses: `the keys of ${names.join(", ")} on ${id}`,
   };
-  return { message: refusal(names, needed), remedy };
+  return { message: refusal(names, { needed, dropped }), remedy };
 }
 
 /** `needed` are the peers that share these keyspaces, and have shown no copy. */
-function refusal(keyspaces: readonly string[], needed: readonly string[]): string {
+function refusal(
+  keyspaces: readonly string[],
+  { needed, dropped }: Record<"needed" | "dropped", readonly string[]>,
+): string {
   const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
-  const why = needed.length === 0
+  const why = keyspaces.every((name) => dropped.includes(name))
+    ? `${names} is dropped, and is not copied from the others`
+    : needed.length === 0
     ? "no other replica stores these keys"
     : `${peers} did not answer or lack data; start them and wait until they are up. ` +
       "If all replicas were restored from copies, start each with --restore instead";

@@ -131,7 +131,7 @@ export function wordCountError(
   hint = "",
 ): UsageError {
   const given = words.length === 1 ? "1 argument was" : `${words.length} arguments were`;
-  return new UsageError(`${name} takes ${allowed}, but ${given} given${hint}`);
+  return new UsageError(`${name} takes ${allowed || "no arguments"}, but ${given} given${hint}`);
 }
 
 /** Parses the first word after `verb` as one of `names`, ignoring case. Throws `UsageError`. */
