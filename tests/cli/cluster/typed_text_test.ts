@@ -12,7 +12,6 @@ const OPTIONS = {
   keyspaces: {
     main: { keys: "byte", partitioner: "all", replication: 1, default_level: "ONE" },
     items: { keys: "text", partitioner: "all", replication: 1, default_level: "ONE" },
-    ledger: { keys: "text", mode: "strong", partitioner: "all", replication: 1 },
   },
 };
 
@@ -160,7 +159,14 @@ clusterTest("listed keys and the flag for the next page can be typed back", OPTI
 
 clusterTest(
   "a failure names its cause and the command to use instead",
-  OPTIONS,
+  // Only this test has a strong keyspace, for whose first election the start waits.
+  {
+    ...OPTIONS,
+    keyspaces: {
+      ...OPTIONS.keyspaces,
+      ledger: { keys: "text", mode: "strong", partitioner: "all", replication: 1 },
+    },
+  },
   async (cluster) => {
     const told = async (...args: string[]): Promise<string> => (await cluster.client(...args)).stderr;
     assertStringIncludes(
