@@ -9,7 +9,7 @@ import type { Level } from "../protocol/level.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { KeyRequest, WireKey } from "../protocol/request.ts";
 
-/** Maximum number of attempts in a strong keyspace, where a concurrent write makes the put fail. */
+/** Maximum number of attempts. A concurrent write makes the put fail. */
 const TRIES_MAX = 20;
 
 const MAYBE_STALE: Failure = {
@@ -35,7 +35,8 @@ export interface ExpiryChange {
 
 /**
  * Resolves to the answer to the put, or to the failure of the get. In a strong keyspace the put is a
- * compare-and-set, so no concurrent write is replaced.
+ * compare-and-set, so no concurrent write is replaced. In an eventual keyspace the coordinator refuses the put
+ * if it knows a later write (`replica/eventual/renewal.ts`). Replicas of version 0.2.0 store it unchecked.
  */
 export async function changeExpiry(
   ask: (request: KeyRequest) => Promise<Result<Reply, Failure>>,
@@ -69,9 +70,11 @@ export async function changeExpiry(
       value,
       ...(ttlMs !== undefined && { ttl_ms: ttlMs }),
       level,
-      ...(isStrong ? { expect: { version: receipt.version?.stamp ?? 0 } } : { context: receipt.context }),
+      ...(isStrong
+        ? { expect: { version: receipt.version?.stamp ?? 0 } }
+        : { context: receipt.context, renews: receipt.version }),
     });
-    const isRaced = isStrong && !result.ok && result.failure.code === "conflict";
+    const isRaced = !result.ok && result.failure.code === "conflict";
     if (!isRaced || tries >= TRIES_MAX) return result;
   }
 }

@@ -69,6 +69,8 @@ export type Request =
     readonly value: string;
     /** The value expires after this time; absent if the value never expires. */
     readonly ttl_ms?: number;
+    /** In eventual keyspaces: the version from which `value` was read. See `replica/eventual/renewal.ts`. */
+    readonly renews?: { readonly stamp: number; readonly origin: string };
     readonly level?: Level;
     readonly trace?: true;
     readonly context?: string;

@@ -260,6 +260,7 @@ export class Requests {
       key,
       value,
       ttlMs,
+      renews: request.op === "put" ? request.renews : undefined,
       level,
       trace,
       causal,
@@ -353,6 +354,9 @@ export class Requests {
     }
     const context = "context" in request ? request.context : undefined;
     if (isStrong && context !== undefined) return fail(failures.contextInStrong(name));
+    if (isStrong && request.op === "put" && request.renews !== undefined) {
+      return fail(failures.malformed(`"${name}" is a strong keyspace; use "expect" instead of "renews"`));
+    }
     const { session } = request;
     if (session === undefined && context === undefined) {
       return ok({ keyspace, key: key.value, level, causal: keyspace.config.siblings ? BLIND : UNTOLD });

@@ -52,7 +52,7 @@ function expireRoute({ ask, config }: Backend): Route {
     described: {
       summary: "Change or remove the expiry time of a key",
       description: "In a strong keyspace this is one atomic step. In other keyspaces the value is written " +
-        "again, which may undo a write that the read has not seen.",
+        "again, which may undo a put or delete that the read has missed and that has not yet reached the coordinator.",
       parameters: parametersOf(...fields),
       responses: EXPIRE_RESPONSES,
     },

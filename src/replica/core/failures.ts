@@ -442,6 +442,12 @@ export function notStrong(name: string): Failure {
   };
 }
 
+/** The put of an `expire` would undo another write. */
+export const OUTDATED_RENEWAL: Failure = {
+  code: "conflict",
+  message: "the key has changed since it was read, so the expiry time was not changed; try again",
+};
+
 /** Strong keyspaces need no anti-entropy: their log keeps the copies equal. */
 export function notCompared(name: string): Failure {
   return {

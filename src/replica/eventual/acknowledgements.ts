@@ -35,6 +35,8 @@ export interface WriteRequest {
   readonly value: string | undefined;
   /** The time to live of the value; absent if the value never expires. */
   readonly ttlMs?: number | undefined;
+  /** The version from which the value was read, if the put only changes the expiry time. */
+  readonly renews?: Pick<Version, "stamp" | "origin"> | undefined;
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: Causal;

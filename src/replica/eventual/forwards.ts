@@ -248,11 +248,13 @@ export class Forwards {
 
   /** Handles a coordinator's answer to a put or delete. */
   #onWriteAnswered(from: ReplicaId, pending: Pending, reply: ForwardedAnswer): void {
-    const { forward: { trace }, askedMs } = pending;
+    const { forward: { request, trace }, askedMs } = pending;
     // Ignore refusals of earlier coordinators.
     if (pending.asked.at(-1) !== from) return mark("forwards: second refusal ignored");
     const isUndone = !reply.ok && isDefinite(reply.failure);
-    const next = isUndone && from !== this.#core.selfId ? this.#otherFor(pending) : undefined;
+    // Another coordinator may not know the write that has made a renewal fail.
+    const isFinal = !reply.ok && reply.failure.code === "conflict" && "renews" in request;
+    const next = isUndone && !isFinal && from !== this.#core.selfId ? this.#otherFor(pending) : undefined;
     if (next !== undefined) {
       mark("forwards: refused write sent to another coordinator");
       trace?.onSetAside(reply, askedMs);

@@ -87,6 +87,16 @@ export class Frames {
     return (this.#frames.keys().next().value ?? Infinity) < round;
   }
 
+  /** The versions of a key that this replica has stamped and not yet stored. */
+  *unstoredOf({ keyspace, key }: PendingWrite["request"]): Iterable<Version> {
+    for (const frame of this.#frames.values()) {
+      if (frame.isOnDisk(frame.self)) continue;
+      for (const { request, version } of frame.writes) {
+        if (request.key === key && request.keyspace.name === keyspace.name) yield version;
+      }
+    }
+  }
+
   invariants(): void {
     let [count, stamp] = [0, 0];
     for (const frame of this.#frames.values()) {

@@ -9,6 +9,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { CEILING_KEY, encodeStamp } from "../../placement/store_keys.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { requiredCount } from "../../protocol/level.ts";
+import type { RequestId } from "../../protocol/request.ts";
 import { versionName } from "../../protocol/version_name.ts";
 import { encodeRecord } from "../../versions/record.ts";
 import type { Stamp } from "../../versions/stamp.ts";
@@ -22,6 +23,7 @@ import type { Frames } from "./frames.ts";
 import type { NewVersions } from "./new_versions.ts";
 import type { PendingWrite, WriteRequest } from "./acknowledgements.ts";
 import type { WriteLoad } from "./put_window.ts";
+import { isOutdatedRenewal } from "./renewal.ts";
 
 /** The replicas that get a write, and those that must acknowledge it. */
 interface Plan extends Pick<PendingWrite, "required" | "quorums"> {
@@ -40,6 +42,11 @@ export class Writes {
   /** Requests that wait for a higher clock ceiling. Invariant: none of them is in a frame. */
   #parked: { readonly request: WriteRequest; readonly deadlineMs: number }[] = [];
   #parkedBytes = 0;
+  /**
+   * Renewals that the next tick refuses. The client then reads again, and a get shows the other write only after
+   * its sync. Without this pause, a client could use up its attempts during one sync.
+   */
+  readonly #outdated: RequestId[] = [];
   #hasWritten = false;
   /** Whether `tick` has already handled the first clock ceiling since startup. */
   #isPrepared = false;
@@ -66,7 +73,11 @@ export class Writes {
   /** The unanswered writes, including those that wait for a stamp. */
   get load(): WriteLoad {
     const { count, bytes, bytesMax } = this.#frames.load;
-    return { count: count + this.#parked.length, bytes: bytes + this.#parkedBytes, bytesMax };
+    return {
+      count: count + this.#parked.length + this.#outdated.length,
+      bytes: bytes + this.#parkedBytes,
+      bytesMax,
+    };
   }
 
   /** Starts a write. Refusals before the write is sent are definite (HAZARD H15). */
@@ -76,13 +87,14 @@ export class Writes {
   }
 
   /**
-   * Starts a write, unless the key would exceed its sibling limits. Parked requests are checked again on
-   * resuming.
+   * Starts a write, unless it is an outdated renewal or the key would exceed its sibling limits. Parked requests
+   * are checked again on resuming.
    */
   #admit(given: WriteRequest, parkedUntilMs: number): void {
     // The configuration may have changed while the request was parked.
     const keyspace = this.#keyspaces.get(given.keyspace.name) ?? given.keyspace;
     const request = keyspace === given.keyspace ? given : { ...given, keyspace, isForwarded: true };
+    if (isOutdatedRenewal(request, this.#core, this.#frames)) return void this.#outdated.push(request.id);
     const refusal = request.keyspace.config.siblings ? this.#versions.checkRoom(request) : undefined;
     if (refusal === undefined) this.#start(request, parkedUntilMs);
     else this.#core.queue.refuse(request.id, refusal);
@@ -233,9 +245,10 @@ export class Writes {
 
   /**
    * Stores the first clock ceiling, so that the first write need not wait for it, and refuses requests that
-   * have waited too long for a higher ceiling.
+   * have waited too long for a higher ceiling, and outdated renewals.
    */
   tick(): void {
+    for (const id of this.#outdated.splice(0)) this.#core.queue.refuse(id, failures.OUTDATED_RENEWAL);
     if (!this.#isPrepared && this.#core.peers.isTimeConfirmed) {
       // The first ceiling waits until the time is confirmed. Why: only the clocks of peers can show that the
       // local clock is wrong, and stamps never go back below a ceiling.

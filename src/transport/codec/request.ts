@@ -251,9 +251,18 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   if (typeof value !== "string" || !value.isWellFormed()) {
     return refuseField("value", value, "a well-formed string");
   }
-  if (ttl_ms === undefined && input.ttl === undefined) return ok({ op, key, value, ...optional });
+  const { renews } = input;
+  if (ttl_ms === undefined && input.ttl === undefined && renews === undefined) {
+    return ok({ op, key, value, ...optional });
+  }
+  if (!isOptional(renews, isDot)) return refuseField("renews", renews, 'the "version" of an earlier answer');
+  const dot = renews && { stamp: renews.stamp, origin: renews.origin };
   const ttl = parseTtl(input);
-  return ttl.ok ? ok({ op, key, value, ttl_ms: ttl.value, ...optional }) : ttl;
+  return ttl.ok ? ok({ op, key, value, ...present({ ttl_ms: ttl.value, renews: dot }), ...optional }) : ttl;
+}
+
+function isDot(value: unknown): value is { stamp: number; origin: string } {
+  return isFields(value) && isCount(value.stamp) && isName(value.origin);
 }
 
 function parsePutMany(input: Fields): Result<PutManyRequest, Failure> {

@@ -17,8 +17,9 @@ export const EXPIRE: Verb = defineVerb({
     `The value stays the same. TIME counts from now, such as 500ms, 60s, 1h30m or 7d, up to ten years, or is the word
 "never". Exits with 4 if the key does not exist or has expired.
 
-In a strong keyspace this is one atomic step. In other keyspaces, expire reads and rewrites the value, so it can replace a value
-that another client puts at the same moment. A key with siblings must be resolved first.
+In a strong keyspace this is one atomic step. In other keyspaces, expire reads and rewrites the value, and starts over if its
+coordinator knows a later put or delete. It can still undo a write that the read has missed and that has not yet reached this
+coordinator from another one; see "quartet help guarantees". A key with siblings must be resolved first.
 
 ${LEVEL_HELP}
 
