@@ -51,6 +51,8 @@ export function judgeHistory(history: History, model: Model): Verdict {
   const reasons = [...judgements.flatMap(({ unknown }) => unknown ?? []), ...proofless(history)];
   if (reasons.length > 0) return { outcome: "unknown", sentence: reasons.join("; ") };
   const measured = judgements.flatMap((judgement) => judgement.measured ?? []);
+  const exempt = judgements.flatMap((judgement) => judgement.exempt ?? []);
+  if (exempt.length > 0) measured.push(`this model exempts ${exempt.join(", and ")}`);
   return { outcome: "ok", sentence: [summary(history), ...measured].join("; ") };
 }
 

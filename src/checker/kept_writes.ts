@@ -73,7 +73,25 @@ export function judgeKeptWritesOf(history: History): Judgement {
     unknown: unnamed &&
       `${describeOperation(unnamed)}, but the history has no version for it, so a loss cannot be excluded`,
     measured: `${counted(acknowledged.length, "acknowledged write")} checked`,
+    exempt: exemptIn(history, acknowledged),
   };
+}
+
+/** Describes the gets and acknowledged writes that the model excuses. Valid only if there is no violation. */
+function exemptIn(history: History, writes: readonly Operation[]): string[] {
+  const least = writes.reduce((count, { required }) => Math.min(count, required), Infinity);
+  const mayMiss = history.operations.some(({ op, required }) =>
+    op === "get" && required + least <= history.copies
+  );
+  // With fewer copies than any level needs, all levels overlap, so each stale get is one violation.
+  const staleCount = mayMiss ? judgeKeptWrites({ ...history, copies: -1 }, new Map()).length : 0;
+  const lostCount = writes.filter((write) => isLostWithDisks(write, history)).length;
+  const exempt: string[] = [];
+  if (staleCount > 0) {
+    exempt.push(`${counted(staleCount, "stale get")} whose level does not overlap that of the missed write`);
+  }
+  if (lostCount > 0) exempt.push(`${counted(lostCount, "write")} that only lost disks had acknowledged`);
+  return exempt;
 }
 
 /**

@@ -35,6 +35,8 @@ export interface Judgement {
   readonly unknown?: string;
   /** A summary of what was checked, shown if the verdict is `ok`. */
   readonly measured?: string;
+  /** The operations that the model excuses, such as "3 gets marked maybe_stale"; shown if the verdict is `ok`. */
+  readonly exempt?: readonly string[];
 }
 
 /** The verdict on a history under a model. `sentence` explains the verdict. */

@@ -119,3 +119,26 @@ Deno.test("An ok verdict says what was checked, and how soon the replicas conver
     "2 operations on 1 key by 2 clients; 2 sessions with all guarantees; all reads respect causality",
   );
 });
+
+Deno.test("An ok verdict says what its model exempts", () => {
+  const put = "c1 put x=a 1-2 r1.a@1 need:1 on:r1";
+  const exempt = (lines: string[], model: Model, rest = {}): string | undefined => {
+    const verdict = judgeHistory({
+      ...history(lines, { finals: ["r1 10 x r1.a@1", "r2 10 x r1.a@1"] }),
+      copies: 3,
+      ...rest,
+    }, model);
+    assertEquals(verdict.outcome, "ok", verdict.sentence);
+    return verdict.sentence.split("; this model exempts ")[1];
+  };
+  assertEquals(
+    exempt([put, "c2 get x 3-4 need:1", "c2 get x=a 5-6 r1.a@1 need:1"], "quorum"),
+    "1 stale get whose level does not overlap that of the missed write",
+  );
+  assertEquals(exempt([put, "c2 get x=a 5-6 r1.a@1 need:1"], "quorum"), undefined);
+  assertEquals(
+    exempt([put], "quorum", { diskLosses: [{ replica: "r1", atMs: 5 }] }),
+    "1 write that only lost disks had acknowledged",
+  );
+  assertEquals(exempt([put, "c1 get x 3-4 stale"], "sessions"), "1 get marked maybe_stale");
+});

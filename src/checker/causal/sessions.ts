@@ -30,10 +30,12 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
     const cycle = order.shortestCycle();
     if (cycle) violations.push(cycleViolation(cycle));
   }
+  const staleCount = operations.filter(({ maybeStale }) => maybeStale).length;
   return {
     violations,
     unknown: touches.unknown,
     measured: `${counted(new Set(operations.map(sessionOf)).size, "session")} with all guarantees`,
+    exempt: staleCount === 0 ? [] : [`${counted(staleCount, "get")} marked maybe_stale`],
   };
 }
 

@@ -37,6 +37,9 @@ export const CHECK: LocalVerb = {
   sessions      each client reads its own writes, and never an older value than before
   causal        the guarantees of sessions also hold across clients that read each other's writes, and a single order of all writes explains all reads
 
+quorum exempts a stale get whose level does not overlap that of the write, such as ONE after QUORUM, and a write that only lost
+disks had acknowledged. sessions and causal exempt a get marked maybe_stale. An ok verdict counts these operations.
+
 Prints the verdict, and for a violation a small set of operations that shows it. --timeline writes the history as a web
 page that marks these operations. Exits with 0 if no violation was found, 1 for a violation, and 2 if the history is invalid
 or does not allow a verdict.
