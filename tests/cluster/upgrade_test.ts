@@ -32,6 +32,15 @@ async function assertClientWorks(
   assertMatch(old.stdout, /^v\n[^]*r3/, `the client of the release fails: ${old.stderr}`);
 }
 
+/** Checks that `expire` sets the time through a replica. Version 0.2.0 ignores the condition of its put. */
+async function assertExpireWorks(cluster: LocalCluster, id: string): Promise<void> {
+  const where = ["--coordinator", id, "--keyspace", "items"];
+  await cluster.client(...where, "put", "cart", id, "ALL");
+  const { code, stdout, stderr } = await cluster.client(...where, "--json", "expire", "cart", "1h", "ALL");
+  assertEquals(code, 0, stderr);
+  assertStringIncludes(stdout, "expires_ms");
+}
+
 async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }): Promise<void> {
   await using installation = await Installation.make(LAST_RELEASE);
   await using cluster = await LocalCluster.create({
@@ -84,6 +93,7 @@ async function upgradeUnderLoad({ hasChanged }: { readonly hasChanged: boolean }
         assertEquals((await cluster.client("upgrade", "finish", "--gone", "r3", "--dry-run")).code, 0);
         // Each release proposes a change on which the other one votes.
         if (hasChanged) { for (const through of ["r1", "r3"]) await changeThrough(through); }
+        else for (const through of ["r1", "r3"]) await assertExpireWorks(cluster, through);
       }
       await restart(id, code);
     }

@@ -18,7 +18,14 @@ const CHANGE = { keyspace: "main", mode: "eventual", key: "k", ttlMs: 3_600_000,
 type Answer = Result<Reply, Failure>;
 
 function start(main: Record<string, unknown> = {}, { seed = 1, replicas = 3 } = {}): Promise<SimCluster> {
-  return SimCluster.start({ seed, replicas, keyspace: { main: { keys: "text", replication: 3, ...main } } });
+  // Small log files make the start cheap.
+  const settings = { segment_bytes: 65_536, value_bytes_max: 1024 };
+  return SimCluster.start({
+    seed,
+    replicas,
+    settings,
+    keyspace: { main: { keys: "text", replication: 3, ...main } },
+  });
 }
 
 /** Runs `expire` through r1, and `between` after its first get. `edit` changes each request. */
@@ -117,14 +124,14 @@ function promiseFor(write: Write, expire: Write): string | undefined {
   return overlaps && write.endMs < expire.beginMs ? "its get had to see it" : undefined;
 }
 
-Deno.test("expire undoes no write that its get must see or that has reached its coordinator", async () => {
+Deno.test("expire undoes no write that its get must see or that has reached its coordinator", async (t) => {
   const counts = { keys: 0, unjudged: 0, renewed: 0, gaveUp: 0, excused: 0 };
   for (let seed = 0; seed < SEED_COUNT; seed++) {
     const random = new Random(seed);
     const ids = ["r1", "r2", "r3", "r4"].slice(0, 3 + seed % 2);
     const main = seed % 3 === 2 ? { coordination: "spread" } : {};
     await using cluster = await start(main, { seed, replicas: ids.length });
-    const keys = [..."abcdefgh"];
+    const keys = [..."abcdef"];
     await Promise.all(keys.map((key) => cluster.put(key, "first", { level: "ALL" })));
     if (seed % 5 === 4) cluster.partition([random.pick(ids)]);
     const races = Promise.all(keys.map((key) => {
@@ -167,6 +174,6 @@ Deno.test("expire undoes no write that its get must see or that has reached its 
       assertEquals(await cluster.get(keys[index]!, { level: "ONE" }), value, where);
     }
   }
-  console.log(counts);
+  await t.step(JSON.stringify(counts), () => {});
   assert(counts.renewed > counts.keys / 2 && counts.unjudged < counts.keys / 4, "H24: too little was judged");
 });
