@@ -204,10 +204,16 @@ export const SCAN_SNAPSHOT_IDLE_MS = 20_000;
 
 /**
  * Limit on the watches that wait for changes in a replica. At the limit, a new watch usually ends an old
- * watch that has waited for `WATCH_MS_DEFAULT`; otherwise the new watch gets `overloaded`. Watches from other
+ * watch that has waited for `WATCH_PLACE_MS`; otherwise the new watch gets `overloaded`. Watches from other
  * replicas in eventual keyspaces are exempt.
  */
 export const WATCHES_MAX = 4096;
+
+/**
+ * A watch is sure of its place for this time. It is short because a replica does not learn that a client has ended
+ * a watch. Without it, more than `WATCHES_MAX` live watchers would displace each other in a busy loop.
+ */
+export const WATCH_PLACE_MS = 1000;
 
 /** The default and the maximum time that a `watch` waits for changes. */
 export const WATCH_MS_DEFAULT = 10_000;
@@ -216,7 +222,7 @@ export const WATCH_MS_MAX = 60_000;
 /** Maximum number of changes that a replica keeps for the watches of one keyspace. */
 export const WATCH_CHANGES_MAX = 16 * 1024;
 
-/** Limit on the bytes of changes that a replica keeps for watches, divided equally among the keyspaces. */
+/** Limit on the bytes of changes that a replica keeps for watches, in all keyspaces together. */
 export const WATCH_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Anti-entropy: maximum number of ranges that one message splits into subranges. */

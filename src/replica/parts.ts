@@ -45,6 +45,7 @@ import { Coverage } from "./sessions/coverage.ts";
 import { Groups } from "./strong/groups.ts";
 import { StrongRequests } from "./strong/requests.ts";
 import { Collecting } from "./tombstones/collecting.ts";
+import { HistoryMemory } from "./watch/history.ts";
 import { Watches } from "./watch/watches.ts";
 
 export interface Part {
@@ -184,11 +185,14 @@ export class Parts extends Services {
     onReleased: () => this.groups.configure(),
   });
 
+  readonly #historyMemory = new HistoryMemory();
+
   // Strong keyspaces.
 
   readonly groups: Groups = new Groups({
     ...this.#all,
     keyspaces: this.topology.keyspaces,
+    historyMemory: this.#historyMemory,
     witness: this.shared.witness,
     acceptLoss: this.shared.acceptLoss ?? [],
     directory: this.directory,
@@ -227,7 +231,7 @@ export class Parts extends Services {
 
   // All keyspaces.
 
-  readonly watches = new Watches(this.#all.core, this.groups);
+  readonly watches = new Watches(this.#all.core, this.groups, this.#historyMemory);
   readonly traces = this.shared.queue.traces;
   readonly configuration: Configuration | undefined = this.shared.start && new Configuration({
     ...this.#all,

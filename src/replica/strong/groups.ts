@@ -12,7 +12,7 @@ import type { Clock } from "../core/clock.ts";
 import type { Core } from "../core/core.ts";
 import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
-import { History, historyBytesMax } from "../watch/history.ts";
+import { History, type HistoryMemory } from "../watch/history.ts";
 import { Group } from "./group.ts";
 import type { GroupOptions } from "./options.ts";
 import { isOutdatedCandidate } from "./state/deleted_log.ts";
@@ -22,6 +22,7 @@ interface GroupsOptions extends Pick<GroupOptions, "isRestored" | "directory" | 
   readonly clock: Clock;
   /** All keyspaces of the cluster, including eventual keyspaces. */
   readonly keyspaces: ReadonlyMap<string, Keyspace>;
+  readonly historyMemory: HistoryMemory;
   readonly entropy: Entropy;
   readonly witness: ((keyspace: string) => RaftWitness<Command>) | undefined;
   /** The keyspaces to recover from this replica alone. */
@@ -51,6 +52,7 @@ export class Groups {
     for (const [name, group] of this.#groups) {
       if (held.some((keyspace) => keyspace.name === name)) continue;
       this.#groups.delete(name);
+      this.#histories.get(name)!.release();
       this.#histories.delete(name);
       group.close();
     }
@@ -78,7 +80,7 @@ export class Groups {
   ): Group {
     const { core, clock, entropy, witness, directory, mayKeep, log } = this.#options;
     const { name } = keyspace;
-    const history = new History({ bytesMax: historyBytesMax(core.config.keyspaces.size) });
+    const history = new History(this.#options.historyMemory);
     const group = new Group({
       core,
       clock,

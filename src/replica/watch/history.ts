@@ -20,10 +20,20 @@ export interface KeptChange {
   readonly state: ChangedState | undefined;
 }
 
-/** The memory that the history of one keyspace may use, in bytes. */
-export function historyBytesMax(keyspaceCount: number): number {
-  return Math.floor(WATCH_BYTES_MAX / Math.max(1, keyspaceCount));
+/** The memory that the histories of one replica share. When it is full, the largest history shrinks. */
+export class HistoryMemory {
+  /** The histories that may have changes. */
+  readonly histories = new Set<History>();
+  bytesInUse = 0;
+  readonly bytesMax: number;
+
+  constructor(bytesMax: number = WATCH_BYTES_MAX) {
+    this.bytesMax = bytesMax;
+  }
 }
+
+/** The part of a full memory that is freed at a time, so that few changes need a search for the largest history. */
+const FREED_PART = 1 / 1024;
 
 /** The approximate memory that a change takes besides its key and value. */
 const CHANGE_BYTES = 200;
@@ -36,7 +46,7 @@ export class History {
   onChange: (change: KeptChange) => void = () => {};
   /** Called when all waiting watches must be checked again, for example because changes were skipped. */
   onReset: () => void = () => {};
-  readonly #bytesMax: number;
+  readonly #memory: HistoryMemory;
   /** Invariant: the kept changes start at `#begin`. Earlier elements are undefined, to free memory. */
   #changes: (KeptChange | undefined)[] = [];
   #begin = 0;
@@ -44,8 +54,8 @@ export class History {
   #revision = 0;
   #since = 0;
 
-  constructor({ bytesMax }: { readonly bytesMax: number }) {
-    this.#bytesMax = bytesMax;
+  constructor(memory: HistoryMemory) {
+    this.#memory = memory;
   }
 
   /** The last revision. */
@@ -60,10 +70,18 @@ export class History {
 
   /** Discards all changes. Later changes have revisions after `revision`. */
   reset(revision: number): void {
-    this.#changes = [];
-    this.#begin = this.#bytes = 0;
+    this.release();
     this.#revision = this.#since = revision;
     this.onReset();
+  }
+
+  /** Discards all changes, and gives their memory back to the other histories. */
+  release(): void {
+    this.#memory.histories.delete(this);
+    this.#account(-this.#bytes);
+    this.#changes = [];
+    this.#begin = 0;
+    this.#since = this.#revision;
   }
 
   /** Begins a revision, which may have no changes. */
@@ -74,9 +92,10 @@ export class History {
   /** Adds a change to the current revision. */
   add(storeKey: ByteString, state: ChangedState | undefined): void {
     const change = { revision: this.#revision, storeKey, state };
-    this.#changes.push(change);
-    this.#bytes += bytesOf(change);
-    while (this.#count > WATCH_CHANGES_MAX || this.#bytes > this.#bytesMax && this.#count > 1) this.#drop();
+    if (this.#changes.push(change) === 1) this.#memory.histories.add(this);
+    this.#account(bytesOf(change));
+    if (this.#count > WATCH_CHANGES_MAX) this.#drop();
+    this.#makeRoom();
     this.onChange(change);
   }
 
@@ -89,10 +108,28 @@ export class History {
     return this.#changes.length - this.#begin;
   }
 
+  #account(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory.bytesInUse += bytes;
+  }
+
+  /** Drops the oldest changes of the largest histories while the memory is full. The newest change stays. */
+  #makeRoom(): void {
+    const memory = this.#memory;
+    while (memory.bytesInUse > memory.bytesMax) {
+      const mayShrink = (history: History): boolean => history.#count > (history === this ? 1 : 0);
+      const candidates = [...memory.histories].filter(mayShrink);
+      if (candidates.length === 0) return;
+      const largest = candidates.reduce((a, b) => b.#bytes > a.#bytes ? b : a);
+      const targetBytes = largest.#bytes - memory.bytesMax * FREED_PART;
+      while (largest.#bytes > targetBytes && mayShrink(largest)) largest.#drop();
+    }
+  }
+
   #drop(): void {
     const oldest = this.#changes[this.#begin]!;
     this.#changes[this.#begin++] = undefined;
-    this.#bytes -= bytesOf(oldest);
+    this.#account(-bytesOf(oldest));
     this.#since = oldest.revision;
     // The array is compacted only after many drops. Why: removing the first element of an array moves all
     // other elements.

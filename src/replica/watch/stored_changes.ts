@@ -20,7 +20,7 @@ import { decodeRecord, hasValue } from "../../versions/record.ts";
 import type { Core } from "../core/core.ts";
 import { shownFirst, siblingsOf } from "../eventual/siblings.ts";
 import { Following } from "./following.ts";
-import { type ChangedState, History, type KeptChange } from "./history.ts";
+import { type ChangedState, History, type HistoryMemory, type KeptChange } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
 /** Reports the changes of one eventual keyspace. */
@@ -38,11 +38,11 @@ export class StoredChanges implements ChangeSource {
    */
   #clientName = "";
 
-  constructor(core: Core, keyspace: Keyspace, { bytesMax }: { readonly bytesMax: number }) {
+  constructor(core: Core, keyspace: Keyspace, memory: HistoryMemory) {
     this.#core = core;
     this.#keyspace = keyspace;
     this.#begin = dataRange(keyspace.name).begin;
-    this.history = new History({ bytesMax });
+    this.history = new History(memory);
     this.history.name = this.#newName();
     // The history starts at revision 1, not 0. Why: changes from before the first watch are not in the
     // history.

@@ -18,14 +18,20 @@ import { dataKey, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { StoreChange, StoreWrite } from "../../ports.ts";
 import { type Cursor, encodeCursor, FIRST_CURSOR, parseCursor } from "../../protocol/cursor.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import { PAGE_COUNT_MAX, WATCH_MS_DEFAULT, WATCH_MS_MAX, WATCHES_MAX } from "../../protocol/limits.ts";
+import {
+  PAGE_COUNT_MAX,
+  WATCH_MS_DEFAULT,
+  WATCH_MS_MAX,
+  WATCH_PLACE_MS,
+  WATCHES_MAX,
+} from "../../protocol/limits.ts";
 import type { Change, Changes } from "../../protocol/reply.ts";
 import type { RequestId, WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import { pageBounds, parseScanRange } from "../core/pages.ts";
 import { askLatestCursor } from "./first_cursor.ts";
-import { type History, historyBytesMax } from "./history.ts";
+import type { History, HistoryMemory } from "./history.ts";
 import { LoggedChanges, type WatchedGroup } from "./logged_changes.ts";
 import { compacted, noState, notFollowing, recovering, stopping, wrongCursor } from "./refusals.ts";
 import type { ChangeSource } from "./source.ts";
@@ -74,7 +80,7 @@ export interface WatchedGroups {
 export class Watches {
   readonly #core: Core;
   readonly #groups: WatchedGroups;
-  readonly #bytesMax: number;
+  readonly #memory: HistoryMemory;
   readonly #watched = new Map<string, Watched>();
   /** The eventual keyspaces in `#watched`. */
   readonly #stored = new Map<string, StoredChanges>();
@@ -82,10 +88,10 @@ export class Watches {
   #due: Watch[] = [];
   #isLeaving = false;
 
-  constructor(core: Core, groups: WatchedGroups) {
+  constructor(core: Core, groups: WatchedGroups, memory: HistoryMemory) {
     this.#core = core;
     this.#groups = groups;
-    this.#bytesMax = historyBytesMax(core.config.keyspaces.size);
+    this.#memory = memory;
   }
 
   /** Starts a watch. `from` is the replica that forwarded it. A forwarded watch is not forwarded again. */
@@ -213,7 +219,7 @@ export class Watches {
   #endOldest(): boolean {
     const { monotonicMs: nowMs } = this.#core.queue.now;
     for (const watch of this.#open) {
-      if (nowMs - watch.beginMs < WATCH_MS_DEFAULT) return false;
+      if (nowMs - watch.beginMs < WATCH_PLACE_MS) return false;
       if (watch.isDue || watch.after === undefined || watch.asked.length > 0) continue;
       mark("watch: the oldest one ended, to make room");
       watch.endMs = nowMs;
@@ -226,7 +232,7 @@ export class Watches {
   #storedOf(keyspace: Keyspace): StoredChanges {
     let stored = this.#stored.get(keyspace.name);
     if (stored !== undefined) return stored;
-    stored = new StoredChanges(this.#core, keyspace, { bytesMax: this.#bytesMax });
+    stored = new StoredChanges(this.#core, keyspace, this.#memory);
     this.#stored.set(keyspace.name, stored);
     this.#add(keyspace, stored);
     this.#core.queue.onApplied = (writes, changes) => this.#onApplied(writes, changes);
@@ -238,6 +244,7 @@ export class Watches {
   }
 
   #forget(name: string): void {
+    this.#stored.get(name)?.history.release();
     this.#stored.delete(name);
     this.#watched.delete(name);
     if (this.#stored.size === 0) this.#core.queue.onApplied = undefined;

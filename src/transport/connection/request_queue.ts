@@ -86,8 +86,9 @@ export class RequestQueue {
   get isFull(): boolean {
     const countMax = this.#expected === undefined ? FIRST_REQUESTS_MAX : CONNECTION_REQUESTS_MAX;
     // Watches have a separate limit. Why: watches wait for changes, and must not block other requests.
+    // One watch more than the replica has places gets through, so that the replica can end the oldest one.
     const expectedChars = (this.#inFlightCount - this.#watchCount) * (this.#expected ?? 0);
-    return this.#weight - this.#watchCount >= countMax || this.#watchCount >= WATCHES_MAX ||
+    return this.#weight - this.#watchCount >= countMax || this.#watchCount > WATCHES_MAX ||
       this.#options.untakenChars() + expectedChars > CLIENT_QUEUE_BYTES_MAX;
   }
 

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../../src/base/bytes.ts";
 import { WATCH_CHANGES_MAX } from "../../../src/protocol/limits.ts";
-import { History } from "../../../src/replica/watch/history.ts";
+import { History, HistoryMemory } from "../../../src/replica/watch/history.ts";
 import { Waiting } from "../../../src/replica/watch/waiting.ts";
 import { heapBytes, ownText } from "../../harness/heap.ts";
 
@@ -13,7 +13,7 @@ function revisionsAfter(history: History, revision: number): number[] {
 }
 
 Deno.test("A history returns the changes after a revision, also if revisions are missing or repeated", () => {
-  const history = new History({ bytesMax: 1_000_000 });
+  const history = new History(new HistoryMemory(1_000_000));
   history.reset(10);
   for (const revision of [12, 12, 15]) {
     history.begin(revision);
@@ -32,7 +32,7 @@ Deno.test("A history returns the changes after a revision, also if revisions are
 });
 
 Deno.test("A history drops its oldest changes beyond its limits, and says since when it is complete", () => {
-  const history = new History({ bytesMax: 100_000_000 });
+  const history = new History(new HistoryMemory(100_000_000));
   const count = 3 * WATCH_CHANGES_MAX + 7;
   for (let revision = 1; revision <= count; revision++) {
     history.begin(revision);
@@ -41,7 +41,7 @@ Deno.test("A history drops its oldest changes beyond its limits, and says since 
   assertEquals(history.since, count - WATCH_CHANGES_MAX);
   assertEquals(revisionsAfter(history, 0).length, WATCH_CHANGES_MAX);
   assertEquals(revisionsAfter(history, history.since)[0], history.since + 1);
-  const small = new History({ bytesMax: 1000 });
+  const small = new History(new HistoryMemory(1000));
   for (let revision = 1; revision <= 3; revision++) {
     small.begin(revision);
     small.add(key("k"), { value: "x".repeat(revision * 400) });
@@ -49,8 +49,25 @@ Deno.test("A history drops its oldest changes beyond its limits, and says since 
   assertEquals([small.since, revisionsAfter(small, 0)], [2, [3]], "the last change stays, however large");
 });
 
+Deno.test("Histories share their memory, and the largest one makes room", () => {
+  const memory = new HistoryMemory(100_000);
+  const [busy, quiet] = [new History(memory), new History(memory)];
+  const countsAfter = (history: History, count: number): number[] => {
+    for (let i = 0; i < count; i++) {
+      history.begin(history.revision + 1);
+      history.add(key("k"), { value: "x".repeat(9700) });
+    }
+    return [busy, quiet].map((each) => each.revision - each.since);
+  };
+  assertEquals(countsAfter(busy, 20), [10, 0]);
+  assertEquals(countsAfter(quiet, 3), [7, 3]);
+  assertEquals(countsAfter(busy, 20), [7, 3]);
+  busy.release();
+  assertEquals(countsAfter(quiet, 20), [0, 10]);
+});
+
 Deno.test("The changes that a history has dropped use no memory", () => {
-  const history = new History({ bytesMax: 1000 });
+  const history = new History(new HistoryMemory(1000));
   const before = heapBytes();
   for (let revision = 1; revision <= 50; revision++) {
     history.begin(revision);

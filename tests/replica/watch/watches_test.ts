@@ -4,6 +4,7 @@ import { FIRST_CURSOR } from "../../../src/protocol/cursor.ts";
 import { WATCH_CHANGES_MAX, WATCHES_MAX } from "../../../src/protocol/limits.ts";
 import type { Changes } from "../../../src/protocol/reply.ts";
 import type { WatchRequest } from "../../../src/protocol/request.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { ReplicaStage, STAGE_WALL_MS } from "../../harness/replica_stage.ts";
 
 const TEXT = { main: { keys: "text" }, memberCount: 1 };
@@ -109,7 +110,7 @@ Deno.test("If all places are taken, a new watch ends the oldest one, whose clien
   const stage = ReplicaStage.whole(TEXT);
   const { next: after } = changesOf(stage, watch(stage));
   const ids = Array.from({ length: WATCHES_MAX }, () => watch(stage, { after, wait_ms: 60_000 }));
-  stage.tick(9950);
+  stage.tick(950);
   assertEquals(stage.failure(watch(stage, { after })).code, "overloaded");
   stage.tick(50);
   const further = [watch(stage, { after }), watch(stage, { after })];
@@ -175,4 +176,16 @@ Deno.test("A watch of a quiet key that ends to make room keeps its place, whatev
   watch(stage, { after, key: "quiet" });
   const first = stage.reply(ids[0]!);
   assertEquals(first?.ok === false ? first.failure.code : stage.outcome(ids[0]!), "changes");
+});
+
+Deno.test("Empty keyspaces take no memory from the history of a busy one", async () => {
+  const empty = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`empty${i}`, {}]));
+  const keyspace = { main: { keys: "text", mode: "strong" }, ...empty };
+  await using cluster = await SimCluster.start({ replicas: 1, keyspace });
+  await cluster.put("k", "");
+  const first = await cluster.request({ op: "watch" });
+  assert(first.ok && first.value.kind === "changes");
+  for (let i = 0; i < 60; i++) await cluster.put("k", "x".repeat(20_000));
+  const next = await cluster.request({ op: "watch", after: first.value.changes.next });
+  assert(next.ok, next.ok ? "" : next.failure.message);
 });

@@ -1,6 +1,6 @@
 /** Tests of `src/transport/connection/request_queue.ts` with manual turns. @module */
 import { assertEquals } from "@std/assert";
-import { CONNECTION_REQUESTS_MAX } from "../../../src/protocol/limits.ts";
+import { CONNECTION_REQUESTS_MAX, WATCHES_MAX } from "../../../src/protocol/limits.ts";
 import type { Request } from "../../../src/protocol/request.ts";
 import { AnswerTurns } from "../../../src/transport/connection/answer_turns.ts";
 import { RequestQueue } from "../../../src/transport/connection/request_queue.ts";
@@ -69,4 +69,17 @@ Deno.test("Each entry of put_many counts towards the limit of requests on a conn
   queue.onAnswer(1300, undefined, { isWatch: false, weight: 64 });
   queue.advance();
   assertEquals(startedCount, 1 + CONNECTION_REQUESTS_MAX / 64);
+});
+
+Deno.test("Watches that take all places of a replica do not block their connection", () => {
+  const queue = new RequestQueue({
+    turns: new AnswerTurns((wake) => wakes.push(wake)),
+    untakenChars: () => 0,
+    start: () => {},
+    onEmpty: () => {},
+  });
+  const wakes: (() => void)[] = [];
+  for (let id = 0; id < WATCHES_MAX; id++) queue.push([{ isRequest: true, id, request: { op: "watch" } }], 1);
+  while (queue.isWaiting && wakes.length > 0) wakes.shift()!();
+  assertEquals([queue.inFlightCount, queue.isFull], [WATCHES_MAX, false]);
 });

@@ -13,7 +13,7 @@ import { type AppliedRecord, NOTHING_APPLIED, type SnapshotPart } from "../../..
 import { AppliedState } from "../../../../src/replica/strong/state/applied_state.ts";
 import { GroupStore } from "../../../../src/replica/strong/state/raft_store.ts";
 import { StateMachine } from "../../../../src/replica/strong/state/state_machine.ts";
-import { History } from "../../../../src/replica/watch/history.ts";
+import { History, HistoryMemory } from "../../../../src/replica/watch/history.ts";
 import { StageDisk } from "../../../harness/stage_disk.ts";
 import { STRONG_CONFIG, STRONG_KEYSPACE, StrongState, valuesOf } from "../../../harness/strong_state.ts";
 
@@ -58,7 +58,7 @@ class Member {
     this.disk.recover(leavesOf(STRONG_CONFIG, { write: () => {} }), STRONG_CONFIG);
     const queue = this.#queue = new EffectQueue();
     this.applied = new AppliedState({
-      history: new History({ bytesMax: 1000 }),
+      history: new History(new HistoryMemory(1000)),
       queue,
       store: new GroupStore({ queue, store: this.disk.reader }, STRONG_KEYSPACE, BATCH_BYTES),
       newState: () => new StateMachine(STRONG_KEYSPACE, this.disk.reader),
