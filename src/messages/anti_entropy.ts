@@ -11,7 +11,6 @@ import {
   flag,
   guarded,
   marker,
-  number,
   record,
   type Shape,
   text,

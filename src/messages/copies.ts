@@ -10,10 +10,10 @@ import type { Failure } from "../protocol/failure.ts";
 import { PAGE_COUNT_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { ForwardedRequest, WireKey } from "../protocol/request.ts";
-import { count, flag, guarded, marker, number, record, text, type TypeOf, where } from "../protocol/shape.ts";
+import { count, flag, guarded, marker, record, text, type TypeOf, where } from "../protocol/shape.ts";
 import type { Vector, Version } from "../versions/version.ts";
 import type { Entry } from "./entry.ts";
-import { entries, epoch, head, key, name, stamp } from "./parts.ts";
+import { entries, head, key, name, stamp } from "./parts.ts";
 
 /**
  * Asks the receiver to store versions of one or more keys. `cause` says whether the versions come from client

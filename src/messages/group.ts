@@ -5,7 +5,7 @@
  */
 import type { Append, MemberName, Membership, RaftMessage } from "../consensus/messages.ts";
 import type { WireKey } from "../protocol/request.ts";
-import { count, marker, number, oneOf, record, type TypeOf } from "../protocol/shape.ts";
+import { count, marker, oneOf, record, type TypeOf } from "../protocol/shape.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import type { Origin } from "../versions/version.ts";
 import type { Command, Outcome } from "./command.ts";

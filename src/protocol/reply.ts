@@ -7,7 +7,7 @@ import { isName, isWireKey } from "./fields.ts";
 import type { Level } from "./level.ts";
 import { MEMBERS_MAX } from "./limits.ts";
 import type { WireKey } from "./request.ts";
-import { count, flag, guarded, list, number, oneOf, record, text, type TypeOf, upTo, word } from "./shape.ts";
+import { count, flag, guarded, list, oneOf, record, text, type TypeOf, upTo, word } from "./shape.ts";
 import type { Status } from "./status.ts";
 import type { TraceStep } from "./trace.ts";
 import type { VersionName } from "./version_name.ts";

@@ -269,7 +269,7 @@ Deno.test("H14: the floors of a cluster that may be another one do not leave a f
 Deno.test("H32: an old copy without eventual keys fetches a keyspace from the time that it has forgotten", () => {
   const r1 = founder(table("r1 r2 r3", STRONG)).restarted().hear("r2 r3", WENT_BACK, { number: 1 });
   const later = known(1, table("r1 r2 r3", STRONG, { carts: {} }));
-  assertEquals(r1.learn(later).status().recovering, true);
+  assert(r1.learn(later).status().recovering);
 });
 
 Deno.test("H32: a proposer that turns out to be an old copy does not count its own promise", () => {
@@ -310,5 +310,5 @@ Deno.test("A removed replica does not leave on the word of another cluster", () 
 Deno.test("A restored directory that has never joined a cluster still takes its file for a guess", () => {
   const r1 = new MemberStage();
   r1.restart({ isRestored: true });
-  assertEquals(r1.after(100).shown.unjoined, true);
+  assert(r1.after(100).shown.unjoined);
 });
