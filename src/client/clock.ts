@@ -4,6 +4,8 @@ import { onAbort } from "./abort.ts";
 /** A monotonic clock with timers. */
 export interface Clock {
   nowMs(): number;
+  /** The time of day, which goes on while the machine sleeps. */
+  wallMs(): number;
   /** Runs a function later, and returns one that cancels this. A timer with `isIdle` keeps no program running. */
   after(ms: number, run: () => void, options?: { readonly isIdle?: boolean }): () => void;
   /** A name that no other client will get. */

@@ -4,6 +4,7 @@ import type { Clock } from "./clock.ts";
 
 export const REAL_CLOCK: Clock = {
   nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
   after(ms, run, options): () => void {
     const timer = setTimeout(run, ms);
     if (options?.isIdle) timer.unref();

@@ -54,8 +54,8 @@ export interface WatchBatch {
    */
   readonly isReset: boolean;
   /**
-   * Whether the replica may lack the latest changes, because the replica knows no leader of a strong keyspace
-   * or has a full disk.
+   * Whether the replica may lack the latest changes, because the replica knows no leader of a strong keyspace,
+   * has lost most other replicas, or has a full disk.
    */
   readonly isStale: boolean;
 }
@@ -67,6 +67,8 @@ export interface WatchPorts {
   pause(ms: number): Promise<void>;
   /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
+  /** Called when the replica may lack changes that another one has. */
+  onStale?(): void;
   /** Called at the first failure that another attempt may fix, and not again until a request succeeds. */
   onFailure?(failure: Failure): void;
 }
@@ -89,6 +91,7 @@ export async function* watchKeys(
     if (result.ok) {
       const { changes, next, maybe_stale } = result.value.changes;
       after = next;
+      if (maybe_stale) ports.onStale?.();
       yield { changes, next, isReset: false, isStale: maybe_stale === true };
     } else if (result.failure.code !== "compacted") return result.failure;
     else {

@@ -13,6 +13,7 @@ import { batchRoutes } from "./routes/batch.ts";
 import { itemRoutes } from "./routes/items.ts";
 import { keyRoutes } from "./routes/keys.ts";
 import { kvError, kvStoreRoutes } from "./routes/kv_store.ts";
+import { lockRoutes } from "./routes/locks.ts";
 import { manualRoutes } from "./routes/manual.ts";
 import { memberRoutes, VIEW_PATH } from "./routes/members.ts";
 import { listingRoutes } from "./routes/listing.ts";
@@ -159,6 +160,7 @@ function routesOf(backend: Backend): Route[] {
     listingRoutes,
     watchRoutes,
     transactionRoutes,
+    lockRoutes,
     batchRoutes,
     itemRoutes,
     kvStoreRoutes,

@@ -113,7 +113,7 @@ export interface Changes {
   readonly next: string;
   /**
    * The replica may lack the latest changes. Either the replica has lost contact with the leader of a strong
-   * keyspace, or the replica's disk is full.
+   * keyspace or with most members, or the replica's disk is full.
    */
   readonly maybe_stale?: true;
 }

@@ -137,7 +137,8 @@ export type Request =
   /** Transfers the leadership of a strong keyspace to `to`, or to the live follower with the longest log. */
   | { readonly op: "transfer"; readonly keyspace?: string; readonly to?: string }
   /** Reads the state of the replica that receives the request, and its view of its peers. */
-  | { readonly op: "status" }
+  /** With `brief`, the answer has the members, and nothing about keyspaces. */
+  | { readonly op: "status"; readonly brief?: true }
   /** The receiving replica compares its copies with those of all live peers, and repairs differences. */
   | {
     readonly op: "repair";

@@ -14,6 +14,7 @@ import {
   SMALL_VALUE_BYTES,
   TRACES_MAX,
 } from "../protocol/limits.ts";
+import { visibleStatus } from "../protocol/rights.ts";
 import type { Status } from "../protocol/status.ts";
 import {
   type ConfigRequest,
@@ -143,6 +144,12 @@ export class Requests {
     const asked = this.#keyspaceOf(request);
     const level = isAtLevel(request) ? request.level ?? (asked && defaultLevelOf(asked, request)) : undefined;
     meter.begin(id, request.op, level, now.monotonicMs, asked?.name);
+    if (request.op === "status" && request.brief) {
+      return this.#core.queue.reply(id, {
+        kind: "status",
+        status: visibleStatus(undefined, this.#parts.status()),
+      });
+    }
     if (request.op === "status") {
       const answer = (): void => this.#core.queue.reply(id, { kind: "status", status: this.#parts.status() });
       return this.#core.peers.askReach(answer);

@@ -30,7 +30,7 @@ clusterTest(
 );
 
 clusterTest("lock: a command and its children end when the lock is lost", LEDGER, async (cluster) => {
-  const script = `sleep 600 & echo $QUARTET_LOCK_KEY $! >${cluster.directory}/held; wait`;
+  const script = `(sleep 600 & echo $QUARTET_LOCK_KEY $! >${cluster.directory}/held); sleep 600`;
   const words = ["lock", "a", "--ttl", "3s", "--", "sh", "-c", script];
   const running = runQuartetProcess(["client", "--config", cluster.config, ...words]);
   const held = await eventually(
@@ -70,3 +70,17 @@ clusterTest("lock: a command that outlives its terminal keeps the lock", LEDGER,
   await Deno.writeTextFile(done, "");
   assertEquals((await running).code, 9);
 });
+
+clusterTest(
+  "lock: SIGQUIT ends the command, and an outage has its own exit code",
+  LEDGER,
+  async (cluster) => {
+    const words = ["lock", "a", "--wait", "0", "--", "sh", "-c", "kill -QUIT $PPID; exec sleep 20"];
+    assertEquals((await runQuartetProcess(["client", "--config", cluster.config, ...words])).code, 143);
+    await cluster.stop("r1");
+    assertEquals(
+      (await cluster.client("--timeout", "300ms", "lock", "a", "--wait", "0", "--", "true")).code,
+      6,
+    );
+  },
+);

@@ -16,6 +16,8 @@ export interface OsProcess {
 /** A running process with its parent, state and command line. */
 export interface ListedProcess extends OsProcess {
   readonly parent: number;
+  /** The process group; 0 on Windows. */
+  readonly group: number;
   /** Begins with a letter such as `S` (sleeping) or `T` (stopped). */
   readonly state: string;
   readonly command: string;
@@ -32,8 +34,8 @@ export interface ProcessUsage {
 const TICK_US = 10_000;
 /** A PowerShell pipeline stage that prints processes in the same format as `ps`. */
 const POWERSHELL_ROWS =
-  "ForEach-Object { '{0} {1} S {2:ddd MMM d HH:mm:ss yyyy} {3}' -f $_.ProcessId, $_.ParentProcessId, $_.CreationDate, $_.CommandLine }";
-const PS_ROW = /^ *(\d+) +(\d+) +(\S+) +(\S+ +\S+ +\S+ +\S+ +\S+) +(.*)$/gm;
+  "ForEach-Object { '{0} {1} 0 S {2:ddd MMM d HH:mm:ss yyyy} {3}' -f $_.ProcessId, $_.ParentProcessId, $_.CreationDate, $_.CommandLine }";
+const PS_ROW = /^ *(\d+) +(\d+) +(\d+) +(\S+) +(\S+ +\S+ +\S+ +\S+ +\S+) +(.*)$/gm;
 
 /** All running processes, or only the process with this pid. */
 export function listProcesses(pid?: number): ListedProcess[] {
@@ -121,7 +123,14 @@ function readProc(pid?: number): ListedProcess[] {
     if (stat === undefined || line === undefined) return [];
     const fields = statFields(stat);
     const command = line.replaceAll("\0", " ").trim();
-    return [{ pid: each, parent: Number(fields[1]), state: fields[0]!, startMark: fields[19]!, command }];
+    return [{
+      pid: each,
+      parent: Number(fields[1]),
+      group: Number(fields[2]),
+      state: fields[0]!,
+      startMark: fields[19]!,
+      command,
+    }];
   });
 }
 
@@ -136,15 +145,16 @@ function readPs(pid?: number): ListedProcess[] {
   const { stdout } = Deno.build.os === "windows" ? readWindows(pid) : new Deno.Command("ps", {
     args: [
       ...pid === undefined ? ["-ax"] : ["-p", String(pid)],
-      ...["-ww", "-o", "pid=,ppid=,state=,lstart=,command="],
+      ...["-ww", "-o", "pid=,ppid=,pgid=,state=,lstart=,command="],
     ],
     env: { LC_ALL: "C" },
     stderr: "null",
   }).outputSync();
   return [...new TextDecoder().decode(stdout).matchAll(PS_ROW)].map(
-    ([, pid, parent, state = "", startMark = "", command = ""]) => ({
+    ([, pid, parent, group, state = "", startMark = "", command = ""]) => ({
       pid: Number(pid),
       parent: Number(parent),
+      group: Number(group),
       state,
       startMark,
       // On Windows, the command line includes the quotes around arguments that contain spaces.

@@ -78,7 +78,7 @@ const PAUSES_MS = [5, 20, 50, 100, 250];
 const AFTER_REFUSAL_MS_MIN = 500;
 
 /** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
-const TIMEOUT_MS_MAX = 1_201_000;
+export const TIMEOUT_MS_MAX = 1_201_000;
 
 /** The failure of calls after `close`. */
 export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
@@ -136,6 +136,11 @@ export class Calls {
     const caller = this.#caller.beside();
     if (first !== undefined) caller.turnToMember(first);
     return new Calls(caller, this.#limits, this.#closing);
+  }
+
+  /** The replica that is tried first. */
+  get coordinator(): string {
+    return this.#caller.coordinator;
   }
 
   /** Sends later requests to another replica. */

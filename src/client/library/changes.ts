@@ -17,6 +17,8 @@ export interface WatchOptions {
    * with the next change. A cursor from `onProgress` continues an earlier watch.
    */
   readonly after?: string;
+  /** With `false`, a write is not reported if it leaves an expiring key with the value that was reported last. */
+  readonly renewals?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
   /**
@@ -34,7 +36,7 @@ export interface WatchOptions {
 export interface WatchProgress {
   /** The cursor after all changes so far. Pass it as `after` to resume the watch, also in another process. */
   readonly next: string;
-  /** Set if changes may come late, because the replica has lost the leader or has a full disk. */
+  /** Set if changes may come late, because the replica has lost the leader or most others, or has a full disk. */
   readonly maybe_stale?: true;
 }
 
@@ -45,19 +47,24 @@ export interface WatchProgress {
 export function watchChanges(
   calls: Calls,
   keyspace: string | undefined,
-  { onReset, onProgress, onFailure, signal, key, prefix, after }: WatchOptions,
+  { onReset, onProgress, onFailure, signal, key, prefix, after, renewals }: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
   const end = new AbortController();
   onAbort(end.signal, onAbort(signal, () => end.abort()));
   // The watch has its own coordinator. Why: in an eventual keyspace, a watch must start over whenever its
   // coordinator changes.
-  const { ask, pause } = watchPorts(calls.apart());
+  const { ask, ...ports } = watchPorts(calls.apart());
   const batches = watchKeys({
     ask: (request) => ask(request).finally(() => calls.isClosed && end.abort()),
-    pause,
+    ...ports,
     onFailure: (failure) => onFailure?.(new QuartetError(failure)),
   }, { keyspace, key, prefix, after, signal: end.signal });
-  const changes = changesOf(batches, batches.next(), { onReset, onProgress, onEnd: () => end.abort() });
+  const changes = changesOf(batches, batches.next(), {
+    onReset,
+    onProgress,
+    renewals,
+    onEnd: () => end.abort(),
+  });
   // A generator takes `return` and `throw` only between two changes, so the wait for the next one is ended first.
   const { return: finish, throw: interrupt } = changes;
   changes.return = (value) => (end.abort(), finish.call(changes, value));
@@ -69,6 +76,7 @@ export function watchChanges(
 export function watchPorts(calls: Calls): WatchPorts {
   return {
     ask: (request) => calls.send(request, calls.begin({})),
+    onStale: () => calls.turnAway(),
     pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
   };
 }
@@ -76,15 +84,21 @@ export function watchPorts(calls: Calls): WatchPorts {
 async function* changesOf(
   batches: ReturnType<typeof watchKeys>,
   first: ReturnType<typeof batches.next>,
-  { onReset, onProgress, onEnd }: Pick<WatchOptions, "onReset" | "onProgress"> & {
-    readonly onEnd: () => void;
-  },
+  { onReset, onProgress, onEnd, renewals = true }:
+    & Pick<WatchOptions, "renewals" | "onReset" | "onProgress">
+    & {
+      readonly onEnd: () => void;
+    },
 ): AsyncGenerator<Change, void, void> {
+  const expiring = new Map<WireKey, string>();
   try {
     let next = await first;
     for (; !next.done; next = await batches.next()) {
-      if (next.value.isReset) onReset?.();
-      yield* next.value.changes;
+      if (next.value.isReset) {
+        expiring.clear();
+        onReset?.();
+      }
+      yield* next.value.changes.filter((change) => renewals || isNews(change, expiring));
       onProgress?.({ next: next.value.next, ...(next.value.isStale && { maybe_stale: true }) });
     }
     if (next.value !== undefined) throw new QuartetError(next.value);
@@ -92,4 +106,13 @@ async function* changesOf(
     onEnd();
     await batches.return(undefined);
   }
+}
+
+/** Whether a change is more than a renewal. Keeps the values of the keys that expire in `expiring`. */
+function isNews({ key, value, version, siblings }: Change, expiring: Map<WireKey, string>): boolean {
+  const before = expiring.get(key);
+  expiring.delete(key);
+  if (value === undefined || version?.expires_ms === undefined || siblings !== undefined) return true;
+  expiring.set(key, value);
+  return value !== before;
 }

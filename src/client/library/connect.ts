@@ -26,6 +26,8 @@ export interface ConnectOptions {
    * members from the cluster, also those that join later, and tries them when these addresses fail.
    */
   readonly addresses?: string | readonly string[];
+  /** With `false`, the client uses only the given addresses, as it must behind a tunnel or a load balancer. */
+  readonly discover?: boolean;
   /**
    * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
    * in these options or in the environment.

@@ -18,6 +18,7 @@ export type { CallOptions } from "./calls.ts";
 export type { WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";
+export type { Registration } from "./registration.ts";
 export { QuartetError } from "./quartet_error.ts";
 export type { ErrorCode } from "../../protocol/error_codes.ts";
 export type { Level } from "../../protocol/level.ts";

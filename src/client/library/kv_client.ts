@@ -19,6 +19,8 @@ import type {
 import type { VersionName } from "../../protocol/version_name.ts";
 import { show, unknownField, wrongField } from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
+import { expiringIncrement } from "../counter.ts";
+import { deleteShown } from "../delete.ts";
 import { changeExpiry } from "../expire.ts";
 import { scanPages } from "../pages.ts";
 import { CallQueue, type Send } from "./call_queue.ts";
@@ -29,6 +31,7 @@ import { acquire, type Lock, type LockOptions } from "./lock.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
 import { optionsProblem } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
+import { type Registration, ReturningKey } from "./registration.ts";
 import { SessionToken } from "./session_token.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
 
@@ -192,40 +195,59 @@ export class KvClient implements AsyncDisposable {
     });
   }
 
-  /** Deletes a key. The key does not have to exist. */
+  /** Deletes a key. The key does not have to exist. With siblings and no `context`, deletes those that a get shows. */
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
     const { context } = this.#checked(options);
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
-    return receiptOf(orThrow(await this.#write(request, options)));
+    return receiptOf(orThrow(await this.#inSteps(options, (ask) => deleteShown(ask, request))));
+  }
+
+  /**
+   * Reads the concurrent values of a key, newest first, and replaces them with the result of `merge`; null deletes
+   * them. A value that is written meanwhile stays as a sibling. Needs a keyspace with siblings.
+   */
+  async resolve(
+    key: WireKey,
+    merge: (values: string[]) => string | null | Promise<string | null>,
+    options: Omit<PutOptions, "context"> = NO_OPTIONS,
+  ): Promise<Receipt> {
+    if (typeof merge !== "function") {
+      throw new TypeError("resolve takes a function, such as (values) => values[0]");
+    }
+    if ((this.#checked(options) as PutOptions).context !== undefined) {
+      refuse("resolve reads its own context; use put");
+    }
+    const { value, siblings = [{ value }], context } = await this.read(key, options);
+    if (context === undefined) {
+      refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
+    }
+    const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
+    const replacing = { ...options, context };
+    return await (merged === null ? this.delete(key, replacing) : this.put(key, merged, replacing));
   }
 
   /**
    * Makes a key expire after `ttl`, in milliseconds or as a duration such as "1h30m", or never if `ttl` is null.
-   * Resolves to undefined if the key does not exist. In an eventual keyspace, the call writes the value again
-   * and may undo a write that its get has not seen.
+   * Resolves to undefined if the key does not exist. In a strong keyspace this is atomic. In an eventual keyspace it
+   * may undo a put or delete that is still on its way from another coordinator, and fails with `conflict` if the key
+   * keeps changing.
    */
   async expire(
     key: WireKey,
     ttl: number | string | null,
     options: ReadOptions = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
-    const { calls, joined } = this.#parts;
-    const { keyspace, level } = this.#defaults;
+    const { keyspace } = this.#defaults;
     this.#checked(options);
     const ttl_ms = typeof ttl === "string" ? ttlMsOf({ ttl }) : ttl;
     if (ttl_ms !== null && !isTtl(ttl_ms)) {
       throw new QuartetError(wrongField("ttl_ms", ttl_ms, `null, or milliseconds from 1 to ${TTL_MS_MAX}`));
     }
     const change = { keyspace, mode: undefined, key, ttlMs: ttl_ms ?? undefined, level: options.level };
-    const result = await this.#queue.run(options, (limits) => {
-      const ask = (request: KeyRequest): Promise<Result<Reply, Failure>> =>
-        new Promise((resolve) => {
-          const [left, done] = [calls.remainingOf(limits), this.#settling(whole, resolve)];
-          if (request.op === "get") calls.start({ ...request, level: request.level ?? level }, left, done);
-          else joined.write(request, left, level, done);
-        });
-      return changeExpiry(ask, { ...change, session: this.#session?.token });
-    });
+    const result = await this.#inSteps(
+      options,
+      (ask) => changeExpiry(ask, { ...change, session: this.#session?.token }),
+    );
     return isMissing(result) ? undefined : receiptOf(orThrow(result));
   }
 
@@ -306,25 +328,30 @@ export class KvClient implements AsyncDisposable {
    * Waits for a lock, and keeps it until `release`, or until it is lost; see `Lock`. Contenders get the lock in the
    * order of their calls. Needs a strong keyspace with text keys, in which it uses keys that start with `lock/`.
    */
-  async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    const { timeout_ms, signal } = this.#checked(options);
-    if (typeof name !== "string" || name === "") throw new QuartetError(wrongField("name", name, "text"));
-    if (timeout_ms !== undefined && !(timeout_ms > 0 && timeout_ms <= DAY_MS)) {
-      throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${DAY_MS}`);
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#acquire(name, options, { isTry: false });
+  }
+
+  /** Like `lock`, but resolves to undefined if others hold the lock or wait for it. Throws if the cluster fails. */
+  async tryLock(name: string, options: LockOptions = {}): Promise<Lock | undefined> {
+    try {
+      return await this.#acquire(name, options, { isTry: true });
+    } catch (error) {
+      if (!(error instanceof QuartetError && error.held)) throw error;
     }
-    return await acquire(this.#leasePlace, name, { ttlMs: leaseTtlMs(ttlMsOf(options)), timeout_ms, signal });
   }
 
   /**
-   * Writes a key that expires, and renews it until `release`, as a service does that registers itself. The lease is
-   * lost if another program changes the value. Needs a strong keyspace. The time to live is 10 s by default.
+   * Writes a key that expires, and renews it until `release`. The lease is lost if anyone else writes the key, even
+   * with the same value. Needs a strong keyspace. The time to live is 10 s by default.
    */
-  async keepAlive(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Lease> {
-    const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(options)));
-    const lease = new RenewedKey(this.#leasePlace, { condition: { key, value }, ttlMs });
-    lease.value = value;
-    await lease.begin(this.#parts.calls.timeoutOf(options), options.signal);
-    return lease;
+  keepAlive(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Lease> {
+    return this.#lease(key, value, options);
+  }
+
+  /** Like `keepAlive`, but writes the key again whenever it is missing, as a service does that registers itself. */
+  async register(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Registration> {
+    return new ReturningKey(this.#leasePlace, await this.#lease(key, value, options));
   }
 
   /** Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. */
@@ -358,7 +385,7 @@ export class KvClient implements AsyncDisposable {
     }
   }
 
-  /** Writes a value as JSON. Throws `TypeError` if it has a `Map`, a `Set` or binary data, which JSON would lose. */
+  /** Writes a value as JSON. Throws `TypeError` for what JSON would lose, such as NaN, a `Map` or binary data. */
   async putJson(key: WireKey, value: unknown, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
     const text = JSON.stringify(value, refuseLossy);
     if (text === undefined) throw new TypeError(`a value of type ${typeof value} cannot be written as JSON`);
@@ -435,6 +462,46 @@ export class KvClient implements AsyncDisposable {
     return { calls, writes, keyspace: this.#defaults.keyspace };
   }
 
+  async #acquire(name: string, options: LockOptions, { isTry }: { readonly isTry: boolean }): Promise<Lock> {
+    const { timeout_ms, signal } = this.#checked(options);
+    if (typeof name !== "string" || name === "") throw new QuartetError(wrongField("name", name, "text"));
+    if (timeout_ms !== undefined && !(timeout_ms > 0 && timeout_ms <= DAY_MS)) {
+      throw new TypeError(
+        `timeout_ms is ${timeout_ms}; allowed: above 0, up to ${DAY_MS}; tryLock does not wait`,
+      );
+    }
+    return await acquire(this.#leasePlace, name, {
+      ttlMs: leaseTtlMs(ttlMsOf(options)),
+      timeout_ms,
+      signal,
+      isTry,
+    });
+  }
+
+  async #lease(key: WireKey, value: string, options: IncrementOptions): Promise<RenewedKey> {
+    const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(options)));
+    const lease = new RenewedKey(this.#leasePlace, { key, value, ttlMs, isUnique: false });
+    await lease.begin({ timeout_ms: this.#parts.calls.timeoutOf(options), signal: options.signal });
+    return lease;
+  }
+
+  /** Runs a call that sends several requests within one time limit. */
+  #inSteps(
+    options: CallOptions,
+    steps: (ask: (request: KeyRequest) => Promise<Result<Reply, Failure>>) => Promise<Result<Reply, Failure>>,
+  ): Promise<Result<Reply, Failure>> {
+    const { calls, joined } = this.#parts;
+    const { level } = this.#defaults;
+    return this.#queue.run(options, (limits) =>
+      steps((request) =>
+        new Promise((resolve) => {
+          const [left, done] = [calls.remainingOf(limits), this.#settling(whole, resolve)];
+          if (request.op === "get") calls.start({ ...request, level: request.level ?? level }, left, done);
+          else joined.write(request, left, level, done);
+        })
+      ));
+  }
+
   /** One operation of a batch. */
   async #carryOut(operation: Operation, options: PutOptions): Promise<BatchResult> {
     const { op, key } = operation;
@@ -479,14 +546,8 @@ export class KvClient implements AsyncDisposable {
       return expected("value", orThrow(await this.#write({ ...increment, ...this.#where(options) }, options)))
         .value;
     }
-    // A transaction, because older replicas would ignore a new field of an increment.
-    const create = { op: "put", key, value: String(by), ttl_ms } as const;
-    const { results } = await this.transaction({
-      if: [{ key, absent: true }],
-      then: [create],
-      else: [increment],
-    }, options);
-    return results[0]!.value ?? create.value;
+    const { results } = await this.transaction(expiringIncrement(key, by, ttl_ms), options);
+    return results.at(-1)!.value!;
   }
 
   #read<T>(key: WireKey, options: ReadOptions, need: Need, convert: (answer: Answer) => T): Promise<T> {
@@ -592,12 +653,23 @@ function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {
   );
 }
 
-/** A replacer for `JSON.stringify`. */
-function refuseLossy(_name: string, value: unknown): unknown {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  const type = typeNameOf(value);
-  if (!ArrayBuffer.isView(value) && !/^(Map|Set|ArrayBuffer|SharedArrayBuffer)$/.test(type)) return value;
-  throw new TypeError(`JSON cannot hold a ${type}; convert it to an array first, or use putBytes`);
+/** Types whose content `JSON.stringify` drops. */
+const OPAQUE = /^((Weak)?(Map|Set)|(Shared)?ArrayBuffer|RegExp|Error|Promise|Blob|File)$/;
+
+/** A replacer for `JSON.stringify`. `value` is the result of `toJSON`, which hides a Buffer and an invalid date. */
+function refuseLossy(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const given = this[name];
+  const becomesNull = typeof value === "number" && !Number.isFinite(value) ||
+    value === null && typeNameOf(given) === "Date" ||
+    Array.isArray(this) && ["undefined", "function", "symbol"].includes(typeof value);
+  if (becomesNull) throw new TypeError(`JSON cannot hold ${String(given)}, and would store null`);
+  if (typeof value !== "object" || value === null) return value;
+  if (!ArrayBuffer.isView(given) && !ArrayBuffer.isView(value) && !OPAQUE.test(typeNameOf(value))) {
+    return value;
+  }
+  throw new TypeError(
+    `JSON cannot hold a ${typeNameOf(given)}; convert it to an array or text first, or use putBytes`,
+  );
 }
 
 /** Unlike `instanceof`, this also works for values from another realm, as under jest. */

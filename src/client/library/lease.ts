@@ -1,14 +1,13 @@
 /** Keeps a key of a strong keyspace alive, by writing it again before it expires. @module */
-import type { Result } from "../../base/failure.ts";
+import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
-import type { Reply } from "../../protocol/reply.ts";
-import type { Condition, Operation, WireKey } from "../../protocol/request.ts";
+import type { Condition, Transaction, WireKey } from "../../protocol/request.ts";
 import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
 import { pause } from "../clock.ts";
-import { type Calls, isTemporary } from "./calls.ts";
+import { type CallOptions, type Calls, isTemporary, TIMEOUT_MS_MAX } from "./calls.ts";
 import type { OnceWrites } from "./once_writes.ts";
-import { QuartetError } from "./quartet_error.ts";
+import { orThrow, QuartetError } from "./quartet_error.ts";
 
 /** A renewal begins when this part of the time to live has passed. */
 const RENEWAL_PART = 1 / 3;
@@ -18,6 +17,9 @@ const ATTEMPT_PART = 1 / 4;
 
 /** The pause after a renewal has failed, although there is time left. */
 const RETRY_MS = 50;
+
+/** Timers stand still while the machine sleeps, so the time of day is read this often. */
+const LOOK_MS = 500;
 
 /** The longest time to live of a lease, and the longest limit of a wait for a lock. */
 export const DAY_MS = 86_400_000;
@@ -32,7 +34,7 @@ export function leaseTtlMs(ttlMs: number = 10_000): number {
 export interface Lease extends AsyncDisposable {
   readonly key: WireKey;
   /**
-   * Aborted when the key may have expired, by this machine's monotonic clock and counted from the sending of the last
+   * Aborted when the key may have expired, by either clock of this machine and counted from the sending of the last
    * successful renewal. Also aborted when the key is found deleted, by `release`, and when the client is closed.
    */
   readonly signal: AbortSignal;
@@ -49,121 +51,164 @@ export interface LeasePlace {
   readonly keyspace: string | undefined;
 }
 
-/** The key of a lease, and how to know that it is still this one. */
+/** What a lease stores, and for how long. */
 export interface LeaseTerms {
-  readonly condition: Condition;
+  readonly key: WireKey;
+  readonly value: string;
   readonly ttlMs: number;
+  /** Whether no other lease will ever have this key. If not, a lease knows its key by the version that it wrote last. */
+  readonly isUnique: boolean;
+}
+
+/**
+ * Sends a transaction about keys with this time to live. Resolves to the stamp of its first operation if that is a put,
+ * or to `conflict` if a condition does not hold.
+ */
+export async function transact(
+  { calls, writes, keyspace }: LeasePlace,
+  transaction: Partial<Transaction>,
+  { ttlMs, timeout_ms = calls.timeoutOf({}), signal }: CallOptions & { readonly ttlMs: number },
+): Promise<Result<number, Failure>> {
+  const limits = calls.begin({
+    timeout_ms: Math.max(1, Math.min(timeout_ms, ttlMs, TIMEOUT_MS_MAX)),
+    signal,
+  });
+  const attemptMs = Math.min(limits.attemptMs, Math.ceil(ATTEMPT_PART * ttlMs));
+  const request = { op: "txn", keyspace, if: [], then: [], else: [], ...transaction } as const;
+  const result = await writes.send(request, { ...limits, attemptMs }, undefined);
+  if (!result.ok) return result;
+  const reply = result.value;
+  if (reply.kind === "transacted" && reply.succeeded) return ok(reply.results[0]?.version?.stamp ?? 0);
+  return fail({
+    code: "conflict",
+    message: "the key has expired, or was deleted or written by someone else",
+  });
 }
 
 export class RenewedKey implements Lease {
   readonly key: WireKey;
   readonly condition: Condition;
-  /** What the next write stores. */
-  value = "";
+  readonly terms: LeaseTerms;
   readonly #place: LeasePlace;
-  readonly #ttlMs: number;
   readonly #end = new AbortController();
-  /** The key exists at least until then. */
-  #safeUntilMs = Infinity;
-  #stopTimers: () => void = () => {};
+  /** Ends the renewal in flight. A release lets it finish, to learn the version that it must delete. */
+  readonly #silence = new AbortController();
+  /** The last successful write, and when it was sent. */
+  #last: { readonly stamp: number; readonly nowMs: number; readonly wallMs: number } | undefined;
+  #renewing: Promise<unknown> | undefined;
+  #stopTimer: () => void = () => {};
 
-  constructor(place: LeasePlace, { condition, ttlMs }: LeaseTerms) {
-    this.key = condition.key;
-    this.condition = condition;
+  constructor(place: LeasePlace, terms: LeaseTerms) {
+    const { key, value, isUnique } = terms;
+    this.key = key;
+    this.condition = isUnique ? { key, exists: true } : { key, value };
+    this.terms = terms;
     this.#place = place;
-    this.#ttlMs = ttlMs;
   }
 
   get signal(): AbortSignal {
     // After a pause of the process, the program may run before the timer.
-    if (this.#place.calls.clock.nowMs() >= this.#safeUntilMs) this.#expire();
+    if (this.#leftMs <= 0) this.#lose(`no renewal has succeeded for ${this.terms.ttlMs} ms`);
     return this.#end.signal;
   }
 
-  /** Creates the key, and begins to renew it. Resolves to the stamp of the write. Throws `QuartetError`. */
-  async begin(timeoutMs: number, signal: AbortSignal | undefined): Promise<number> {
-    const stamp = await this.#write([], Math.min(timeoutMs, this.#ttlMs), signal);
-    if (typeof stamp !== "number") throw new QuartetError(stamp);
-    const stopListening = onAbort(this.#place.calls.closed, () => this.#lose("the client was closed"));
-    onAbort(this.#end.signal, stopListening);
+  /** Writes the key together with `more`, and begins to renew it. Resolves to the stamp. Throws `QuartetError`. */
+  async begin(options: CallOptions, more: Partial<Transaction> = {}): Promise<number> {
+    const stamp = orThrow(await this.#write(more, options));
+    onAbort(this.#end.signal, onAbort(this.#place.calls.closed, () => this.#lose("the client was closed")));
+    this.#look();
     return stamp;
   }
 
   /** Writes the key again, until that succeeds. Resolves to the stamp; undefined if the lease has ended. */
   async renew(): Promise<number | undefined> {
-    const { clock } = this.#place.calls;
     while (!this.signal.aborted) {
-      const stamp = await this.#write([this.condition], this.#safeUntilMs - clock.nowMs(), this.#end.signal);
-      if (typeof stamp === "number") return this.signal.aborted ? undefined : stamp;
-      if (!isTemporary(stamp) && stamp.code !== "session_expired") this.#lose(stamp.message);
-      else if (!this.signal.aborted) await pause(clock, RETRY_MS);
+      // One write gets all the time, because only its repetitions learn the outcome of an unanswered attempt.
+      const limits = { timeout_ms: this.#leftMs, signal: this.#silence.signal };
+      const result = await this.#write({ if: [this.#guard] }, limits);
+      if (result.ok) return this.signal.aborted ? undefined : result.value;
+      if (!mayPass(result.failure)) this.#lose(result.failure.message);
+      await pause(this.#place.calls.clock, RETRY_MS, this.signal);
     }
     return undefined;
   }
 
   async release(): Promise<boolean> {
-    // The key may belong to a later lease by now.
     if (this.signal.aborted) return false;
-    this.#lose("it was released");
-    const leftMs = this.#safeUntilMs - this.#place.calls.clock.nowMs();
-    const result = await this.delete(leftMs, undefined);
-    return result.ok && result.value.kind === "transacted" && result.value.succeeded;
+    const { calls } = this.#place;
+    this.#stop("it was released");
+    const cancel = calls.clock.after(calls.timeoutOf({}), () => this.#silence.abort());
+    if (!this.terms.isUnique) await this.#renewing;
+    const { ok } = await this.delete(this.#silence.signal);
+    cancel();
+    this.#silence.abort();
+    return ok;
   }
 
-  /** Deletes the key if it meets the condition, even if the lease has ended or has never begun. */
-  delete(timeoutMs: number, signal: AbortSignal | undefined): Promise<Result<Reply, Failure>> {
-    return this.#transact([this.condition], { op: "delete", key: this.key }, timeoutMs, signal);
+  /** Leaves the key to another program, or to its expiry. */
+  stopRenewing(): void {
+    this.#lose("it was handed over");
+  }
+
+  /** Deletes the key if it is still that of this lease. */
+  delete(signal?: AbortSignal): Promise<Result<unknown, Failure>> {
+    const then = [{ op: "delete", key: this.key }] as const;
+    return transact(this.#place, { if: [this.#guard], then }, { ttlMs: this.terms.ttlMs, signal });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }
 
-  async #write(
-    conditions: readonly Condition[],
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<number | Failure> {
-    const sentMs = this.#place.calls.clock.nowMs();
-    const put = { op: "put", key: this.key, value: this.value, ttl_ms: this.#ttlMs } as const;
-    const result = await this.#transact(conditions, put, timeoutMs, signal);
-    if (!result.ok) return result.failure;
-    const stamp = result.value.kind === "transacted" ? result.value.results[0]?.version?.stamp : undefined;
-    if (stamp === undefined) return { code: "conflict", message: "it has expired, or was deleted" };
-    if (!this.signal.aborted) this.#onWritten(sentMs);
-    return stamp;
+  get #guard(): Condition {
+    return this.terms.isUnique ? this.condition : { key: this.key, version: this.#last!.stamp };
   }
 
-  #onWritten(sentMs: number): void {
+  /** How long the key will exist at least. The monotonic clock misses a sleep, and the time of day may be set back. */
+  get #leftMs(): number {
+    if (this.#last === undefined) return Infinity;
     const { clock } = this.#place.calls;
-    const after = (part: number, run: () => void): () => void =>
-      clock.after(Math.max(0, sentMs + part * this.#ttlMs - clock.nowMs()), run);
-    this.#stopTimers();
-    this.#safeUntilMs = sentMs + this.#ttlMs;
-    const timers = [after(RENEWAL_PART, () => void this.renew()), after(1, () => this.#expire())];
-    this.#stopTimers = () => timers.forEach((cancel) => cancel());
+    return this.terms.ttlMs - Math.max(clock.nowMs() - this.#last.nowMs, clock.wallMs() - this.#last.wallMs);
   }
 
-  #transact(
-    conditions: readonly Condition[],
-    operation: Operation,
-    leftMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<Result<Reply, Failure>> {
-    const { calls, writes, keyspace } = this.#place;
-    const limits = calls.begin({ timeout_ms: Math.max(1, Math.min(leftMs, calls.timeoutOf({}))), signal });
-    const attemptMs = Math.min(limits.attemptMs, Math.ceil(ATTEMPT_PART * this.#ttlMs));
-    const request = { op: "txn", keyspace, if: conditions, then: [operation], else: [] } as const;
-    return writes.send(request, { ...limits, attemptMs }, undefined);
+  async #write(more: Partial<Transaction>, options: CallOptions): Promise<Result<number, Failure>> {
+    const { clock } = this.#place.calls;
+    const { key, value, ttlMs } = this.terms;
+    const sent = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
+    const then = [{ op: "put", key, value, ttl_ms: ttlMs } as const, ...more.then ?? []];
+    const result = await transact(this.#place, { ...more, then }, { ...options, ttlMs });
+    if (result.ok) this.#last = { stamp: result.value, ...sent };
+    return result;
   }
 
-  #expire(): void {
-    this.#lose(`no renewal has succeeded for ${this.#ttlMs} ms`);
+  /** Renews the key if that is due, and notices its expiry. */
+  #look(): void {
+    this.#stopTimer();
+    if (this.signal.aborted) return;
+    const dueMs = this.#leftMs - (1 - RENEWAL_PART) * this.terms.ttlMs;
+    if (dueMs <= 0) {
+      this.#renewing ??= this.renew().then(() => {
+        this.#renewing = undefined;
+        this.#look();
+      });
+    }
+    const nextMs = Math.min(LOOK_MS, dueMs > 0 ? Math.ceil(dueMs) : Math.max(0.01, this.#leftMs));
+    this.#stopTimer = this.#place.calls.clock.after(nextMs, () => this.#look());
   }
 
   #lose(reason: string): void {
+    this.#stop(reason);
+    this.#silence.abort();
+  }
+
+  #stop(reason: string): void {
     if (this.#end.signal.aborted) return;
-    this.#stopTimers();
+    this.#stopTimer();
     this.#end.abort(new Error(`the key ${JSON.stringify(this.key)} is no longer kept: ${reason}`));
   }
+}
+
+/** Whether a new write may succeed after this failure. */
+export function mayPass(failure: Failure): boolean {
+  return isTemporary(failure) || failure.code === "session_expired";
 }

@@ -1,30 +1,31 @@
 /**
  * Locks, from keys that expire, transactions and watches.
  *
- * Each contender keeps a key `lock/NAME/ID` alive. The stamp with which the key was created is its place in the line;
- * renewals change the stamp, and so store that place as the value. The first in line has the lock. Each other
- * contender watches the key before its own, so a release wakes one of them, and nobody is overtaken.
+ * Each contender keeps a key alive, which is its place in the line of `lock_line.ts`. The first in line has the lock.
+ * Each other contender watches the key before its own, so a release wakes one of them, and nobody is overtaken.
  *
  * A key that is gone never returns, because renewals are conditional and ids are not used again. So once a contender
  * has seen nobody before it, nobody else has the lock for as long as its own key exists.
  * @module
  */
+import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
-import type { PageEntry } from "../../protocol/reply.ts";
+import type { Page } from "../../protocol/reply.ts";
 import { onAbort, unlessAborted } from "../abort.ts";
 import { pause } from "../clock.ts";
-import { scanPages } from "../pages.ts";
+import { answerTo } from "../ask.ts";
 import { watchKeys } from "../watch.ts";
-import { aborted, type CallOptions, CLOSED, isTemporary } from "./calls.ts";
+import { aborted, type CallOptions, type Calls, CLOSED, isTemporary } from "./calls.ts";
 import { watchPorts } from "./changes.ts";
-import { type Lease, type LeasePlace, RenewedKey } from "./lease.ts";
+import { type Lease, type LeasePlace, type LeaseTerms, mayPass, RenewedKey, transact } from "./lease.ts";
+import { LockLine } from "./lock_line.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
 
-/** How long a caller that gives up waits for its key to be deleted. */
+/** How long a caller that gives up waits for its key to be deleted, beyond the time that a write has taken before. */
 const LEAVE_MS = 400;
 
 /** A lock that this program holds. */
@@ -39,161 +40,199 @@ export interface LockOptions {
   readonly ttl_ms?: number;
   /** The same time as a duration, such as "30s". */
   readonly ttl?: string;
-  /** The longest wait for the lock, in milliseconds. By default there is no limit. */
+  /** The longest wait for the lock, in milliseconds. By default `lock` has no limit, and `tryLock` that of all calls. */
   readonly timeout_ms?: number;
   /** Ends the wait. It has no effect on a lock that is held. */
   readonly signal?: AbortSignal;
 }
 
-/** Waits for a lock. Throws `QuartetError`. */
-export async function acquire(
-  place: LeasePlace,
-  name: string,
-  { ttlMs, timeout_ms, signal }: CallOptions & { readonly ttlMs: number },
-): Promise<Lock> {
-  const { clock, closed } = place.calls;
+/** With `isTry`, the caller waits for the cluster, but not for other contenders. */
+type Wish = CallOptions & { readonly ttlMs: number; readonly isTry: boolean };
+
+/** The lease of the contender with this ticket. */
+export function termsOf(line: LockLine, ticket: number, ttlMs: number): LeaseTerms {
+  return { key: line.keyOf(ticket), value: String(ticket), ttlMs, isUnique: true };
+}
+
+/** Waits for a lock. Throws `QuartetError`, with `held` if only other contenders were in the way. */
+export async function acquire(place: LeasePlace, name: string, wish: Wish): Promise<Lock & RenewedKey> {
+  const { calls } = place;
+  const { isTry, signal, timeout_ms = isTry ? calls.timeoutOf({}) : undefined } = wish;
   const wait = new AbortController();
-  let cause = "others hold it, or wait for it";
-  const giveUp = (failure: Failure): void => wait.abort(new QuartetError(failure));
-  const onTimeout = (): void => {
-    const message = `the lock ${JSON.stringify(name)} was not acquired within ${timeout_ms} ms: ${cause}`;
-    giveUp({ code: "timeout", message, definite: true });
-  };
   const stops = [
-    onAbort(signal, () => giveUp(aborted(signal!))),
-    onAbort(closed, () => giveUp(CLOSED)),
-    timeout_ms === undefined ? () => {} : clock.after(timeout_ms, onTimeout),
+    ...[signal, calls.closed].map((each) => onAbort(each, () => wait.abort())),
+    timeout_ms === undefined ? () => {} : calls.clock.after(timeout_ms, () => wait.abort()),
   ];
+  let cause = "the cluster has not answered, or has no leader";
   let contender: Contender | undefined;
   try {
-    while (!wait.signal.aborted) {
+    while (!wait.signal.aborted && !(isTry && contender?.isBehind)) {
       try {
         // A write that has failed may have left its key in the line, where it would stay for a whole time to live.
-        await contender?.withdraw(wait.signal);
-        contender = new Contender(place, `lock/${name}/`, ttlMs);
+        if (contender !== undefined) orThrow(await contender.withdraw(wait.signal));
+        contender = new Contender(place, new LockLine(name), wish);
         const lock = await contender.contend(wait.signal);
         if (lock !== undefined) return lock;
       } catch (error) {
         if (wait.signal.aborted) break;
-        if (!(error instanceof QuartetError && mayPass(error.failure))) throw error;
+        if (!(error instanceof QuartetError && (mayPass(error.failure) || error.code === "conflict"))) {
+          throw error;
+        }
         cause = error.message;
-        await pause(clock, RETRY_MS);
+        await pause(calls.clock, RETRY_MS);
       }
     }
-    throw wait.signal.reason;
   } finally {
     for (const stop of stops) stop();
   }
+  // The cluster may have failed during the wait.
+  const hasLeft = await contender?.leave() === true;
+  if (signal?.aborted) throw new QuartetError(aborted(signal));
+  if (calls.isClosed) throw new QuartetError(CLOSED);
+  const held = contender?.isBehind === true && (hasLeft || isTry);
+  const message =
+    `the lock ${JSON.stringify(name)} was not acquired${held && isTry ? "" : ` within ${timeout_ms} ms`}: ` +
+    (held ? "others hold it, or wait for it" : cause);
+  throw new QuartetError({ code: "timeout", message, definite: true }, { held });
 }
 
 /** One place in the line for a lock. */
 class Contender {
+  /** Whether another contender has been ahead. */
+  isBehind = false;
   readonly #place: LeasePlace;
-  readonly #prefix: string;
-  readonly #ttlMs: number;
-  readonly #lease: RenewedKey;
+  readonly #line: LockLine;
+  readonly #wish: Wish;
+  /** The key of the arrival. */
+  readonly #first: string;
   /** Aborted when the caller gives up, or the lease is lost. */
   readonly #end = new AbortController();
+  #joining: Promise<number | undefined> | undefined;
+  #lease: RenewedKey | undefined;
+  #writeMs = 0;
   #leader: string | undefined;
 
-  constructor(place: LeasePlace, prefix: string, ttlMs: number) {
+  constructor(place: LeasePlace, line: LockLine, wish: Wish) {
     this.#place = place;
-    this.#prefix = prefix;
-    this.#ttlMs = ttlMs;
-    const key = prefix + place.calls.clock.uniqueName();
-    this.#lease = new RenewedKey(place, { condition: { key, exists: true }, ttlMs });
+    this.#line = line;
+    this.#wish = wish;
+    this.#first = line.prefix + place.calls.clock.uniqueName();
   }
 
-  /** Resolves to the lock; undefined if the signal was aborted or the place was lost. */
-  async contend(signal: AbortSignal): Promise<Lock | undefined> {
-    const lease = this.#lease;
-    // Without the signal, because an aborted write would leave a key in the line until it expires.
-    const begun = lease.begin(Infinity, undefined);
-    const ticket = await unlessAborted(begun, signal);
-    if (ticket === undefined) return void begun.then(() => lease.release(), () => {});
-    lease.value = String(ticket);
-    const stops = [signal, lease.signal].map((each) => onAbort(each, () => this.#end.abort()));
-    let fencing: number | undefined;
+  /** Resolves to the lock; undefined if the wait has ended or the place was lost. Throws `QuartetError`. */
+  async contend(signal: AbortSignal): Promise<Lock & RenewedKey | undefined> {
+    const stopListening = onAbort(signal, () => this.#end.abort());
     try {
-      for (let key; (key = await this.#ahead(ticket)) !== undefined;) {
-        await this.#untilGone(key);
-      }
-      if (!this.#end.signal.aborted) fencing = await unlessAborted(lease.renew(), signal);
+      this.#joining = this.#join();
+      const fencing = await unlessAborted(this.#joining, signal) ?? await this.#wait();
+      if (fencing !== undefined && !this.#end.signal.aborted) return Object.assign(this.#lease!, { fencing });
+    } catch (error) {
+      this.#lease?.stopRenewing();
+      throw error;
     } finally {
-      for (const stop of stops) stop();
-      if (fencing === undefined) await this.#leave();
+      stopListening();
     }
-    return fencing === undefined ? undefined : Object.assign(lease, { fencing });
   }
 
-  /** Releases the key, but does not keep the caller waiting if the cluster does not answer. */
-  #leave(): Promise<void> {
+  /** Deletes the keys after `contend` has ended without the lock. */
+  async withdraw(signal?: AbortSignal): Promise<Result<unknown, Failure>> {
+    await this.#joining?.catch(() => {});
+    this.#lease?.stopRenewing();
+    const keys = [this.#first, ...this.#lease === undefined ? [] : [this.#lease.key]];
+    const then = keys.map((key) => ({ op: "delete", key } as const));
+    return await transact(this.#place, { then }, { ttlMs: this.#wish.ttlMs, signal });
+  }
+
+  /** Withdraws, but does not keep the caller waiting. False if the cluster has not answered. */
+  leave(): Promise<boolean> {
     return new Promise((resolve) => {
-      const cancel = this.#place.calls.clock.after(LEAVE_MS, resolve);
-      this.#lease.release().then(() => resolve(cancel()));
+      const cancel = this.#place.calls.clock.after(LEAVE_MS + this.#writeMs, () => resolve(false));
+      this.withdraw().then(({ ok }) => (cancel(), resolve(ok)));
     });
   }
 
-  /** Deletes the key after `contend` has ended without the lock. Throws `QuartetError`. */
-  async withdraw(signal: AbortSignal): Promise<void> {
-    const result = await this.#lease.delete(Infinity, signal);
-    if (!result.ok) throw new QuartetError(result.failure);
+  /**
+   * Takes a place. If the line was empty, that is the acquisition, and the result is its stamp. The writes have no
+   * signal, because an aborted one could leave a key in the line until it expires.
+   */
+  async #join(): Promise<number | undefined> {
+    const { clock } = this.#place.calls;
+    const [key, { ttlMs }] = [this.#first, this.#wish];
+    const then = [{ op: "put", key, value: "", ttl_ms: ttlMs }] as const;
+    const ticket = orThrow(await transact(this.#place, { then }, { ttlMs }));
+    const { entries, more } = await this.#read(undefined, 2);
+    const lease = this.#lease = new RenewedKey(this.#place, termsOf(this.#line, ticket, ttlMs));
+    const sentMs = clock.nowMs();
+    const stamp = await lease.begin({}, { if: [{ key, exists: true }], then: [{ op: "delete", key }] });
+    this.#writeMs = clock.nowMs() - sentMs;
+    onAbort(lease.signal, () => this.#end.abort());
+    return !more && entries.every((entry) => entry.key === key) ? stamp : undefined;
   }
 
-  /** The key of the contender just before this one; undefined if there is none, or the wait has ended. */
-  async #ahead(ticket: number): Promise<string | undefined> {
+  /** Resolves to the stamp of the acquisition, once nobody is ahead. */
+  async #wait(): Promise<number | undefined> {
+    const { signal } = this.#end;
+    while (!signal.aborted) {
+      const lease = this.#lease!;
+      const key = await this.#line.ahead(
+        Number(lease.terms.value),
+        (after, limit) => this.#read(after, limit),
+      );
+      if (key === undefined) return await unlessAborted(lease.renew(), signal);
+      this.isBehind = true;
+      if (this.#wish.isTry) break;
+      await this.#untilGone(key);
+    }
+    return undefined;
+  }
+
+  async #read(after: string | undefined, limit: number): Promise<Page> {
     const { calls, keyspace } = this.#place;
     const { signal } = this.#end;
-    let nearest: PageEntry | undefined;
-    const pages = scanPages(async (after) => {
-      const request = { op: "scan", keyspace, prefix: this.#prefix, after, level: "LINEARIZABLE" } as const;
-      for (;;) {
-        const result = await calls.send(request, calls.begin({ signal }));
-        if (signal.aborted || result.ok || !isTemporary(result.failure)) return result;
-      }
-    });
-    for await (const page of pages) {
-      if (signal.aborted) return undefined;
-      const { entries, coordinator } = orThrow(page);
-      for (const entry of entries) {
-        // Keys with a further slash belong to locks with longer names.
-        const isAhead = !String(entry.key).includes("/", this.#prefix.length) && ticketOf(entry) < ticket;
-        if (isAhead && (nearest === undefined || ticketOf(entry) > ticketOf(nearest))) nearest = entry;
-      }
-      this.#leader = coordinator;
+    const request = {
+      op: "scan",
+      keyspace,
+      prefix: this.#line.prefix,
+      after,
+      limit,
+      level: "LINEARIZABLE",
+    } as const;
+    for (;;) {
+      const result = await calls.send(request, calls.begin({ signal }));
+      if (!result.ok && isTemporary(result.failure) && !signal.aborted) continue;
+      const { page } = orThrow(answerTo("scan", result));
+      this.#leader = page.coordinator;
+      return page;
     }
-    return nearest && String(nearest.key);
   }
 
+  /** Followers learn of a release only with the next message of the leader, but the leader may be out of reach. */
   async #untilGone(key: string): Promise<void> {
-    const { calls, keyspace } = this.#place;
-    // Followers learn of a release only with the next message of the leader.
-    const own = calls.apart(this.#leader);
+    const [usual, leader] = [this.#place.calls.apart(), this.#place.calls.apart(this.#leader)];
+    const watchers = usual.coordinator === leader.coordinator ? [usual] : [usual, leader];
+    const over = new AbortController();
+    onAbort(over.signal, onAbort(this.#end.signal, () => over.abort()));
+    await Promise.race(watchers.map((calls) => this.#watch(calls, key, over.signal))).finally(() =>
+      over.abort()
+    );
+  }
+
+  async #watch(calls: Calls, key: string, signal: AbortSignal): Promise<void> {
     // A replica that has stopped answering is noticed only when this time is over.
-    const waitMs = Math.min(WATCH_MS_DEFAULT, this.#ttlMs);
-    const batches = watchKeys(watchPorts(own), {
-      keyspace,
+    const waitMs = Math.min(WATCH_MS_DEFAULT, this.#wish.ttlMs);
+    const batches = watchKeys(watchPorts(calls), {
+      keyspace: this.#place.keyspace,
       key,
       after: "0",
       waitMs,
-      signal: this.#end.signal,
+      signal,
     });
     for (;;) {
       const { done, value } = await batches.next();
       if (done && value !== undefined) throw new QuartetError(value);
       if (done) return;
-      const { changes, isReset, isStale } = value;
+      const { changes, isReset } = value;
       if (isReset && changes.length === 0 || changes.some(({ value }) => value === undefined)) return;
-      // A replica without a leader learns nothing new.
-      if (isStale) own.turnAway();
     }
   }
-}
-
-function ticketOf({ value, version }: PageEntry): number {
-  return value === "" ? version!.stamp : Number(value);
-}
-
-function mayPass(failure: Failure): boolean {
-  return isTemporary(failure) || failure.code === "session_expired";
 }

@@ -16,20 +16,21 @@ export interface ClientDefaults {
   readonly keyspace?: string;
   readonly level?: Level;
   readonly timeout_ms?: number;
+  readonly discover?: boolean;
 }
 
 /** Waits until a replica answers. The time limit of `caller` is that of one attempt. Throws `QuartetError`. */
 export async function openClient(
   caller: Caller,
-  { keyspace, level, timeout_ms = 2 * caller.timeoutMs }: ClientDefaults,
+  { keyspace, level, discover = true, timeout_ms = 2 * caller.timeoutMs }: ClientDefaults,
 ): Promise<KvClient> {
   const calls = new Calls(caller, { attemptMs: caller.timeoutMs, timeoutMs: timeout_ms });
-  const answer = await calls.send({ op: "status" }, calls.begin({}));
+  const answer = await calls.send({ op: "status", brief: true }, calls.begin({}));
   if (!answer.ok) {
     calls.close();
     throw new QuartetError(answer.failure);
   }
-  if (answer.value.kind === "status") {
+  if (discover && answer.value.kind === "status") {
     caller.tryPeersOf(answer.value.status, caller.coordinator);
     followMembers(caller, calls, answer.value.status.cluster);
   }

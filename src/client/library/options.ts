@@ -5,8 +5,8 @@ import { show } from "../../protocol/fields.ts";
 /** The options of all calls. Each call accepts them all, so that a program can use one object for several calls. */
 const KNOWN: ReadonlySet<string> = new Set([
   ...["timeout_ms", "signal", "level", "context", "ttl", "ttl_ms"],
-  ...["prefix", "after", "limit", "key", "onReset", "onProgress", "onFailure"],
-  ...["addresses", "config", "secret", "token", "tls", "authority", "keyspace"],
+  ...["prefix", "after", "limit", "key", "onReset", "onProgress", "onFailure", "renewals"],
+  ...["addresses", "config", "secret", "token", "tls", "authority", "keyspace", "discover"],
 ]);
 
 /** What other libraries call these options. */
@@ -32,6 +32,12 @@ const MEANT: Readonly<Record<string, string>> = {
 export function optionsProblem(options: unknown): string | undefined {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     return `the options are ${show(options)}, but must be an object, such as { ttl_ms: 60000 }`;
+  }
+  for (const name of ["renewals", "discover"]) {
+    const value = (options as Record<string, unknown>)[name];
+    if (value !== undefined && typeof value !== "boolean") {
+      return `${name} is ${show(value)}; allowed: true, false`;
+    }
   }
   for (const name of Object.keys(options)) {
     if (KNOWN.has(name) || (options as Record<string, unknown>)[name] === undefined) continue;

@@ -14,12 +14,15 @@ export class QuartetError extends Error {
   readonly definite: boolean;
   /** Details, such as `live` and `required`, or the `version` that caused a conflict. */
   readonly failure: Failure;
+  /** Whether `lock` has timed out because others had the lock, and the cluster still answers. */
+  readonly held: boolean;
 
-  constructor(failure: Failure) {
+  constructor(failure: Failure, { held = false }: { readonly held?: boolean } = {}) {
     super(failure.message);
     this.code = failure.code;
     this.definite = isDefinite(failure);
     this.failure = failure;
+    this.held = held;
   }
 }
 

@@ -11,6 +11,7 @@ const PATH_PARAMETERS: Readonly<Record<string, string>> = {
   key:
     "text, or an integer from 0 to 255 if the keyspace has byte keys. Browsers remove `.` and `..` from paths: " +
     "omit such a key from the path and send it as `?key=..`",
+  name: "the name of a lock",
   topic: "a topic of `/manual`",
   replica: "the id of a member",
 };

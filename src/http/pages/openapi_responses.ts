@@ -131,9 +131,12 @@ export const WRITE_RESPONSES = withTag(
 );
 
 /** The responses to a transaction or an increment. */
-export function transactionResponses(name: string): JsonObject {
+export function transactionResponses(
+  name: string,
+  conflict = "rejected, nothing was written: a value is not an integer, or would become too large",
+): JsonObject {
   return responsesWith(name, WRITE_ERRORS, {
     ...NO_KEYSPACE,
-    409: "rejected, nothing was written: a value is not an integer, or would become too large",
+    409: conflict,
   });
 }

@@ -224,7 +224,15 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
     TRACE,
     ONCE,
   ),
-  Increment: bodySchema({}, ONCE),
+  Increment: bodySchema({}, ONCE, TTL, TTL_MS),
+  Lock: object({
+    holder: { ...text, description: "names this acquisition in `renew` and `release`" },
+    key: { ...text, description: "exists while the lock is held; a transaction can require that" },
+    fencing: { type: "integer", description: "greater than that of every earlier holder" },
+    ttl_ms: TTL_MS.schema,
+  }),
+  Renewed: object({ ttl_ms: TTL_MS.schema }),
+  Released: object({ released: boolean }),
   Registered: object({ registered: { ...text, description: "the name of the client" } }),
   Transacted: object({
     succeeded: { ...boolean, description: "whether all conditions held" },

@@ -3,8 +3,12 @@
  * protocol.
  * @module
  */
+import { ok } from "../../base/failure.ts";
+import { expiringIncrement } from "../../client/counter.ts";
+import type { Request } from "../../protocol/request.ts";
+import { parseTtl } from "../../transport/codec/ttl.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
-import { LEVEL, ONCE, parametersOf, SESSION, TRACE } from "../pages/openapi_fields.ts";
+import { LEVEL, ONCE, parametersOf, SESSION, TRACE, TTL, TTL_MS } from "../pages/openapi_fields.ts";
 import { jsonBody, transactionResponses } from "../pages/openapi_responses.ts";
 import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
 import { type Field, readFields } from "../server/fields.ts";
@@ -40,15 +44,23 @@ export function transactionRoutes({ ask }: Backend): Route[] {
     if (problem !== undefined) return problem;
     const read = readFields(request, { fields, body: ["json"] });
     if (!read.ok) return read.failure;
-    const { by, trace, ...rest } = Object.fromEntries(read.value);
+    const { by, trace, ttl, ttl_ms, ...rest } = Object.fromEntries(read.value);
     const parsed = parseStrictRequest({ ...rest, ...target, by: integerOf(by), trace: booleanOf(trace) });
     if (!parsed.ok) return errorResponse(parsed.failure);
-    const result = await ask(parsed.value);
+    const ttlMs = parseTtl({ ttl, ttl_ms: integerOf(ttl_ms) });
+    if (!ttlMs.ok) return errorResponse(ttlMs.failure);
+    const result = await ask(withTtl(parsed.value, ttlMs.value));
     if (result.ok && result.value.kind === "registered") {
       return jsonResponse(200, { registered: result.value.client });
     }
     if (!result.ok || result.value.kind !== "transacted") return replyResponse(result);
     const { succeeded, results, receipt } = result.value;
+    if (target.op === "increment") {
+      const { value = "", version } = results.at(-1)!;
+      return replyResponse(
+        ok({ kind: "value", value, receipt: { ...receipt, version, ...(succeeded && { created: true }) } }),
+      );
+    }
     return jsonResponse(200, { succeeded, results, ...receipt });
   };
   return [
@@ -70,13 +82,14 @@ export function transactionRoutes({ ask }: Backend): Route[] {
       path: "/v1/keyspaces/{keyspace}/keys/{key}/increment",
       described: {
         summary: "Add to a counter",
-        description: "Only in strong keyspaces. `value` is the new number, as text.",
-        parameters: parametersOf(BY, ...COMMON),
+        description:
+          "Only in strong keyspaces. `value` is the new number, as text. `ttl` applies only to a new counter.",
+        parameters: parametersOf(BY, TTL, TTL_MS, ...COMMON),
         requestBody: { required: false, ...jsonBody("Increment") },
         responses: transactionResponses("Value"),
       },
       answer: (request, { keyspace = "", key = "" }) =>
-        answer(request, { op: "increment", keyspace, key }, [BY, ONCE, ...COMMON]),
+        answer(request, { op: "increment", keyspace, key }, [BY, TTL, TTL_MS, ONCE, ...COMMON]),
     },
     {
       method: "POST",
@@ -90,4 +103,10 @@ export function transactionRoutes({ ask }: Backend): Route[] {
       answer: (request, { keyspace = "" }) => answer(request, { op: "register", keyspace }, [CLIENT]),
     },
   ];
+}
+
+function withTtl(request: Request, ttlMs: number | undefined): Request {
+  if (request.op !== "increment" || ttlMs === undefined) return request;
+  const { key, by = 1, ...common } = request;
+  return { ...common, op: "txn", ...expiringIncrement(key, by, ttlMs) };
 }

@@ -23,6 +23,9 @@ import { Following } from "./following.ts";
 import { type ChangedState, History, type HistoryMemory, type KeptChange } from "./history.ts";
 import type { ChangeSource } from "./source.ts";
 
+/** A shorter separation is not reported, because a watch that moves must read all its keys again. */
+const APART_MS = 2000;
+
 /** Reports the changes of one eventual keyspace. */
 export class StoredChanges implements ChangeSource {
   readonly history: History;
@@ -37,6 +40,8 @@ export class StoredChanges implements ChangeSource {
    * The history name in client cursors. Invariant: the name changes whenever changes may have been missed.
    */
   #clientName = "";
+  /** When this replica last reached half of the cluster. */
+  #joinedMs: number | undefined;
 
   constructor(core: Core, keyspace: Keyspace, memory: HistoryMemory) {
     this.#core = core;
@@ -69,9 +74,12 @@ export class StoredChanges implements ChangeSource {
     return keyspace.countingName === before.countingName || hasAll(before) && hasAll(keyspace);
   }
 
-  /** See `ChangeSource`. */
-  isStale(): boolean {
-    return false;
+  /** See `ChangeSource`. The members that this replica has lost may be a majority that takes writes without it. */
+  isStale(nowMs: number): boolean {
+    const { peers } = this.#core;
+    const others = peers.ids();
+    if (2 * others.filter((id) => !peers.isAlive(id)).length <= others.length + 1) this.#joinedMs = nowMs;
+    return nowMs - (this.#joinedMs ??= nowMs) > APART_MS;
   }
 
   /** The other replicas that report changes for clients. */

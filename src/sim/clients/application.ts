@@ -61,6 +61,10 @@ export class Application implements Clock, CallerLink {
     return this.#world.queue.nowMs;
   }
 
+  wallMs(): number {
+    return this.nowMs();
+  }
+
   after(ms: number, run: () => void, { isIdle = false } = {}): () => void {
     let isOpen = true;
     const cancel = (): void => {

@@ -163,7 +163,7 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "transfer":
       return parseTransfer(input);
     case "status":
-      return ok({ op: "status" });
+      return ok(present({ op: "status", brief: flag(input.brief) }));
     case "repair":
       return parseRepair(input);
     case "compact":

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Random } from "../../../src/base/random.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
+import { Application } from "../../../src/sim/clients/application.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { sized } from "../../harness/sized.ts";
 
@@ -120,7 +121,7 @@ Deno.test("A wait for a lock ends by its time limit, its signal or close, and le
   const [kv, other] = [await cluster.connect(), await cluster.connect()];
   const held = await kv.lock("a");
   const late = await assertRejects(() => other.lock("a", { timeout_ms: 500 }), QuartetError, "within 500 ms");
-  assertEquals([late.code, late.definite], ["timeout", true]);
+  assertEquals([late.code, late.definite, late.held], ["timeout", true, true]);
   const end = new AbortController();
   const ended = assertRejects(() => other.lock("a", { signal: end.signal }), QuartetError, "aborted");
   await cluster.advance(200);
@@ -172,6 +173,94 @@ Deno.test("A wait for a lock ends in time although the cluster has stopped answe
   const late = assertRejects(() => kv.lock("a", { timeout_ms: 500 }), QuartetError, "within 500 ms");
   await cluster.advance(200);
   cluster.fault({ kind: "pause", replicas: ["r1", "r2", "r3"] });
-  await late;
+  assert(!(await late).held);
   assert(cluster.nowMs - beginMs <= 1000, `${cluster.nowMs - beginMs} ms`);
+});
+
+Deno.test("tryLock tells a held lock from a cluster that is down", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const tries = await Promise.all([1, 2, 3].map(() => kv.tryLock("a")));
+  const keys = tries.flatMap((lock) => lock?.key ?? []);
+  assertEquals([keys.length, await Array.fromAsync(kv.keys("lock/"))], [1, keys]);
+  cluster.fault({ kind: "kill", replicas: ["r1", "r2"] });
+  assert(!(await assertRejects(() => kv.tryLock("a"), QuartetError)).held);
+});
+
+Deno.test("A contender waits for a holder of 0.2.0, among the keys of locks with longer names", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  for (const name of ["0", "1", "2", "~", "~1", "~9", "é"]) await kv.lock(`a/${name}`);
+  await kv.put("lock/a/f81d4fae", "");
+  assertEquals(await kv.tryLock("a"), undefined);
+  const waiting = kv.lock("a");
+  await cluster.advance(500);
+  await kv.delete("lock/a/f81d4fae");
+  await waiting;
+  assertEquals(await kv.tryLock("a"), undefined);
+});
+
+Deno.test("What a waiter scans does not grow with the line", async () => {
+  let scanned = 0;
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const { attempt } = Application.prototype;
+  using _counting = replacing("attempt", function (this: Application, sent, done): void {
+    attempt.call(this, sent, (ms, end) => {
+      if (sent.request.op === "scan") scanned += JSON.stringify(end).length;
+      done(ms, end);
+    });
+  });
+  const costOf = async (length: number): Promise<number> => {
+    scanned = 0;
+    await Promise.all(Array.from({ length }, async () => (await kv.lock("a")).release()));
+    return scanned / length;
+  };
+  const [few, many] = [await costOf(10), await costOf(60)];
+  assert(many < 1.5 * few, `${few} and ${many} bytes`);
+});
+
+function replacing<Name extends "attempt" | "wallMs">(name: Name, method: Application[Name]): Disposable {
+  const before = Application.prototype[name];
+  Application.prototype[name] = method;
+  return { [Symbol.dispose]: () => void (Application.prototype[name] = before) };
+}
+
+Deno.test("The signal of a lock aborts after a sleep, which only the time of day shows", async () => {
+  await using cluster = await start();
+  const { signal } = await (await cluster.connect()).lock("a", { ttl: "5m" });
+  using _slept = replacing("wallMs", () => cluster.nowMs + 3_600_000);
+  await cluster.advance(600);
+  assert(signal.aborted);
+});
+
+Deno.test("A lease leaves its successor's key alone, and is released during a renewal", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect();
+  const old = await kv.keepAlive("web", "same");
+  await kv.keepAlive("web", "same");
+  assertEquals([await old.release(), await kv.get("web")], [false, "same"]);
+  for (let ms = 85; ms < 105; ms++) {
+    const lease = await kv.keepAlive("brief", "x", { ttl_ms: 300 });
+    await cluster.advance(ms);
+    assertEquals([await lease.release(), await kv.get("brief")], [true, undefined]);
+  }
+});
+
+Deno.test("A registration returns after it has lapsed, yields to a successor, and renews unseen", async () => {
+  await using cluster = await start();
+  const [kv, other] = [await cluster.connect(), await cluster.connect()];
+  const seen = Array.fromAsync(
+    other.watch({ key: "web", after: "0", renewals: false }),
+    ({ value }) => value,
+  );
+  const service = await kv.register("web", "old", { ttl_ms: TTL_MS });
+  cluster.pauseClient(kv, 2 * TTL_MS);
+  await cluster.advance(4 * TTL_MS);
+  assertEquals(service.problem, undefined);
+  await other.register("web", "new", { ttl_ms: TTL_MS });
+  await cluster.advance(2 * TTL_MS);
+  assert(service.problem !== undefined && !await service.release());
+  other.close();
+  assertEquals(await seen, ["old", undefined, "old", "new"]);
 });

@@ -1,6 +1,7 @@
 /** The `get`, `put` and `delete` verbs, and the request handling that related verbs share. @module */
 import type { Result } from "../../../base/failure.ts";
 import { invisibleName } from "../../../base/typed_text.ts";
+import { deleteShown } from "../../../client/delete.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, LEVELS, parseLevel, STRONG_LEVELS } from "../../../protocol/level.ts";
@@ -171,8 +172,8 @@ export const DELETE: Verb = defineVerb({
   summary: "deletes a key; succeeds even if the key does not exist",
   details:
     `Writes a tombstone to all replicas of the key, so that a replica that missed the delete cannot bring the value back. Succeeds when
-as many replicas as LEVEL requires have it on disk. With siblings = true it deletes only the versions named by --context,
-and deletes nothing without --context.
+as many replicas as LEVEL requires have it on disk. With siblings = true it deletes the versions named by --context,
+or else those that a get at LEVEL shows.
 
 A strong keyspace needs no tombstones. There --if-value and --if-version make the delete conditional, like cas: if the key
 holds something else, nothing is deleted, and the exit code is 3.
@@ -382,7 +383,9 @@ export async function perform(
     output.note(`${output.paintErr.yellow("warning")}: the key is "${key}" ${suspicion}`);
   }
   const beginMs = performance.now();
-  const answer = await sendOnce(call, { ...request, level: request.level ?? level, keyspace });
+  const sent = { ...request, level: request.level ?? level, keyspace };
+  const answer =
+    await (sent.op === "delete" ? deleteShown((each) => sendOnce(call, each), sent) : sendOnce(call, sent));
   const elapsedMs = performance.now() - beginMs;
   const isStale = answer.ok && answer.value.kind === "value" && answer.value.receipt.maybe_stale === true;
   const isTooOld = mustBeFresh && isStale;

@@ -1,10 +1,12 @@
 /** `lock`: runs a command under a lock. @module */
 import { onAbort } from "../../../client/abort.ts";
+import type { KvClient } from "../../../client/library/kv_client.ts";
 import type { Lock } from "../../../client/library/lock.ts";
 import { openClient } from "../../../client/library/open_client.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
-import { endProcess, type ListedProcess, listProcesses } from "../../local/os_process.ts";
+import { attempt } from "../../local/os_process.ts";
+import { ProcessGroup } from "../../local/process_group.ts";
 import { EXIT_LOCK_LOST, EXIT_NO_COMMAND } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";
 import { printable } from "../../../base/printable.ts";
@@ -16,6 +18,32 @@ import type { Call, Verb } from "../../text/verb.ts";
 /** The time between SIGTERM and SIGKILL if the lock is lost, and after a signal, when it is still held. */
 const LOST_GRACE_MS = 1000;
 const STOP_GRACE_MS = 30_000;
+
+/** These would end this process and leave the command running, so they count as SIGTERM. */
+const FATAL: readonly Deno.Signal[] = [
+  "SIGQUIT",
+  "SIGABRT",
+  "SIGALRM",
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGVTALRM",
+  "SIGPROF",
+  "SIGXCPU",
+  "SIGXFSZ",
+  "SIGIO",
+  "SIGPWR",
+  "SIGSYS",
+  "SIGTRAP",
+  "SIGSTKFLT",
+];
+
+/** A terminal sends these to the command too. Without one, they would suspend only the renewals. */
+const SUSPENDING: readonly Deno.Signal[] = ["SIGTSTP", "SIGTTIN", "SIGTTOU"];
+
+const WAIT_FLAG = durationFlag(
+  "give up if the lock is not free within this time; 0 tries once; default: no limit",
+  0,
+);
 
 /** A wait that takes longer is reported. */
 const QUIET_MS = 1000;
@@ -29,18 +57,24 @@ export const LOCK: Verb = defineVerb({
     `Waits for the lock, runs COMMAND, releases the lock, and exits with the code of COMMAND. Callers get the
 lock in the order in which they asked. It needs a strong keyspace with text keys.
 
+With --wait, the exit code is 5 if others hold the lock, and 6 if the cluster cannot be reached or cannot decide.
+
 The lock is renewed while COMMAND runs. If that fails for --ttl, the lock is lost: COMMAND and its children get
-SIGTERM, and SIGKILL a second later, and the exit code is ${EXIT_LOCK_LOST}. If quartet itself is killed or paused, COMMAND
+SIGTERM, and SIGKILL a second later, and the exit code is ${EXIT_LOCK_LOST}. If quartet itself gets SIGKILL or SIGSTOP, COMMAND
 goes on without the lock. So COMMAND gets QUARTET_FENCING, a number that is greater for each holder, and
 QUARTET_LOCK_KEY, a key that a transaction can require to exist.
 
 EXAMPLES
   quartet client lock nightly --keyspace ledger -- ./report.sh --all
+  quartet client lock hourly --keyspace ledger --wait 0 -- ./sync.sh
   quartet client lock deploy --keyspace ledger --ttl 30s --wait 5m -- make deploy`,
   operands: { name: WORD, program: WORD, args: OTHER_WORDS },
   flags: {
     ttl: durationFlag("how long the lock outlives a holder that has died; default: 10s", 100),
-    wait: durationFlag("exit with 5 if the lock is not free within this time; default: no limit", 100),
+    wait: {
+      ...WAIT_FLAG,
+      parse: (text: string, name: string) => text === "0" ? 0 : WAIT_FLAG.parse(text, name),
+    },
   },
   isWrite: true,
   isOfShell: true,
@@ -57,54 +91,71 @@ interface Given {
 
 async function runLocked(
   { caller, keyspace, output }: Call,
-  { name, command, ttlMs, waitMs }: Given,
+  given: Given,
 ): Promise<number> {
+  const { name, command, waitMs } = given;
   using signals = new StopSignal(() => {});
   const { signal } = signals.stop;
+  using _fatal = listenTo(FATAL, () => signals.stop.abort());
   const noting = setTimeout(() => output.note(`waiting for the lock ${printable(name)}`), QUIET_MS);
   try {
     await using kv = await openClient(caller, { keyspace, timeout_ms: caller.timeoutMs });
-    await using lock = await kv.lock(name, { ttl_ms: ttlMs, timeout_ms: waitMs, signal });
+    await using lock = await take(kv, given, signal);
     clearTimeout(noting);
     return await runUnder(lock, command, signals, output);
   } catch (error) {
     if (!(error instanceof QuartetError)) throw error;
     if (signal.aborted) return EXIT_STOPPED;
     const code = reportFailure(error.failure, output, { isRead: true });
-    return error.code === "timeout" ? ERRORS.unavailable.exit : code;
+    const { unavailable, timeout } = ERRORS;
+    if (code !== unavailable.exit && code !== timeout.exit) return code;
+    return error.held || waitMs === undefined ? unavailable.exit : timeout.exit;
   } finally {
     clearTimeout(noting);
   }
 }
 
+/** A wait that ends before the cluster has answered is followed by one try, so that slowness is not called an outage. */
+async function take(kv: KvClient, { name, ttlMs, waitMs }: Given, signal: AbortSignal): Promise<Lock> {
+  try {
+    if (waitMs !== 0) return await kv.lock(name, { ttl_ms: ttlMs, timeout_ms: waitMs, signal });
+  } catch (error) {
+    if (!(error instanceof QuartetError) || error.code !== "timeout" || error.held) throw error;
+  }
+  const lock = await kv.tryLock(name, { ttl_ms: ttlMs, signal });
+  if (lock !== undefined) return lock;
+  const message = `the lock ${
+    JSON.stringify(name)
+  } was not acquired within ${waitMs} ms: others hold it, or wait for it`;
+  throw new QuartetError({ code: "timeout", message, definite: true }, { held: true });
+}
+
 /** Runs the command, and returns when it has ended. */
 async function runUnder(
   lock: Lock,
-  [program, ...args]: readonly string[],
+  command: readonly string[],
   { stop, leave }: StopSignal,
   output: Output,
 ): Promise<number> {
   const env = { QUARTET_FENCING: String(lock.fencing), QUARTET_LOCK_KEY: String(lock.key) };
-  let child: Deno.ChildProcess;
+  let group: ProcessGroup;
   try {
-    child = new Deno.Command(program!, { args, env }).spawn();
+    group = new ProcessGroup(command, env);
   } catch (cause) {
     output.note(`${output.paintErr.red("error")}: ${printable((cause as Error).message)}`);
     return EXIT_NO_COMMAND;
   }
   const endings: Promise<unknown>[] = [];
-  const ending: ListedProcess[] = [];
-  const end = (graceMs: number) => (): void => {
-    ending.push(...familyOf(child.pid));
-    endings.push(...ending.map((process) => endProcess(process, graceMs)));
-  };
+  const end = (graceMs: number) => (): void => void endings.push(group.end(graceMs));
+  // A terminal that closes signals the command itself, which needs the lock for as long as it goes on. The command
+  // has already started, so that it inherits the effect of `nohup`.
+  using _ignored = listenTo(["SIGHUP", ...group.isDetached ? SUSPENDING : []], () => {});
   const stops = [
     onAbort(lock.signal, end(LOST_GRACE_MS)),
     onAbort(stop.signal, end(STOP_GRACE_MS)),
     onAbort(leave.signal, end(0)),
-    ignoreHangup(),
   ];
-  const { code } = await child.status;
+  const { code } = await group.status;
   for (const ended of endings) await ended;
   for (const each of stops) each();
   if (!lock.signal.aborted) return code;
@@ -112,21 +163,10 @@ async function runUnder(
   return EXIT_LOCK_LOST;
 }
 
-/**
- * A terminal that closes signals the command itself, which needs the lock for as long as it goes on. Called after the
- * command has started, so that it inherits the effect of `nohup`. Returns a function that ends the ignoring.
- */
-function ignoreHangup(): () => void {
-  const ignore = (): void => {};
-  if (Deno.build.os === "windows") return ignore;
-  Deno.addSignalListener("SIGHUP", ignore);
-  return () => Deno.removeSignalListener("SIGHUP", ignore);
-}
-
-/** A process and its descendants, parents first. */
-function familyOf(pid: number): ListedProcess[] {
-  const all = listProcesses();
-  const family = all.filter((each) => each.pid === pid);
-  for (const member of family) family.push(...all.filter(({ parent }) => parent === member.pid));
-  return family;
+/** Handles those of the signals that this system has. */
+function listenTo(names: readonly Deno.Signal[], handle: () => void): Disposable {
+  for (const name of names) attempt(() => Deno.addSignalListener(name, handle));
+  return {
+    [Symbol.dispose]: () => names.forEach((name) => attempt(() => Deno.removeSignalListener(name, handle))),
+  };
 }

@@ -64,6 +64,7 @@ async function watch(call: Call, given: Given, forMs: number | undefined): Promi
   const batches = watchKeys({
     ask: async (request) => (await caller.request(request)).result,
     pause: (ms) => pauseFor(ms, end.signal),
+    onStale: () => caller.turnAway(),
     turnAway: () => caller.turnAway(),
     onFailure: ({ message }) => output.note(`${output.paintErr.yellow("trying again")}: ${message}`),
   }, { ...given, keyspace, signal: end.signal });
@@ -108,8 +109,8 @@ function show(
   if (isStale !== (before?.isStale ?? false)) {
     output.note(
       isStale
-        ? "this replica has lost the leader, or its disk is full; changes may arrive late"
-        : "this replica has a leader and free disk space again",
+        ? "this replica has lost the leader or most members, or its disk is full; changes may arrive late"
+        : "changes arrive in time again",
     );
   }
   for (const change of changes) output.line(lineOf(change, output));

@@ -1,0 +1,63 @@
+/** A command, and all processes that it starts. @module */
+import { until } from "../../client/clock.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
+import { attempt, findProcess, type ListedProcess, listProcesses } from "./os_process.ts";
+
+const POLLING = { clock: REAL_CLOCK, everyMs: 50 };
+
+/**
+ * Deno gives a command its own process group only with a new session, in which sudo and ssh cannot ask for a password.
+ * So on a terminal the command stays in the group of this process, and `env` tells its orphans from other members.
+ */
+export class ProcessGroup {
+  readonly isDetached: boolean = Deno.build.os !== "windows" && !hasTerminal();
+  readonly status: Promise<Deno.CommandStatus>;
+  readonly #group: number | undefined;
+  readonly #marks: readonly string[];
+  #known: readonly ListedProcess[];
+
+  /** Starts the command. `env` must be unique to it. Throws if it cannot be started. */
+  constructor([program, ...args]: readonly string[], env: Record<string, string>) {
+    const streams = { stdin: "inherit", stdout: "inherit", stderr: "inherit" } as const;
+    const child = new Deno.Command(program!, { args, env, ...streams, detached: this.isDetached }).spawn();
+    this.status = child.status;
+    this.#group = this.isDetached ? child.pid : findProcess(Deno.pid)?.group;
+    this.#marks = Object.entries(env).map((pair) => pair.join("="));
+    this.#known = listProcesses(child.pid);
+  }
+
+  /** Sends SIGTERM, and after `graceMs` SIGKILL, also to processes that began meanwhile. Resolves when all have ended. */
+  async end(graceMs: number): Promise<void> {
+    this.#signal("SIGTERM");
+    // A stopped process handles SIGTERM only after being resumed.
+    this.#signal("SIGCONT");
+    await until({ ...POLLING, withinMs: graceMs }, () => this.#members().length === 0);
+    await until({ ...POLLING, withinMs: Infinity }, () => this.#signal("SIGKILL") === 0);
+  }
+
+  /** Returns the number of members. Those of another user get no signal, and are waited for. */
+  #signal(name: Deno.Signal): number {
+    return this.#members().map(({ pid }) => attempt(() => Deno.kill(pid, name))).length;
+  }
+
+  /** Includes descendants that have made groups of their own, as `timeout` does. */
+  #members(): readonly ListedProcess[] {
+    const all = listProcesses();
+    const members = new Set(all.filter((each) => this.#has(each)));
+    for (const { pid } of members) all.forEach((each) => each.parent === pid && members.add(each));
+    return this.#known = [...members];
+  }
+
+  #has({ pid, startMark, group }: ListedProcess): boolean {
+    if (this.#known.some((known) => known.pid === pid && known.startMark === startMark)) return true;
+    if (group !== this.#group) return false;
+    if (this.isDetached) return true;
+    const variables = attempt(() => Deno.readTextFileSync(`/proc/${pid}/environ`).split("\0")) ?? [];
+    return this.#marks.every((mark) => variables.includes(mark));
+  }
+}
+
+function hasTerminal(): boolean {
+  using terminal = attempt(() => Deno.openSync("/dev/tty"));
+  return terminal !== undefined;
+}

@@ -1,0 +1,66 @@
+/** A key that is kept alive, and written again after it has lapsed. @module */
+import type { WireKey } from "../../protocol/request.ts";
+import { onAbort } from "../abort.ts";
+import { pause } from "../clock.ts";
+import { type LeasePlace, type LeaseTerms, RenewedKey } from "./lease.ts";
+import { QuartetError } from "./quartet_error.ts";
+
+/** The longest pause between two attempts to return. */
+const RETURN_MS = 1000;
+
+/** A key that exists whenever this program runs and reaches the cluster, unless another program has written it. */
+export interface Registration extends AsyncDisposable {
+  readonly key: WireKey;
+  /** Why the key is not this program's now; undefined while it is. */
+  readonly problem: Error | undefined;
+  /** Ends the registration, and deletes the key. False if it was not this program's, or is left to expire. */
+  release(): Promise<boolean>;
+}
+
+export class ReturningKey implements Registration {
+  readonly key: WireKey;
+  readonly #end = new AbortController();
+  readonly #kept: Promise<void>;
+  #lease: RenewedKey;
+  #refusal: Error | undefined;
+
+  /** Requires: `first` has begun. */
+  constructor(place: LeasePlace, first: RenewedKey) {
+    this.key = first.key;
+    this.#lease = first;
+    onAbort(this.#end.signal, onAbort(place.calls.closed, () => this.#end.abort()));
+    this.#kept = this.#keep(place, first.terms);
+  }
+
+  get problem(): Error | undefined {
+    return this.#refusal ?? this.#lease.signal.reason;
+  }
+
+  async release(): Promise<boolean> {
+    this.#end.abort();
+    await this.#kept;
+    return await this.#lease.release();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+
+  async #keep(place: LeasePlace, terms: LeaseTerms): Promise<void> {
+    const { signal } = this.#end;
+    for (;;) {
+      await pause(place.calls.clock, Math.min(RETURN_MS, terms.ttlMs / 3), signal);
+      if (signal.aborted) return;
+      if (!this.#lease.signal.aborted) continue;
+      const next = new RenewedKey(place, terms);
+      try {
+        // A key that exists may be that of a successor.
+        await next.begin({}, { if: [{ key: this.key, absent: true }] });
+        [this.#lease, this.#refusal] = [next, undefined];
+      } catch (error) {
+        if (!(error instanceof QuartetError)) throw error;
+        this.#refusal = error;
+      }
+    }
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * The routes for locks. They run the client library against the local replica. Between two requests a lock is only
+ * its key, so any replica can renew or release it.
+ * @module
+ */
+import { parseSpan } from "../../base/span_text.ts";
+import { Caller, type CallerLink } from "../../client/caller.ts";
+import { Calls } from "../../client/library/calls.ts";
+import { type LeasePlace, leaseTtlMs, RenewedKey } from "../../client/library/lease.ts";
+import { acquire, termsOf } from "../../client/library/lock.ts";
+import { LockLine } from "../../client/library/lock_line.ts";
+import { OnceWrites } from "../../client/library/once_writes.ts";
+import { orThrow, QuartetError } from "../../client/library/quartet_error.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
+import { wrongField } from "../../protocol/fields.ts";
+import { parseTtl } from "../../transport/codec/ttl.ts";
+import { parametersOf, TTL, TTL_MS } from "../pages/openapi_fields.ts";
+import { transactionResponses } from "../pages/openapi_responses.ts";
+import { errorResponse, jsonResponse } from "../server/exchange.ts";
+import { type Field, readFields } from "../server/fields.ts";
+import { conditionProblem } from "./condition.ts";
+import { integerOf } from "./key_request.ts";
+import type { Backend, Route } from "./route.ts";
+
+const PATH = "/v1/keyspaces/{keyspace}/locks/{name}";
+
+/** A client that has gone away keeps its place in the line for this long at most. */
+const WAIT_MS_MAX = 60_000;
+
+/** The replica's own answer to a request that times out arrives within this time. */
+const GRACE_MS = 500;
+
+const ACQUIRING = [
+  {
+    ...TTL,
+    description: "the lock is lost unless it is renewed within this time: 100ms to 1d; default: 10s",
+  },
+  TTL_MS,
+  {
+    ...TTL,
+    name: "wait",
+    description: "how long to wait for a lock that is held, up to `60s`; default: not at all",
+  },
+];
+
+const HOLDER = {
+  name: "holder",
+  description: "`holder` of the answer that has granted the lock; required",
+  schema: { type: "string" },
+} as const;
+
+const LOST = "the lock has expired, or was released";
+
+/** Resolves to the body of the response. Throws `QuartetError`. */
+type Action = (place: LeasePlace, name: string, fields: Record<string, unknown>) => Promise<object>;
+
+/** The routes that acquire, renew and release a lock. */
+export function lockRoutes(backend: Backend): Route[] {
+  let client: Omit<LeasePlace, "keyspace"> | undefined;
+  const answer = (fields: readonly Field[], action: Action): Route["answer"] =>
+  async (
+    request,
+    { keyspace, name = "" },
+  ) => {
+    const problem = conditionProblem(request, "is not allowed with a lock");
+    if (problem !== undefined) return problem;
+    const read = readFields(request, { fields, body: ["json"] });
+    if (!read.ok) return read.failure;
+    if (name === "") return errorResponse(wrongField("name", name, "text"));
+    client ??= localClient(backend);
+    try {
+      return jsonResponse(200, await action({ ...client, keyspace }, name, Object.fromEntries(read.value)));
+    } catch (error) {
+      if (!(error instanceof QuartetError)) throw error;
+      return errorResponse(error.held ? { code: "conflict", message: error.message } : error.failure);
+    }
+  };
+  return [{
+    method: "POST",
+    path: `${PATH}/acquire`,
+    described: {
+      summary: "Acquire a lock",
+      description:
+        "Only in strong keyspaces with text keys. The library and `quartet client lock` share these locks.",
+      parameters: parametersOf(...ACQUIRING),
+      responses: transactionResponses("Lock", "others hold the lock, or wait for it"),
+    },
+    answer: answer(ACQUIRING, grant),
+  }, {
+    method: "POST",
+    path: `${PATH}/renew`,
+    described: {
+      summary: "Keep a lock for another time to live",
+      parameters: parametersOf(HOLDER),
+      responses: transactionResponses("Renewed", LOST),
+    },
+    answer: answer([HOLDER], renew),
+  }, {
+    method: "POST",
+    path: `${PATH}/release`,
+    described: {
+      summary: "Release a lock",
+      parameters: parametersOf(HOLDER),
+      responses: transactionResponses("Released", LOST),
+    },
+    answer: answer([HOLDER], release),
+  }];
+}
+
+const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }) => {
+  const ttlMs = leaseTtlMs(orThrow(parseTtl({ ttl, ttl_ms: integerOf(ttl_ms) })));
+  const waitMs = String(wait) === "0" ? 0 : parseSpan(String(wait));
+  if (waitMs === undefined || waitMs > WAIT_MS_MAX) {
+    throw new QuartetError(wrongField("wait", wait, "a time up to 60s, such as 500ms or 10s"));
+  }
+  const lock = await acquire(place, name, { ttlMs, isTry: waitMs === 0, timeout_ms: waitMs || undefined });
+  lock.stopRenewing();
+  return { holder: `${lock.terms.value}-${ttlMs}`, key: lock.key, fencing: lock.fencing, ttl_ms: ttlMs };
+};
+
+const renew: Action = async (place, name, { holder }) => {
+  const lease = leaseOf(place, name, holder);
+  await lease.begin({}, { if: [lease.condition] });
+  lease.stopRenewing();
+  return { ttl_ms: lease.terms.ttlMs };
+};
+
+const release: Action = async (place, name, { holder }) => {
+  orThrow(await leaseOf(place, name, holder).delete());
+  return { released: true };
+};
+
+/** A holder is named by its ticket and its time to live. */
+function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
+  const [, ticket, ttlMs] = /^(\d{1,16})-(\d{1,8})$/.exec(String(holder))?.map(Number) ?? [];
+  if (ticket === undefined) {
+    throw new QuartetError(wrongField("holder", holder, "the holder that acquire has returned"));
+  }
+  return new RenewedKey(place, termsOf(new LockLine(name), ticket, leaseTtlMs(ttlMs)));
+}
+
+/** A client whose requests go to `ask`, and so have the rights of the caller's token. */
+function localClient({ ask, config, selfId }: Backend): Omit<LeasePlace, "keyspace"> {
+  const link: CallerLink = {
+    attempt: ({ request }, done) =>
+      void ask(request).then((result) => done(REAL_CLOCK.nowMs(), { kind: "answered", result })),
+    another: () => link,
+    onLost: () => {},
+    learn: () => {},
+    close: () => {},
+  };
+  const attemptMs = config.settings.requestTimeoutMs + GRACE_MS;
+  const replicas = [{ id: selfId, host: "", port: 0 }];
+  const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: attemptMs });
+  const calls = new Calls(caller, { attemptMs, timeoutMs: 2 * attemptMs });
+  return { calls, writes: new OnceWrites(calls) };
+}
