@@ -743,3 +743,29 @@ story("--rebuild keeps the data of a dropped keyspace, which nobody would copy b
   await lab.pause(1000);
   assert(r1.replica.isReady);
 });
+
+story("a restored copy from the time of one member waits for the members that came later", {
+  ids: [2, 1],
+  founderCount: 1,
+  keyspaces: { ledger: 1 },
+}, async (lab, [r2, r1]) => {
+  const early = copiesOf(r2);
+  startListed(lab, r1);
+  await lab.pause(1000);
+  await must(lab, "member add r1 10.0.0.1:7411 --yes");
+  restoreAll(lab, new Map([...early, ...copiesOf(r1)]));
+  await lab.pause(5000);
+});
+
+story("a replica that was excluded, and has deleted its copy, joins the group again", {
+  founderCount: 3,
+  keyspaces: { ledger: 3 },
+}, async (lab, [r1, r2, r3]) => {
+  const early = copiesOf(r2, r3);
+  await lab.pause(1000);
+  restoreAll(lab, new Map([...early, ...copiesOf(r1)]));
+  await lab.pause(6000);
+  await must(lab, "setting ledger.replication 2");
+  await lab.pause(3000);
+  await must(lab, "setting ledger.replication 3");
+});

@@ -244,7 +244,10 @@ export class Group {
     if (found === undefined) return;
     this.#join(found);
     if (this.#options.isRestored && !this.#options.acceptsLoss) {
-      this.#restoring = new Restoring(() => this.#awaitedCopies);
+      this.#restoring = new Restoring(
+        () => this.#awaitedCopies,
+        queue.now.monotonicMs + 2 * settings.redialCapMs,
+      );
     }
   }
 
@@ -348,6 +351,9 @@ export class Group {
     }
     const life = this.#raft && this.#identity.newLife(message);
     if (life !== undefined) return this.#rejoin(message, life);
+    const given = this.#raft === undefined && this.#identity.lifeIn(message);
+    // The leader remembers an exclusion from before this replica deleted its copy. The name may have been used.
+    if (given) this.#begin({ ...message, ...NEW_STATE, life: given, isDamaged: true }, new RaftLog(BEGIN), 0);
     const refusal = this.#identity.refusalOf(message);
     if (refusal !== undefined) this.#core.queue.send([from], refusal);
     if (!to.includes(this.#self)) return mark("group: a message to an earlier member name ignored");
@@ -547,6 +553,7 @@ export class Group {
       this.#send(names, { kind: "found" });
     }
     if (
+      queue.now.monotonicMs < restoring.earliestMs ||
       !this.#options.directory.isInformed || restoring.best !== selfId ||
       restoring.objection(log) !== undefined
     ) {

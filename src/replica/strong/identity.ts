@@ -90,10 +90,14 @@ export class MemberIdentity {
    * the group was recovered without it or has excluded it. Undefined if the replica need not rejoin.
    */
   newLife(message: GroupMessage): number | undefined {
-    if (message.body.kind !== "append") return undefined;
-    const [life] = message.to.flatMap((name) => lifeOf(name, this.#directory) ?? []);
+    const life = this.lifeIn(message);
     const isNewer = (message.generation ?? 0) > this.#generation;
     return life !== undefined && (isNewer || this.fits(message) && life > this.#life) ? life : undefined;
+  }
+
+  /** The number in the name under which a leader sends entries to this directory. */
+  lifeIn({ body, to }: GroupMessage): number | undefined {
+    return body.kind === "append" ? to.flatMap((name) => lifeOf(name, this.#directory) ?? [])[0] : undefined;
   }
 
   /**

@@ -23,8 +23,11 @@ export class Restoring {
   readonly #replicas: () => readonly ReplicaId[];
   readonly #copies = new Map<ReplicaId, Ranked>();
   #reportedMs = -Infinity;
+  /** No copy continues before this time, by which members that it does not know have dialled this replica. */
+  readonly earliestMs: number;
 
-  constructor(replicas: () => readonly ReplicaId[]) {
+  constructor(replicas: () => readonly ReplicaId[], earliestMs: number) {
+    this.earliestMs = earliestMs;
     this.#replicas = replicas;
   }
 

@@ -9,7 +9,7 @@ function choose(
   copies: Readonly<Record<string, readonly number[]>>,
   damaged: readonly string[] = [],
 ): string {
-  const restoring = new Restoring(() => Object.keys(copies));
+  const restoring = new Restoring(() => Object.keys(copies), 0);
   for (const [id, terms] of Object.entries(copies)) {
     const end = { generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
     restoring.onCopy(id, damaged.includes(id) ? { ...end, damaged: true } : end);
