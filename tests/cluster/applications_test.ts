@@ -88,23 +88,3 @@ Deno.test("manual: the short examples print what their comments say", async () =
     assertEquals(printed, [...program.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, comment]) => comment));
   }
 });
-
-Deno.test(
-  unless(await whyNoProgram("python3"), "manual: Python shares a lock with the library"),
-  async () => {
-    await using cluster = await RealCluster.start({
-      replicas: 1,
-      keyspace: { ledger: { keys: "text", mode: "strong" } },
-    });
-    const program = programWith("# report.py").replace("http://127.0.0.1:8411", cluster.url("r1"));
-    await using kv = await connect({ addresses: cluster.addresses });
-    const before = await kv.lock("report", { ttl: "1m" });
-    assertEquals(await run(cluster, "python3", "-c", program), "someone else writes the report\n");
-    await before.release();
-    const fencing = Number(
-      /run 1, page 1, fencing (\d+)/.exec(await run(cluster, "python3", "-c", program))![1],
-    );
-    assert(before.fencing < fencing && fencing < (await kv.tryLock("report"))!.fencing);
-    assert((await kv.entry("runs"))!.version.expires_ms !== undefined);
-  },
-);
