@@ -100,8 +100,9 @@ Deno.test(
   ),
   async (t) => {
     await using stack = new AsyncDisposableStack();
+    // A process, because the replica is stopped in the middle of many dials, which may leave a socket open.
     const cluster = stack.use(
-      await LocalCluster.create({ inProcess: true, replicas: 1, top: FILES, settings: { tls: "required" } }),
+      await LocalCluster.create({ replicas: 1, top: FILES, settings: { tls: "required" } }),
     );
     const openssl = new Openssl(cluster.directory);
     const sets = await makeSets(openssl);

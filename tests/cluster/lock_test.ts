@@ -1,7 +1,7 @@
 /** `quartet client lock` on real processes. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
-import { findProcess } from "../../src/cli/local/os_process.ts";
+import { findProcess, pause } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import { eventually } from "../harness/eventually.ts";
 import { clusterTest, runQuartetProcess } from "../harness/processes.ts";
@@ -82,5 +82,29 @@ clusterTest(
       (await cluster.client("--timeout", "300ms", "lock", "a", "--wait", "0", "--", "true")).code,
       6,
     );
+  },
+);
+
+clusterTest(
+  "lock: an HTTP client that goes away leaves the line",
+  { ...LEDGER, http: true },
+  async (cluster) => {
+    await using kv = await connect({ config: cluster.config, timeout_ms: 30_000 });
+    await using _held = await kv.lock("a", { ttl: "1h" });
+    const untilLineHas = (count: number) =>
+      eventually(async () => (await Array.fromAsync(kv.keys("lock/"))).length === count, {
+        withinMs: 30_000,
+        what: `${count} in line`,
+      });
+    const { host, httpPort } = cluster.places[0]!;
+    const socket = await Deno.connect({ hostname: host, port: httpPort! });
+    const head =
+      `POST /v1/keyspaces/ledger/locks/a/acquire?ttl=1h&wait=60s HTTP/1.1\r\nHost: ${host}:${httpPort}\r\n\r\n`;
+    await socket.write(new TextEncoder().encode(head));
+    await untilLineHas(2);
+    socket.close();
+    await untilLineHas(1);
+    // The replica's client looks at its deadlines once more.
+    await pause(100);
   },
 );

@@ -37,7 +37,7 @@ const SAMPLES: Readonly<Record<Request["op"], readonly object[]>> = {
   delete: [{ key: KEY }],
   increment: [{ key: KEY }],
   register: [{ client: "c1" }],
-  status: [{}],
+  status: [{}, { brief: true }],
   config: [{}, { whole: true }],
   transfer: [{}],
   repair: [{}],
@@ -59,6 +59,8 @@ const FORMS: readonly (readonly [end: string, query: string, body?: object])[] =
   ["/batch", "?keyspace=KEYSPACE", [{ op: "get", key: KEY }, { op: "delete", key: KEY }]],
   ["/show", "?mechanism=clocks&key=k&keyspace=KEYSPACE"],
   ["/expire", "?ttl_ms=100000"],
+  ["/renew", "?holder=1-1000"],
+  ["/release", "?holder=1-1000"],
   ["/register", "?client=c1"],
   ["/faults", "", { kind: "skew", skew_ms: 1 }],
   ["/kv-store/{key}", "", { val: "1" }],
@@ -198,6 +200,7 @@ clusterTest(
     assertEquals(await effectsOf(holders.revoked), none);
     const members = [
       "status 0",
+      "status 1",
       "config 0",
       "GET /kv-store/get_node_details",
       "GET /kv-store/get_all_replicas",
@@ -213,6 +216,10 @@ clusterTest(
     );
     const [reader, writer] = [await effectsOf(holders.reader), await effectsOf(holders.writer)];
     assertEquals(reader.changed, []);
+    assertEquals(
+      [reader, writer].map(({ accepted }) => accepted.filter((what) => what.includes("/locks/")).length),
+      [0, 3],
+    );
     assertEquals([...reader.accepted, ...writer.accepted].filter((what) => ADMINISTRATION.test(what)), []);
     // The samples do read and write where they may.
     assertEquals(

@@ -9,11 +9,12 @@ const POLLING = { clock: REAL_CLOCK, everyMs: 50 };
  * Deno gives a command its own process group only with a new session, in which sudo and ssh cannot ask for a password.
  * So on a terminal the command stays in the group of this process, and `env` tells its orphans from other members.
  */
-export class ProcessGroup {
+export class ProcessGroup implements AsyncDisposable {
   readonly isDetached: boolean = Deno.build.os !== "windows" && !hasTerminal();
   readonly status: Promise<Deno.CommandStatus>;
   readonly #group: number | undefined;
   readonly #marks: readonly string[];
+  readonly #guard: Deno.ChildProcess | undefined;
   #known: readonly ListedProcess[];
 
   /** Starts the command. `env` must be unique to it. Throws if it cannot be started. */
@@ -23,7 +24,15 @@ export class ProcessGroup {
     this.status = child.status;
     this.#group = this.isDetached ? child.pid : findProcess(Deno.pid)?.group;
     this.#marks = Object.entries(env).map((pair) => pair.join("="));
+    this.#guard = this.isDetached ? attempt(() => guardOf(child.pid)) : undefined;
     this.#known = listProcesses(child.pid);
+  }
+
+  /** Leaves alone what the command has left running. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    attempt(() => this.#guard?.kill("SIGKILL"));
+    await this.#guard?.status;
+    await this.#guard?.stdin.close().catch(() => {});
   }
 
   /** Sends SIGTERM, and after `graceMs` SIGKILL, also to processes that began meanwhile. Resolves when all have ended. */
@@ -55,6 +64,13 @@ export class ProcessGroup {
     const variables = attempt(() => Deno.readTextFileSync(`/proc/${pid}/environ`).split("\0")) ?? [];
     return this.#marks.every((mark) => variables.includes(mark));
   }
+}
+
+/** Kills a group when this process dies, because a SIGKILL for the group of this process does not reach it. */
+function guardOf(group: number): Deno.ChildProcess {
+  const args = ["-c", `read line; kill -s KILL -- -${group}`];
+  return new Deno.Command("/bin/sh", { args, stdin: "piped", stdout: "null", stderr: "null", detached: true })
+    .spawn();
 }
 
 function hasTerminal(): boolean {

@@ -29,6 +29,7 @@ import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
 import type { OnceWrites, WriteRequest } from "./once_writes.ts";
+import { OpenDeletes } from "./open_deletes.ts";
 import { optionsProblem } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
@@ -127,6 +128,7 @@ interface Parts {
   readonly joined: JoinedCalls;
   /** Each keyspace has its own queue, so that one without a leader delays no other. */
   readonly queues: Map<string | undefined, CallQueue>;
+  readonly deletes: Map<string | undefined, OpenDeletes>;
 }
 
 const NO_OPTIONS = {};
@@ -148,6 +150,7 @@ export class KvClient implements AsyncDisposable {
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
   readonly #queue: CallQueue;
+  readonly #deletes: OpenDeletes;
 
   /** Applications call `connect` instead of this constructor. */
   constructor(
@@ -160,6 +163,8 @@ export class KvClient implements AsyncDisposable {
     this.#session = session;
     this.#queue = parts.queues.get(defaults.keyspace) ?? new CallQueue(parts.calls);
     parts.queues.set(defaults.keyspace, this.#queue);
+    this.#deletes = parts.deletes.get(defaults.keyspace) ?? new OpenDeletes();
+    parts.deletes.set(defaults.keyspace, this.#deletes);
   }
 
   /** Reads a value; undefined if the key does not exist. */
@@ -184,14 +189,17 @@ export class KvClient implements AsyncDisposable {
 
   /** Writes a value. */
   put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const { context, level } = this.#checked(options);
       const ttl_ms = ttlMsOf(options);
       const { keyspace } = this.#defaults;
       const session = this.#session?.token;
       // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
       const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-      this.#startWrite(request, options, this.#settling(receiptIn, resolve));
+      const settle = this.#settling(receiptIn, resolve);
+      const deleting = this.#deletes.of(key);
+      if (deleting === undefined) this.#startWrite(request, options, settle);
+      else deleting.then(() => this.#startWrite(request, options, settle)).catch(reject);
     });
   }
 
@@ -199,7 +207,10 @@ export class KvClient implements AsyncDisposable {
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
     const { context } = this.#checked(options);
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
-    return receiptOf(orThrow(await this.#inSteps(options, (ask) => deleteShown(ask, request))));
+    return await this.#deletes.run(
+      key,
+      async () => receiptOf(orThrow(await this.#inSteps(options, (ask) => deleteShown(ask, request)))),
+    );
   }
 
   /**

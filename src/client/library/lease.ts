@@ -38,7 +38,10 @@ export interface Lease extends AsyncDisposable {
    * successful renewal. Also aborted when the key is found deleted, by `release`, and when the client is closed.
    */
   readonly signal: AbortSignal;
-  /** For the `if` of a transaction, which then writes only while the key is there. */
+  /**
+   * For the `if` of a transaction, which then writes only while the key is there. That of `keepAlive` compares the
+   * value, so it also holds for a successor with the same value.
+   */
   readonly condition: Condition;
   /** Stops renewing, and deletes the key. False if it was lost before, or is left to expire. */
   release(): Promise<boolean>;

@@ -96,6 +96,23 @@ export async function acquire(place: LeasePlace, name: string, wish: Wish): Prom
   throw new QuartetError({ code: "timeout", message, definite: true }, { held });
 }
 
+/**
+ * For callers who must tell a held lock from an outage. A wait that ends before the cluster has answered
+ * is followed by one try. `waitMs` may be 0.
+ */
+export async function waitOrTry<T>(
+  waitMs: number | undefined,
+  wait: () => Promise<T>,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  try {
+    if (waitMs !== 0) return await wait();
+  } catch (error) {
+    if (!(error instanceof QuartetError) || error.code !== "timeout" || error.held) throw error;
+  }
+  return await attempt();
+}
+
 /** One place in the line for a lock. */
 class Contender {
   /** Whether another contender has been ahead. */

@@ -35,6 +35,12 @@ export async function openClient(
     followMembers(caller, calls, answer.value.status.cluster);
   }
   const writes = new OnceWrites(calls);
-  const parts = { calls, writes, joined: new JoinedCalls(calls, writes), queues: new Map() };
+  const parts = {
+    calls,
+    writes,
+    joined: new JoinedCalls(calls, writes),
+    queues: new Map(),
+    deletes: new Map(),
+  };
   return new KvClient(parts, { keyspace, level });
 }

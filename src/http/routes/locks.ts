@@ -7,7 +7,7 @@ import { parseSpan } from "../../base/span_text.ts";
 import { Caller, type CallerLink } from "../../client/caller.ts";
 import { Calls } from "../../client/library/calls.ts";
 import { type LeasePlace, leaseTtlMs, RenewedKey } from "../../client/library/lease.ts";
-import { acquire, termsOf } from "../../client/library/lock.ts";
+import { acquire, termsOf, waitOrTry } from "../../client/library/lock.ts";
 import { LockLine } from "../../client/library/lock_line.ts";
 import { OnceWrites } from "../../client/library/once_writes.ts";
 import { orThrow, QuartetError } from "../../client/library/quartet_error.ts";
@@ -24,7 +24,7 @@ import type { Backend, Route } from "./route.ts";
 
 const PATH = "/v1/keyspaces/{keyspace}/locks/{name}";
 
-/** A client that has gone away keeps its place in the line for this long at most. */
+/** Proxies commonly end a request that is silent for longer. */
 const WAIT_MS_MAX = 60_000;
 
 /** The replica's own answer to a request that times out arrives within this time. */
@@ -52,7 +52,12 @@ const HOLDER = {
 const LOST = "the lock has expired, or was released";
 
 /** Resolves to the body of the response. Throws `QuartetError`. */
-type Action = (place: LeasePlace, name: string, fields: Record<string, unknown>) => Promise<object>;
+type Action = (
+  place: LeasePlace,
+  name: string,
+  fields: Record<string, unknown>,
+  gone?: AbortSignal,
+) => Promise<object>;
 
 /** The routes that acquire, renew and release a lock. */
 export function lockRoutes(backend: Backend): Route[] {
@@ -69,7 +74,10 @@ export function lockRoutes(backend: Backend): Route[] {
     if (name === "") return errorResponse(wrongField("name", name, "text"));
     client ??= localClient(backend);
     try {
-      return jsonResponse(200, await action({ ...client, keyspace }, name, Object.fromEntries(read.value)));
+      return jsonResponse(
+        200,
+        await action({ ...client, keyspace }, name, Object.fromEntries(read.value), request.gone),
+      );
     } catch (error) {
       if (!(error instanceof QuartetError)) throw error;
       return errorResponse(error.held ? { code: "conflict", message: error.message } : error.failure);
@@ -107,13 +115,17 @@ export function lockRoutes(backend: Backend): Route[] {
   }];
 }
 
-const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }) => {
+const grant: Action = async (place, name, { ttl, ttl_ms, wait = "0s" }, signal) => {
   const ttlMs = leaseTtlMs(orThrow(parseTtl({ ttl, ttl_ms: integerOf(ttl_ms) })));
   const waitMs = String(wait) === "0" ? 0 : parseSpan(String(wait));
   if (waitMs === undefined || waitMs > WAIT_MS_MAX) {
     throw new QuartetError(wrongField("wait", wait, "a time up to 60s, such as 500ms or 10s"));
   }
-  const lock = await acquire(place, name, { ttlMs, isTry: waitMs === 0, timeout_ms: waitMs || undefined });
+  const lock = await waitOrTry(
+    waitMs,
+    () => acquire(place, name, { ttlMs, signal, isTry: false, timeout_ms: waitMs }),
+    () => acquire(place, name, { ttlMs, signal, isTry: true }),
+  );
   lock.stopRenewing();
   return { holder: `${lock.terms.value}-${ttlMs}`, key: lock.key, fencing: lock.fencing, ttl_ms: ttlMs };
 };

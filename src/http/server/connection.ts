@@ -98,6 +98,7 @@ export class HttpConnection {
   readonly #socket: ClientSocket;
   readonly #context: ConnectionContext;
   readonly #input = new InputBuffer();
+  readonly #gone = new AbortController();
   #state: State = "waiting";
   #head: RequestHead | undefined;
   #chunks: ChunkedBody | undefined;
@@ -239,6 +240,7 @@ export class HttpConnection {
   close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
+    this.#gone.abort("the client has gone");
     this.#input.clear();
     this.#chunks = undefined;
     this.#output.clear();
@@ -260,6 +262,7 @@ export class HttpConnection {
 
   #onEnd(): void {
     this.#isEnded = true;
+    this.#gone.abort("the client has gone");
     if (this.#state === "lingering") return this.#closeIfSent();
     if (this.#state === "streaming") return this.close();
     if (this.#state === "waiting") this.#advance();
@@ -274,7 +277,7 @@ export class HttpConnection {
       const body = head && this.#takeBody(head);
       if (head === undefined || body === undefined) return;
       const { method, path, query, headers } = head;
-      this.#answer(head, { method, path, query, headers, body, from: this.#socket });
+      this.#answer(head, { method, path, query, headers, body, from: this.#socket, gone: this.#gone.signal });
     }
   }
 

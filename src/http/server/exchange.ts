@@ -17,6 +17,8 @@ export interface HttpRequest {
   readonly body: Uint8Array;
   /** Absent if the request has not come over a socket. */
   readonly from?: Sender;
+  /** Aborted when the client has closed its side of the connection. */
+  readonly gone?: AbortSignal;
 }
 
 /** The other side of a connection. */

@@ -17,6 +17,8 @@ Deno.test("With siblings, resolve merges and delete removes what a get shows", a
   await kv.put("ann", "tea");
   await kv.delete("ann");
   assertEquals(await kv.get("ann"), undefined);
+  await Promise.all([kv.delete("ann"), kv.put("ann", "later")]);
+  assertEquals(await kv.get("ann"), "later");
   await assertRejects(() => kv.keyspace("ledger").resolve("ann", () => ""), QuartetError, "no siblings");
 });
 

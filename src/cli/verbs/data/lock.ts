@@ -1,7 +1,7 @@
 /** `lock`: runs a command under a lock. @module */
 import { onAbort } from "../../../client/abort.ts";
 import type { KvClient } from "../../../client/library/kv_client.ts";
-import type { Lock } from "../../../client/library/lock.ts";
+import { type Lock, waitOrTry } from "../../../client/library/lock.ts";
 import { openClient } from "../../../client/library/open_client.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
@@ -61,7 +61,7 @@ With --wait, the exit code is 5 if others hold the lock, and 6 if the cluster ca
 
 The lock is renewed while COMMAND runs. If that fails for --ttl, the lock is lost: COMMAND and its children get
 SIGTERM, and SIGKILL a second later, and the exit code is ${EXIT_LOCK_LOST}. If quartet itself gets SIGKILL or SIGSTOP, COMMAND
-goes on without the lock. So COMMAND gets QUARTET_FENCING, a number that is greater for each holder, and
+may go on without the lock. So COMMAND gets QUARTET_FENCING, a number that is greater for each holder, and
 QUARTET_LOCK_KEY, a key that a transaction can require to exist.
 
 EXAMPLES
@@ -115,14 +115,14 @@ async function runLocked(
   }
 }
 
-/** A wait that ends before the cluster has answered is followed by one try, so that slowness is not called an outage. */
+/** Throws `QuartetError`. */
 async function take(kv: KvClient, { name, ttlMs, waitMs }: Given, signal: AbortSignal): Promise<Lock> {
-  try {
-    if (waitMs !== 0) return await kv.lock(name, { ttl_ms: ttlMs, timeout_ms: waitMs, signal });
-  } catch (error) {
-    if (!(error instanceof QuartetError) || error.code !== "timeout" || error.held) throw error;
-  }
-  const lock = await kv.tryLock(name, { ttl_ms: ttlMs, signal });
+  const options = { ttl_ms: ttlMs, signal };
+  const lock = await waitOrTry(
+    waitMs,
+    () => kv.lock(name, { ...options, timeout_ms: waitMs }),
+    () => kv.tryLock(name, options),
+  );
   if (lock !== undefined) return lock;
   const message = `the lock ${
     JSON.stringify(name)
@@ -145,6 +145,7 @@ async function runUnder(
     output.note(`${output.paintErr.red("error")}: ${printable((cause as Error).message)}`);
     return EXIT_NO_COMMAND;
   }
+  await using _group = group;
   const endings: Promise<unknown>[] = [];
   const end = (graceMs: number) => (): void => void endings.push(group.end(graceMs));
   // A terminal that closes signals the command itself, which needs the lock for as long as it goes on. The command
