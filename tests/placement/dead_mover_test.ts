@@ -4,48 +4,33 @@ import { writesForLost } from "../../src/placement/lost_keys.ts";
 import { keyspacesOf } from "../../src/placement/keyspace.ts";
 import { dataRange } from "../../src/placement/store_keys.ts";
 import { StagedCluster } from "../harness/staged_cluster.ts";
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
+import type { ClusterTable } from "../../src/config/agreed.ts";
+import { ChangingCluster } from "../harness/changing_cluster.ts";
 
 const KEYS = Array.from({ length: 50 }, (_, index) => `key ${index}`);
-const ring = (memberCount: number): StageOptions => ({
-  memberCount,
-  main: { keys: "text", partitioner: "consistent-hash", replication: 3 },
-});
-
-function ask(cluster: StagedCluster, through: string, op: "put" | "get", key: string): string {
-  const stage = cluster.stage(through);
-  const id = stage.request(
-    op === "put" ? { op, key, value: "a", level: "QUORUM" } : { op, key, level: "QUORUM" },
-  );
-  cluster.carry();
-  return stage.outcome(id);
+function ring(length: number): ClusterTable {
+  const replica = Array.from({ length }, (_, at) => ({ id: `r${at + 1}`, address: `stage:${at + 1}` }));
+  const main = { keys: "text", partitioner: "consistent-hash", replication: 3 };
+  return { cluster: "stage", default_keyspace: "main", replica, keyspace: { main } };
 }
 
 for (const dead of ["r2", "r5"]) {
   Deno.test(`H28: r5 leaves a ring with three copies, and ${dead} dies meanwhile: the others answer`, () => {
-    const [from, to] = [ring(5), ring(4)];
-    const before = new StagedCluster(from);
-    before.tick(1000);
-    for (const key of KEYS) assertEquals(ask(before, "r1", "put", key).slice(0, 7), "written");
-    const copying = new StagedCluster({ ...to, moving: { from, step: "copy" } }, { before });
-    copying.tick(15_000);
-    copying.crash(dead);
-    copying.tick(2000);
-    assertEquals(
-      KEYS.filter((key) => !ask(copying, "r1", "get", key).startsWith("value a")),
-      [],
-      "while keys are copied",
-    );
-    const up = ["r1", "r2", "r3", "r4", "r5"].filter((id) => id !== dead);
-    const handingOver = new StagedCluster({ ...to, moving: { from, step: "hand over" } }, {
-      before: copying,
-      up,
-    });
-    handingOver.tick(60_000);
-    const outcomes = new Set(
-      KEYS.map((key) => ask(handingOver, "r1", "get", key).replace(/ answered.*/, "")),
-    );
-    assertEquals([...outcomes], ["value a"]);
+    for (const step of ["copy", "hand over"] as const) {
+      const changing = new ChangingCluster(ring(5));
+      for (const key of KEYS) {
+        assertMatch(changing.ask("r1", { op: "put", key, value: "a", level: "QUORUM" }), /^written/);
+      }
+      assertEquals(changing.begin(ring(4)), undefined);
+      changing.advance(step);
+      changing.cluster.crash(dead);
+      changing.cluster.tick(5000);
+      assertEquals(changing.phase, step);
+      for (const key of KEYS) {
+        assertMatch(changing.ask("r1", { op: "get", key, level: "QUORUM" }), /^value a/);
+      }
+    }
   });
 }
 

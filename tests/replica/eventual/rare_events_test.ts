@@ -74,8 +74,8 @@ Deno.test("A value lives for its ttl although its coordinator's clock was behind
 });
 
 /** A cluster to which r4 returns with 40 keys that were deleted, and their tombstones collected, without it. */
-function withReturned(main: Readonly<Record<string, unknown>> = {}): StagedCluster {
-  const placed = { partitioner: "consistent-hash", replication: 3, ...main };
+function withReturned(): StagedCluster {
+  const placed = { partitioner: "consistent-hash", replication: 3 };
   const four = new StagedCluster({ memberCount: 4, main: placed });
   for (let key = 0; key < 40; key++) ask(four, "r1", { op: "put", key, value: "dead", level: "ALL" });
   const three = new StagedCluster({ memberCount: 3, main: placed }, { before: four });
@@ -97,7 +97,21 @@ Deno.test("A replica that missed a tombstone collection shows no deleted values"
 
 Deno.test("Gets do not repair the copies of a replica that missed a tombstone collection", () => {
   for (const readRepair of ["background", "blocking"]) {
-    const cluster = withReturned({ read_repair: readRepair });
+    const main = { partitioner: "consistent-hash", replication: 3, read_repair: readRepair };
+    const cluster = new StagedCluster({ memberCount: 4, main });
+    const r4 = cluster.stage("r4");
+    for (let key = 0; key < 40; key++) ask(cluster, "r1", { op: "put", key, value: "dead", level: "ALL" });
+    const copy = [...r4.disk.entries];
+    for (let key = 0; key < 40; key++) ask(cluster, "r1", { op: "delete", key, level: "ALL" });
+    cluster.tick(40_000);
+    cluster.crash("r4");
+    r4.disk.entries.clear();
+    for (const [key, value] of copy) r4.disk.entries.set(key, value);
+    // A running replica remembers how far r4 had come.
+    for (const id of ["r1", "r2", "r3"]) cluster.restart(id);
+    cluster.start("r4");
+    cluster.tick(5000);
+    assertMatch(r4.status().reason!, /has missed deletes/);
     for (let key = 100; key < 140; key++) ask(cluster, "r1", { op: "put", key, value: "new", level: "TWO" });
     for (const through of ["r1", "r4"]) {
       for (let key = 100; key < 140; key++) {
