@@ -161,11 +161,12 @@ class Contender {
   }
 
   /** Withdraws, but does not keep the caller waiting. False if the cluster has not answered. */
-  leave(): Promise<boolean> {
-    return new Promise((resolve) => {
-      const cancel = this.#place.calls.clock.after(LEAVE_MS + this.#writeMs, () => resolve(false));
-      this.withdraw().then(({ ok }) => (cancel(), resolve(ok)));
-    });
+  async leave(): Promise<boolean> {
+    const late = new AbortController();
+    const cancel = this.#place.calls.clock.after(LEAVE_MS + this.#writeMs, () => late.abort());
+    const result = await unlessAborted(this.withdraw(), late.signal);
+    cancel();
+    return result?.ok === true;
   }
 
   /**
