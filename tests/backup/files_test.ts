@@ -162,10 +162,10 @@ Deno.test("Importing an export gives the same values, and no exported cell begin
       const bytes = await bytesOf(draft);
       assertEquals(await imported(bytes, { format }), wanted);
       if (format !== "csv") return;
-      const cells = await imported(decodeText(bytes).replace(/^.*/, "key,value"), { spaces: "keep" });
+      const cells = await imported(decodeText(bytes).replace(/^.*/, "KEY,VALUE"), { spaces: "keep" });
       assert(cells.flat().every((cell) => !/^\s*[=+\-@]|^[\t\r]/.test(String(cell))), JSON.stringify(cells));
     }),
-    { numRuns: sized(150, 1000) },
+    { numRuns: sized(150, 1000), examples: [[[["key", "value"]], "csv"]] },
   );
 });
 
