@@ -73,6 +73,7 @@ const IMPORTS: ImportTable = {
   "client/connection.ts": [
     "transport/codec",
     "transport/connection/line_channel.ts",
+    "transport/connection/tcp_connect.ts",
     "transport/connection/obstruction.ts",
     "config",
     "transport/greeting.ts",
@@ -156,6 +157,7 @@ const EDGES = [
   "client/real_clock.ts",
   "client/library/connect.ts",
   "transport/connection/dials.ts",
+  "transport/connection/tcp_connect.ts",
   "transport/secret_proof.ts",
   "transport/tls",
   "transport/tcp_transport.ts",

@@ -15,3 +15,8 @@ export function isAddress(text: string): boolean {
   const { port } = splitAddress(text);
   return port >= 1 && port <= 65_535;
 }
+
+/** Whether a host is written in numbers, and not as a name. */
+export function isIpAddress(host: string): boolean {
+  return /^[0-9.]+$|:/.test(host);
+}

@@ -21,6 +21,7 @@ import { ReplyReader } from "../transport/codec/reply_line.ts";
 import { encodeRequest } from "../transport/codec/request.ts";
 import { LineChannel, type Socket } from "../transport/connection/line_channel.ts";
 import type { Input } from "../transport/connection/obstruction.ts";
+import { connectTcp } from "../transport/connection/tcp_connect.ts";
 import { greet, type Greeting, nextLine } from "../transport/greeting.ts";
 import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/handshake.ts";
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
@@ -395,9 +396,7 @@ function channelOver(socket: Socket): LineChannel {
 
 async function dial(options: ConnectOptions, address: string, signal: AbortSignal): Promise<Deno.TcpConn> {
   try {
-    const socket = await Deno.connect({ hostname: options.host, port: options.port, signal });
-    socket.setNoDelay();
-    return socket;
+    return await connectTcp(options, signal);
   } catch (error) {
     if (signal.aborted) throw ended(signal, address, options.timeoutMs);
     const reason = String(error).replace(/^Error: /, "");

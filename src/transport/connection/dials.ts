@@ -2,6 +2,7 @@
 import type { Member } from "../../config/cluster.ts";
 import type { Socket } from "./line_channel.ts";
 import { isSilent, type Obstacle } from "./obstruction.ts";
+import { connectTcp } from "./tcp_connect.ts";
 
 /** Tracks the connection attempts in progress, so that the attempts can be aborted. */
 export class Dials {
@@ -9,7 +10,7 @@ export class Dials {
 
   /** Connects to a replica. `obstacle` is the injected fault between the two replicas, if any. */
   async connect(
-    { host, port }: Member,
+    member: Member,
     { timeoutMs, obstacle }: { readonly timeoutMs: number; readonly obstacle: Obstacle | undefined },
   ): Promise<Socket> {
     const attempt = new AbortController();
@@ -17,9 +18,7 @@ export class Dials {
     this.#attempts.add(attempt);
     try {
       if (isSilent(obstacle)) await aborted(attempt.signal);
-      const socket = await Deno.connect({ hostname: host, port, signal: attempt.signal });
-      socket.setNoDelay();
-      return socket;
+      return await connectTcp(member, attempt.signal);
     } finally {
       clearTimeout(timer);
       this.#attempts.delete(attempt);
