@@ -47,3 +47,7 @@ declare module "@std/cli/parse-args" {
     options?: ParseArgsOptions,
   ): Record<string, unknown> & { _: (string | number)[]; "--"?: string[] };
 }
+
+declare module "@std/yaml" {
+  export function parseAll(text: string): unknown[];
+}

@@ -86,6 +86,7 @@ export class Caller {
   #members: readonly ReplicaAddress[] | undefined;
   /** The number of the configuration from which `#members` is; 0 for a file. */
   #followed = 0;
+  #entry: ReplicaAddress | undefined;
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
@@ -112,6 +113,11 @@ export class Caller {
   /** The default time limit of a request. */
   get timeoutMs(): number {
     return this.#timeoutMs;
+  }
+
+  /** The member at the given address, which may be forwarded, and the only way into the cluster. Set by `members`. */
+  get entry(): string | undefined {
+    return this.#entry?.id;
   }
 
   /** The replica that is tried first for the next request. */
@@ -184,12 +190,14 @@ export class Caller {
   /** Returns the members of the cluster. Asks a replica for the list if the members are not known yet. */
   async members(): Promise<Result<readonly ReplicaAddress[], Failure>> {
     if (this.#members !== undefined) return ok(this.#members);
-    const result = answerTo("status", (await this.request({ op: "status" })).result);
+    const outcome = await this.request({ op: "status" });
+    const result = answerTo("status", outcome.result);
     if (!result.ok) return result;
     const { id, peers } = result.value.status;
-    const { host, port } = this.#replicas[0]!;
+    const { host, port } = this.#replicas.find(({ id }) => id === outcome.replica) ?? this.#replicas[0]!;
+    this.#entry = { id, host, port };
     const members = [
-      { id, host, port },
+      this.#entry,
       ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
     ];
     members.sort((a, b) => a.id < b.id ? -1 : 1);
@@ -241,7 +249,8 @@ export class Caller {
     if (number <= this.#followed) return false;
     const hasNew = members.some(({ id }) => !this.#members?.some((known) => known.id === id));
     this.#followed = number;
-    this.#link.learn(this.#members = members);
+    this.#members = members.map((member) => member.id === this.#entry?.id ? this.#entry : member);
+    this.#link.learn(this.#members);
     return hasNew;
   }
 

@@ -257,6 +257,11 @@ export function siblingBytesMax(settings: Settings, copies: number): number {
   return Math.floor(writeBytesMax(settings) / (copies + 1));
 }
 
+/** `--listen` and `--listen-http`, which are not part of the agreed configuration. */
+export type Listen = Readonly<
+  Partial<Record<"wire" | "http", { readonly host: string; readonly port?: number }>>
+>;
+
 /** Whether only this machine can reach the address. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|::1|\[::1\]|127(\.\d{1,3}){3})$/i.test(host);

@@ -35,6 +35,7 @@ import { DirectoryLostError } from "./deno_disk.ts";
 import { faultFields, Faults } from "./faults.ts";
 import { Gate } from "./gate.ts";
 import { type HostOptions, HttpAddressError } from "./host_options.ts";
+import { findListening, type Listening } from "./listening.ts";
 import { LocalClient } from "./local_client.ts";
 import { MachineGauge } from "./machine_gauge.ts";
 import { MemberClient } from "./member_client.ts";
@@ -59,7 +60,7 @@ export class Host {
    * peers, when it serves. Never resolves if a peer has rejected this replica by then.
    */
   readonly ready: Promise<void>;
-  readonly #options: HostOptions;
+  readonly #options: HostOptions & { readonly listening: Listening };
   readonly #store: OpenStore;
   readonly #memory: MemoryGauge;
   readonly #places: Places;
@@ -104,7 +105,12 @@ export class Host {
   /** Resolves when the replica has stopped serving because its directory is lost. */
   #stoppedServing: Promise<void> | undefined;
 
-  private constructor(options: HostOptions, store: OpenStore, places: Places, certificates: Certificates) {
+  private constructor(
+    options: HostOptions & { readonly listening: Listening },
+    store: OpenStore,
+    places: Places,
+    certificates: Certificates,
+  ) {
     this.#options = options;
     this.#store = store;
     this.#places = places;
@@ -148,13 +154,14 @@ export class Host {
 
   static async #open(options: HostOptions): Promise<Host> {
     const { config, id, start } = options;
-    const hasHttp = config.members.some((member) => member.id === id && member.http !== undefined);
+    const listening = await findListening(config.members.find((member) => member.id === id)!, options.listen);
+    const hasHttp = listening.http !== undefined;
     const places = pickPlaces({ peerCount: config.members.length - 1, hasHttp });
     const certificates = await Certificates.open(config, id);
     const store = await OpenStore.open(options);
     try {
       checkKeys(store.engine, config, start);
-      return new Host(options, store, places, certificates);
+      return new Host({ ...options, listening }, store, places, certificates);
     } catch (cause) {
       await store.close();
       throw cause;
@@ -233,6 +240,7 @@ export class Host {
         messages_dropped: this.#transport.counters.dropped,
         messages_skipped: this.#transport.counters.skipped,
         connections_refused: this.#transport.counters.refused,
+        log_lines_dropped: log.droppedCount ?? 0,
         connections_evicted: this.#transport.counters.evicted,
       }),
       hostStatus: () => ({
@@ -271,6 +279,7 @@ export class Host {
     return TcpTransport.start({
       ...{ config, selfId: id, epoch: this.epoch, log, halt, warnings: this.#warnings },
       ...(this.#faults && { faults: this.#faults }),
+      place: this.#options.listening.wire,
       certificates: this.#certificates,
       oldSecretUsers: this.#oldSecretUsers,
       connectionsMax: this.#places.wire,
@@ -294,7 +303,8 @@ export class Host {
     const refusal = (asked: HttpHead): HttpResponse | undefined =>
       this.#api!.refusal(asked) ?? (failure && errorInFormatOf(asked, errorResponse(failure)));
     this.#http = await HttpServer.start({
-      ...{ place, refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
+      place: this.#options.listening.http ?? place,
+      ...{ refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
       get valueBytesMax() {
         return config.settings.valueBytesMax;
       },
@@ -363,11 +373,24 @@ export class Host {
   }
 
   #onRequest(id: RequestId, request: Request): void {
+    if (request.op === "status" && request.of !== undefined) return this.#relayStatus(id, request.of);
     // A paused replica must still accept the request that ends the pause.
     const answer = request.op === "fault" ? this.#answerFault(request) : undefined;
     if (answer === undefined) return this.#runner.feed({ kind: "request", id, request });
     this.#transport.reply(id, answer);
     this.#transport.flush();
+  }
+
+  #relayStatus(id: RequestId, member: string): void {
+    const transport = this.#transport;
+    const answer = this.config.members.some((each) => each.id === member)
+      ? this.#members.ask(member, { op: "status" }, this.config.settings.requestTimeoutMs / 2)
+      : Promise.resolve(fail<Failure>({ code: "malformed_request", message: "of: no such member" }));
+    answer.then((result) => {
+      if (transport !== this.#transport) return;
+      this.#reply(id, result);
+      transport.flush();
+    }).catch(this.#options.halt);
   }
 
   #onLimited(id: RequestId, request: Request, bearer: Bearer): void {
@@ -492,6 +515,7 @@ export class Host {
         epoch: this.epoch,
         log,
         peerRefusal: refusal,
+        place: this.#options.listening.wire,
         certificates: this.#certificates,
         halt,
         onMessages: ignore,

@@ -1,5 +1,5 @@
 /** The options of a host, and its error for an unusable HTTP address. @module */
-import type { ClusterConfig } from "../config/cluster.ts";
+import type { ClusterConfig, Listen } from "../config/cluster.ts";
 import type { LiveView } from "../http/routes/route.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Log } from "../ports.ts";
@@ -14,7 +14,8 @@ export interface HostOptions {
   readonly start?: ConfigurationStart;
   readonly id: ReplicaId;
   readonly dataDirectory: string;
-  readonly log: Log;
+  readonly listen?: Listen;
+  readonly log: Log & { readonly droppedCount?: number };
   /** Strong keyspaces whose recovery is forced: each continues with the data of this replica alone. */
   readonly acceptLoss?: readonly string[];
   /** Whether the directory is a copy from a backup, like those of all other replicas. */

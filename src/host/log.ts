@@ -1,7 +1,6 @@
 /** The log of one process: one line for each entry, in a file or on stderr. @module */
 import type { Log, LogLevel } from "../ports.ts";
-
-const encoder = new TextEncoder();
+import { LineQueue, writeOrDrop } from "./line_queue.ts";
 
 /** Formats one line such as `2026-01-31T12:00:00.000Z warn fault set kind=pause for_ms=60000`. */
 export function formatLogLine(
@@ -33,6 +32,8 @@ export class HostLog implements Log {
   readonly #path: string | undefined;
   readonly #format: typeof formatLogLine;
   #file: Deno.FsFile | undefined;
+  /** Undefined for a regular file, which has no reader to wait for. */
+  readonly #queue: LineQueue | undefined;
 
   /**
    * Appends to `path`, or writes to stderr. A new file is readable only by its owner, except on Windows.
@@ -42,6 +43,14 @@ export class HostLog implements Log {
     this.#format = format;
     this.#path = path;
     this.#file = path === undefined ? undefined : openToAppend(path);
+    this.#queue = this.#file?.statSync().isFile ? undefined : new LineQueue(
+      this.#file ?? Deno.stderr,
+      (count) => this.write("warn", "log lines were dropped, because nobody read them", { count }),
+    );
+  }
+
+  get droppedCount(): number {
+    return this.#queue?.droppedCount ?? 0;
   }
 
   /** Whether entries go to a file and not to stderr. */
@@ -54,6 +63,7 @@ export class HostLog implements Log {
     if (this.#path === undefined) {
       return this.write("info", "SIGHUP: the log goes to stderr, so there is no file to reopen");
     }
+    if (this.#queue !== undefined) return;
     try {
       const file = openToAppend(this.#path);
       this.#file?.close();
@@ -66,13 +76,17 @@ export class HostLog implements Log {
   }
 
   write(level: LogLevel, text: string, fields?: Readonly<Record<string, string | number | undefined>>): void {
-    const bytes = encoder.encode(this.#format(new Date(), level, text, fields) + "\n");
-    const sink = this.#file ?? Deno.stderr;
-    try {
-      for (let at = 0; at < bytes.length;) at += sink.writeSync(bytes.subarray(at));
-    } catch {
-      // A failed write (disk full, closed pipe) must not stop the replica, and cannot be reported.
-    }
+    const line = this.#format(new Date(), level, text, fields);
+    if (this.#queue === undefined) writeOrDrop(this.#file!, `${line}\n`);
+    else this.#queue.write(line);
+  }
+
+  async drain(): Promise<void> {
+    await this.#queue?.drain();
+  }
+
+  flushSync(): void {
+    this.#queue?.flushSync();
   }
 
   close(): void {

@@ -17,7 +17,7 @@ export const EXIT = { corrupt: 9, bug: 70, secondSignal: 130 } as const;
 
 /** Options of `runProcess`. */
 export interface ProcessOptions
-  extends Pick<HostOptions, "id" | "dataDirectory" | "acceptLoss" | "isRestored" | "view"> {
+  extends Pick<HostOptions, "id" | "dataDirectory" | "acceptLoss" | "isRestored" | "view" | "listen"> {
   readonly start: ConfigurationStart;
   /** Reads the stored configuration again, for a restart within the process. */
   readonly reread: () => Promise<ConfigurationStart>;
@@ -40,9 +40,9 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   haltOnUncaught(process.halt);
   const { config, port, httpPort, epoch } = await process.begin();
   const member = config.members.find((candidate) => candidate.id === id)!;
-  const address = placeText({ host: member.host, port });
+  const address = placeText({ host: member.host, port: member.port || port });
   const http = member.http && httpPort !== undefined
-    ? placeText({ host: member.http.host, port: httpPort })
+    ? placeText({ host: member.http.host, port: member.http.port || httpPort })
     : undefined;
   log.write("info", "listening", { id, address, http, data: dataDirectory, epoch });
   if (await Promise.race([process.ready.then(() => true), signal.then(() => false)])) {
@@ -112,6 +112,7 @@ class ReplicaProcess {
     log.write("error", `halted: ${text}`, { exit: exitCode });
     if (cause instanceof Error && cause.stack) log.write("error", cause.stack);
     if (log.isFile) printError(`error: ${id} halted: ${text}`);
+    log.flushSync();
     // The replica must send no acknowledgement after the error.
     Deno.exit(exitCode);
   };
@@ -122,11 +123,11 @@ class ReplicaProcess {
   }
 
   async #start(start: ConfigurationStart, config: ClusterConfig = runningConfig(start)): Promise<Host> {
-    const { id, dataDirectory, log, view } = this.#options;
+    const { id, dataDirectory, log, view, listen } = this.#options;
     for (;;) {
       try {
         const host = this.#host = await Host.start({
-          ...{ id, dataDirectory, log, view, start, config, ...this.#carried },
+          ...{ id, dataDirectory, log, view, listen, start, config, ...this.#carried },
           damaged: this.#damaged,
           halt: this.halt,
           onLost: (text) => this.#onLost(text),

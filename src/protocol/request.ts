@@ -137,8 +137,8 @@ export type Request =
   /** Transfers the leadership of a strong keyspace to `to`, or to the live follower with the longest log. */
   | { readonly op: "transfer"; readonly keyspace?: string; readonly to?: string }
   /** Reads the state of the replica that receives the request, and its view of its peers. */
-  /** With `brief`, the answer has the members, and nothing about keyspaces. */
-  | { readonly op: "status"; readonly brief?: true }
+  /** With `brief`, the answer has the members, and nothing about keyspaces. With `of`, it is that member's. */
+  | { readonly op: "status"; readonly brief?: true; readonly of?: string }
   /** The receiving replica compares its copies with those of all live peers, and repairs differences. */
   | {
     readonly op: "repair";

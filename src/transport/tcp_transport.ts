@@ -172,7 +172,8 @@ export class TcpTransport {
       const ids = members.map((member) => member.id).join(", ");
       throw new RangeError(`replica "${options.selfId}" is not in the configuration; its members are ${ids}`);
     }
-    return new TcpTransport(options, Deno.listen({ hostname: self.host, port: self.port }));
+    const { host, port } = options.place ?? self;
+    return new TcpTransport(options, Deno.listen({ hostname: host, port }));
   }
 
   /** Number of open incoming connections. */

@@ -89,7 +89,7 @@ Deno.test("--check finds an id that is not in the file, and one whose address is
   assertStringIncludes(
     elsewhere.stdout,
     "FAIL  port    the address 203.0.113.1:7411 of r1 is not an address of this machine; " +
-      `start r1 on its own machine, or give r1 another address in ${cluster.config}\n`,
+      `start r1 on its own machine, or give r1 another address in ${cluster.config}; behind NAT`,
   );
   assertMatch(
     elsewhere.stdout,

@@ -86,7 +86,7 @@ Deno.test("A secret file that is missing, too short, too long or readable by oth
   );
   if (!isWindows) {
     const open =
-      "error: FILE: secret_file: other users have access to PATH (mode 0640); run chmod 600 PATH\n";
+      "error: FILE: secret_file: other users have access to PATH (mode 0640); run chmod 600 PATH, or mount it with mode 0440\n";
     assertEquals(await refusal(SECRET, 0o640), open);
   }
   assertEquals(await refusal("hunter2\n"), "error: PATH has 7 characters; a secret has 16 to 1024\n");

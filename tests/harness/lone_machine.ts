@@ -21,15 +21,15 @@ export interface RunningCommand {
 /** Runs `quartet` in its own directory and network. Disposing stops the local clusters and removes both. */
 export class LoneMachine implements AsyncDisposable {
   readonly directory = Deno.makeTempDirSync({ prefix: "quartet-test-" });
-  readonly #namespace = `ql${crypto.randomUUID().slice(0, 8)}`;
+  readonly namespace = `ql${crypto.randomUUID().slice(0, 8)}`;
   readonly #children = new Set<Deno.ChildProcess>();
 
   static async make(): Promise<LoneMachine> {
     const machine = new LoneMachine();
     for (
-      const args of [["netns", "add", machine.#namespace], [
+      const args of [["netns", "add", machine.namespace], [
         "-n",
-        machine.#namespace,
+        machine.namespace,
         "link",
         "set",
         "lo",
@@ -92,14 +92,14 @@ export class LoneMachine implements AsyncDisposable {
     for (const { name, isDirectory } of Deno.readDirSync(this.directory)) {
       if (isDirectory) await this.quartet(join(this.directory, name), "replica", "--local", "stop");
     }
-    await runCommand("ip", ["netns", "del", this.#namespace]);
+    await runCommand("ip", ["netns", "del", this.namespace]);
     await Deno.remove(this.directory, { recursive: true });
   }
 
   #spawn(cwd: string, command: readonly string[], stderr: "piped" | "inherit"): Deno.ChildProcess {
     // `ip` replaces itself by the command, so signals reach the command.
     const child = new Deno.Command("ip", {
-      args: ["netns", "exec", this.#namespace, ...command],
+      args: ["netns", "exec", this.namespace, ...command],
       cwd,
       env: { NO_COLOR: "1", npm_command: "", VIEW: "", IPPORT: "", PORT: "", K: "" },
       stdin: "null",

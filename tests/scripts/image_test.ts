@@ -4,29 +4,45 @@
  * @module
  */
 import { assertEquals, assertMatch } from "@std/assert";
+import { parseAll } from "@std/yaml";
 import { join } from "@std/path";
-import { ROOT } from "../../scripts/repository.ts";
-import { exists } from "../../src/cli/cluster/default_file.ts";
-import { hasProgram, unless } from "../harness/abilities.ts";
-import { LoneMachine, type RunningCommand } from "../harness/lone_machine.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
+import { hasProgram, unless, whyNoProgram } from "../harness/abilities.ts";
+import { collect, type Container, Containers, instruction, LAB, shell } from "../harness/containers.ts";
+import { eventually } from "../harness/eventually.ts";
+import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
-import { binaryUnderTest, type CommandResult, runCommand } from "../harness/processes.ts";
+import { binaryUnderTest, runCommand } from "../harness/processes.ts";
 
-const LAB = join(ROOT, "scripts", "lab");
 const WHY_NOT = binaryUnderTest() === undefined ? "it needs QUARTET_BINARY" : await whyNoNamespaces();
 
-/** Runs `collect_image`, and returns a build context with its output. */
-async function collect(machine: LoneMachine): Promise<string> {
-  const context = machine.folder("context");
-  await Deno.mkdir(join(context, "dist"));
-  const env = { BINARY: binaryUnderTest()!, OUTPUT: join(context, "dist", "image.tar") };
-  const { code, stdout, stderr } = await runCommand(join(LAB, "collect_image"), [], "", env);
-  assertEquals([code, stdout], [0, `made ${env.OUTPUT}\n`], stderr);
-  return context;
+const WHY_NO_NAT = WHY_NOT ?? await whyNoProgram("nft");
+const ENTRYPOINT = JSON.parse(instruction("ENTRYPOINT")) as string[];
+const SECRET = generateSecret();
+
+/** Runs `quartet client` in a container, where it must succeed. */
+async function client(container: Container, line: string): Promise<string> {
+  const { code, stdout, stderr } = await container.exec([
+    "quartet",
+    "client",
+    "--timeout",
+    "30s",
+    ...line.split(" "),
+  ]);
+  assertEquals(code, 0, `${line}\n${stdout}${stderr}`);
+  return stdout;
 }
 
-/** Mounts what a container engine mounts into the root directory $1, and runs the other arguments. */
-const MOUNT = 'mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" && shift && exec "$@"';
+// deno-lint-ignore no-explicit-any
+type Yaml = any;
+
+function documents(name: string): Yaml[] {
+  return parseAll(Deno.readTextFileSync(join(LAB, name)));
+}
+
+function hostsFile(names: readonly string[]): string {
+  return names.map((name, at) => `10.0.${at}.2 ${name}\n`).join("");
+}
 
 Deno.test({
   ...unless(
@@ -34,45 +50,163 @@ Deno.test({
     "The files of the image run members with VIEW, IPPORT and K, and a replica alone with PORT",
   ),
   async fn(): Promise<void> {
-    await using machine = await LoneMachine.make();
-    const context = await collect(machine);
-    const text = await Deno.readTextFile(join(LAB, "Containerfile"));
-    const line = (word: string): string => new RegExp(`^${word} (.*)$`, "m").exec(text)![1]!;
-    const command = JSON.parse(line("ENTRYPOINT")) as string[];
-    const ownEnv = line("ENV").split(" ").filter((variable) => !variable.startsWith("PATH="));
-    const start = async (name: string, ...env: string[]): Promise<RunningCommand> => {
-      const root = join(machine.directory, name);
-      if (!await exists(root)) {
-        machine.folder(name);
-        const unpack = ["-xpf", join(context, "dist", "image.tar"), "-C", root];
-        assertEquals((await runCommand("tar", unpack)).code, 0);
-        for (const mounted of ["proc", "dev"]) Deno.mkdirSync(join(root, mounted));
-      }
-      const chroot = ["env", ...ownEnv, ...env, "chroot", `--userspec=${line("USER")}:${line("USER")}`, root];
-      const all = ["unshare", "--mount", "sh", "-c", MOUNT, "sh", root, ...chroot, ...command];
-      return await machine.startCommand(machine.directory, all, "ready ");
-    };
-    const client = (place: string, ...words: string[]): Promise<CommandResult> =>
-      machine.quartet(machine.directory, "client", "--connect", place, ...words);
-
-    const view = ["127.0.0.1:8081", "127.0.0.2:8081", "127.0.0.3:8081"];
+    await using containers = await Containers.make("binary");
+    const view = ["10.0.0.2:8081", "10.0.1.2:8081", "10.0.2.2:8081"];
     const members = await Promise.all(
-      view.map((own, index) => start(`m${index}`, "K=2", `VIEW=${view.join()}`, `IPPORT=${own}`)),
+      view.map((own, at) => containers.add(at, ["K=2", `VIEW=${view.join()}`, `IPPORT=${own}`])),
     );
-    const up = await client("127.0.0.1:18081", "wait", "up", "--timeout", "20s");
-    assertEquals(up.code, 0, up.stderr);
-    const put = await client("127.0.0.3:18081", "put", "k", "v", "ALL");
-    assertMatch(put.stderr, /^ok +acked \S+ \S+ \(ALL of 2\)/);
-    assertEquals((await client("127.0.0.1:18081", "get", "k")).stdout, "v\n");
-    for (const member of members) assertEquals(await member.end("SIGTERM"), 0);
+    const running = await Promise.all(members.map((member) => member.start(ENTRYPOINT)));
+    const ask = (line: string): Promise<string> => client(members[0]!, `--connect ${line}`);
+    await ask("10.0.0.2:18081 wait up");
+    await ask("10.0.2.2:18081 put k v ALL");
+    assertEquals(await ask("10.0.1.2:18081 get k"), "v\n");
+    for (const member of running) assertEquals(await member.end("SIGTERM"), 0);
 
-    // The address 127.0.0.9 stands for that of the container, which is not known when the image is built.
+    const single = await containers.add(3, ["PORT=7777"]);
     for (const value of ["one", "two"]) {
-      const alone = await start("m0b", "PORT=7777");
-      if (value === "two") assertEquals((await client("127.0.0.9:17777", "get", "k")).stdout, "one\n");
-      assertEquals((await client("127.0.0.9:17777", "put", "k", value)).code, 0);
+      const alone = await single.start(ENTRYPOINT);
+      if (value === "two") assertEquals(await ask("10.0.3.2:17777 get k"), "one\n");
+      await ask(`10.0.3.2:17777 put k ${value}`);
       assertEquals(await alone.end("SIGTERM"), 0);
     }
+  },
+});
+
+Deno.test({
+  ...unless(
+    WHY_NO_NAT,
+    "Behind address translation, replicas serve a client, take a member, and give a backup",
+  ),
+  async fn(): Promise<void> {
+    await using containers = await Containers.make("script");
+    await shell(
+      containers.host,
+      `ip address add 192.0.2.1/32 dev lo; nft 'table ip nat {
+      chain in { type nat hook prerouting priority -100;
+        ${[1, 2, 3, 4].map((n) => `tcp dport 900${n} dnat to 10.0.${n}.2:7411;`).join(" ")} }
+      chain out { type nat hook postrouting priority 100; masquerade; }; }'`,
+    );
+    const outside = await containers.add(0, []);
+    const init = "quartet client init --stdout 192.0.2.1:9001 192.0.2.1:9002 192.0.2.1:9003";
+    const file = (await outside.exec(init.split(" "))).stdout;
+    outside.mount("/etc/quartet/cluster.toml", file);
+    const start = async (number: number): Promise<void> => {
+      const container = await containers.add(number, []);
+      container.mount("/etc/quartet/cluster.toml", file);
+      await container.start([...ENTRYPOINT, "--id", `r${number}`, "--listen", "0.0.0.0:7411"]);
+    };
+    await Promise.all([1, 2, 3].map(start));
+    await client(outside, "wait up");
+    await client(outside, "put greeting hello ALL");
+    await Promise.all([client(outside, "member add r4 192.0.2.1:9004 --yes"), start(4)]);
+    assertEquals(
+      await client(outside, "--connect 192.0.2.1:9004 --config cluster.toml get greeting"),
+      "hello\n",
+    );
+    assertEquals((await client(outside, "backup -")).charCodeAt(0), 0x1f);
+    assertMatch(await client(outside, "export -"), /"greeting".*"hello"/);
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "The services of the Compose file form a cluster, which is healthy through one address"),
+  async fn(): Promise<void> {
+    await using containers = await Containers.make("script");
+    const [{ services, configs }] = documents("compose.yaml");
+    const running = await Promise.all(
+      Object.values<Yaml>(services).map(async (service, at) => {
+        const container = await containers.add(
+          at,
+          Object.entries(service.environment).map((pair) => pair.join("=")),
+        );
+        container.mount("/etc/hosts", hostsFile(Object.keys(services)));
+        for (const { source, target } of service.configs) container.mount(target, configs[source].content);
+        for (const { source, mode } of service.secrets) {
+          container.mount(`/run/secrets/${source}`, SECRET, mode);
+        }
+        const replica = await container.start([...ENTRYPOINT, ...service.command]);
+        const probe = await container.exec(service.healthcheck.test.slice(1));
+        assertEquals(probe.code, 0, probe.stderr);
+        return replica;
+      }),
+    );
+    // This client knows none of the names.
+    const outside = await containers.add(3, [`QUARTET_SECRET=${SECRET}`]);
+    const ask = (line: string): Promise<string> => client(outside, `--connect 10.0.1.2:7411 ${line}`);
+    await ask("wait up");
+    await ask("--keyspace ledger put greeting hello");
+    await ask("setting request_timeout_ms 10000");
+    assertMatch(await ask("status --check"), /^healthy: 3 of 3/m);
+    await running[0]!.end("SIGTERM");
+    assertMatch(await ask("status"), /^r1 does not answer/m);
+  },
+});
+
+Deno.test({
+  ...unless(
+    WHY_NOT,
+    "The pods of the StatefulSet pass their probes, and one that is left alone is not ready",
+  ),
+  async fn(): Promise<void> {
+    await using containers = await Containers.make("script");
+    const all = documents("kubernetes.yaml");
+    const { metadata, spec } = all.find(({ kind }) => kind === "StatefulSet");
+    const { containers: [pod], volumes } = spec.template.spec;
+    const names = Array.from({ length: spec.replicas }, (_, at) => `${metadata.name}-${at}`);
+    const running = await Promise.all(names.map(async (own, at) => {
+      const container = await containers.add(
+        at,
+        pod.env.map(({ name, value = own }: Yaml) => `${name}=${value}`),
+      );
+      for (const { name, secret } of volumes) {
+        const { mountPath } = pod.volumeMounts.find((each: Yaml) => each.name === name);
+        const files = secret ? { secret: SECRET } : all.find(({ kind }) => kind === "ConfigMap").data;
+        for (const file in files) container.mount(`${mountPath}/${file}`, files[file], secret?.defaultMode);
+      }
+      const replica = await container.start(pod.command.map((word: string) => word.replace("$(POD)", own)));
+      // The names of pods come late.
+      container.mount("/etc/hosts", hostsFile(names.map((name) => `${name}.${spec.serviceName}`)));
+      return replica;
+    }));
+    const answers = ({ httpGet: { port, path } }: Yaml, code: string): Promise<unknown> =>
+      eventually(
+        async () =>
+          await shell(
+            containers.host,
+            `curl --noproxy '*' -so /dev/null -w '%{http_code}' 10.0.0.2:${port}${path}`,
+          ) === code,
+        { withinMs: 30_000, what: `${path} gives ${code}` },
+      );
+    for (const probe of [pod.startupProbe, pod.readinessProbe]) await answers(probe, "200");
+    for (const replica of running.slice(1)) await replica.end("SIGKILL");
+    await answers(pod.readinessProbe, "503");
+    await answers(pod.livenessProbe, "200");
+  },
+});
+
+Deno.test({
+  ...unless(WHY_NOT, "A replica waits for its name, which may have several addresses, and warns of loopback"),
+  async fn(): Promise<void> {
+    await using containers = await Containers.make("script");
+    const container = await containers.add(0, []);
+    container.mount(
+      "/etc/quartet/cluster.toml",
+      (await container.exec("quartet client init --stdout node".split(" "))).stdout,
+    );
+    const check = async (hosts: string): Promise<string> => {
+      container.mount("/etc/hosts", hosts);
+      return (await container.exec([...ENTRYPOINT, "--id", "r1", "--check"])).stdout;
+    };
+    assertMatch(await check("127.0.1.1 node\n"), /^warn +port .* loopback address 127.0.1.1.*--listen/m);
+    assertMatch(await check(""), /^FAIL +port .* does not resolve/m);
+    const started = container.start([...ENTRYPOINT, "--id", "r1", "--log", "/tmp/log"]);
+    await eventually(() => container.read("/tmp/log").includes("waiting up to"), {
+      withinMs: 30_000,
+      what: "it waits",
+    });
+    container.mount("/etc/hosts", "127.0.1.1 node\n10.0.0.1 node\n10.0.0.2 node\n");
+    await started;
+    await client(container, "put greeting hello");
   },
 });
 

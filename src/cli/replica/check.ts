@@ -6,7 +6,7 @@
 import { advised, type Problem } from "../../base/problem.ts";
 import { dirname } from "@std/path";
 import { fail } from "../../base/failure.ts";
-import type { ClusterConfig, Member } from "../../config/cluster.ts";
+import type { ClusterConfig, Listen, Member } from "../../config/cluster.ts";
 import { editsBetween, editsText } from "../../config/edits.ts";
 import {
   CONFIGURATION_FILE,
@@ -21,7 +21,7 @@ import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
 import { findStart } from "./find_cluster.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
-import { checkListen } from "./listen_check.ts";
+import { checkListen, type ListenAddress, listenAddresses, missingFinding } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
 import { siteAt } from "./site.ts";
 
@@ -33,6 +33,7 @@ export interface StartOptions {
   readonly dataDirectory: (id: string) => string;
   readonly log: string | undefined;
   readonly isInsecure: boolean;
+  readonly listen: Listen;
 }
 
 /** Runs the checks. Skips the remaining checks if the cluster file or the replica id is invalid. */
@@ -77,16 +78,15 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   }
   if (options.log !== undefined) findings.push(await writeFinding("log", dirname(options.log)));
   const others = config.members.filter((member) => member !== self);
+  const [wire, http] = await listenAddresses(self, options.listen, path);
   const [port, ...peers] = await Promise.all([
-    checkPort(self, config, path),
+    checkPort(self, config, wire!),
     ...others.map((member) => checkPeer(member, config)),
   ]);
   findings.push(port);
-  if (self.http !== undefined) {
-    findings.push(checkListen({ id: self.id, name: "HTTP address", place: self.http, source: path }));
-  }
+  if (http !== undefined) findings.push(checkListen(http));
   findings.push(...peers.map(({ finding }) => finding));
-  if (!directory.isInUse && port.level === "ok") findings.push(...duplicateFindings(self.id, peers));
+  if (!directory.isInUse && port.level !== "fail") findings.push(...duplicateFindings(self.id, peers));
   const clocks = peers.flatMap(({ answer }) =>
     answer?.aheadMs === undefined ? [] : [{ id: answer.id, aheadMs: answer.aheadMs }]
   );
@@ -134,13 +134,13 @@ function configText({ cluster, members, keyspaces }: ClusterConfig): string {
 }
 
 async function secretFindings(
-  { path, isInsecure }: StartOptions,
+  { path, isInsecure, listen }: StartOptions,
   config: ClusterConfig,
   from: string | undefined,
 ): Promise<Finding[]> {
-  const problem = secretProblem(config, { isInsecure });
+  const problem = secretProblem(config, { isInsecure, listen });
   if (problem !== undefined) return [failing("secret", problem.text, problem.mend, FAIL_EXIT.change)];
-  const accepted = openAddressProblem(config);
+  const accepted = openAddressProblem(config, listen);
   if (accepted !== undefined) {
     return [warning("secret", accepted, "--insecure is safe only if you trust everyone on the network")];
   }
@@ -155,9 +155,12 @@ async function secretFindings(
 }
 
 /** Checks whether the replica could listen on its address, or is already running there. */
-async function checkPort(self: Member, config: ClusterConfig, path: string): Promise<Finding> {
-  const finding = checkListen({ id: self.id, name: "address", place: self, source: path });
-  if (finding.exit !== FAIL_EXIT.passes || (await checkPeer(self, config)).answer === undefined) {
+async function checkPort(self: Member, config: ClusterConfig, address: ListenAddress): Promise<Finding> {
+  const finding = checkListen(address);
+  if (
+    finding.exit !== FAIL_EXIT.passes || missingFinding(address) ||
+    (await checkPeer(self, config)).answer === undefined
+  ) {
     return finding;
   }
   return failing("port", `${self.id} is already running`, "stop it first", FAIL_EXIT.passes);

@@ -5,6 +5,7 @@ import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.t
 import { DirectoryLostError } from "../../host/deno_disk.ts";
 import { DiskError, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { HttpAddressError } from "../../host/host_options.ts";
+import { LineQueue } from "../../host/line_queue.ts";
 import { HostLog, LOG_FORMATS } from "../../host/log.ts";
 import { TooFewFilesError } from "../../host/open_files.ts";
 import { describeHalt, reopenOnHangup, runProcess } from "../../host/process.ts";
@@ -27,7 +28,7 @@ import { type Arguments, parseArguments, parseCommand, UsageError } from "../tex
 import { nearestOf } from "../../base/nearest.ts";
 import { EXIT_MISUSE } from "../text/exit_codes.ts";
 import { showHelp } from "../text/help_text.ts";
-import { Output, OutputLostError, writeAll, writeNote } from "../text/output.ts";
+import { Output, writeNote } from "../text/output.ts";
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
@@ -35,7 +36,14 @@ import type { Consents } from "./consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
-import { listenFailure, tryListen } from "./listen_check.ts";
+import {
+  awaitAddresses,
+  type ListenAddress,
+  listenAddresses,
+  listenFailure,
+  listenIn,
+  tryListen,
+} from "./listen_check.ts";
 import { readStored } from "./find_cluster.ts";
 import { finishEmptying, setAside } from "./set_aside.ts";
 import { siteAt } from "./site.ts";
@@ -125,6 +133,7 @@ async function check(flags: Arguments["flags"]): Promise<number> {
     dataDirectory: (id) => dataDirectoryOf(flags, path, id),
     log: flags.get("log"),
     isInsecure: flags.has("insecure"),
+    listen: listenIn(flags),
   });
   const who = flags.get("id") ?? "the replica";
   const output = new Output({ isJson: flags.has("json") });
@@ -159,7 +168,7 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   }
   const id = flags.get("id");
   if (id === undefined) throw new UsageError(idProblem(id, config.value, path).message);
-  const problem = secretProblem(config.value, { isInsecure: flags.has("insecure") });
+  const problem = secretProblem(config.value, { isInsecure: flags.has("insecure"), listen: listenIn(flags) });
   if (problem !== undefined) throw new UsageError(`${path}: ${problem.text}; ${problem.mend}`);
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
@@ -189,7 +198,7 @@ async function runView(flags: Arguments["flags"]): Promise<number> {
       log?.write("warn", "this replica goes on alone and empty; its data is set aside", { to: aside }),
   });
   if (!opened.ok) throw new UsageError(opened.failure);
-  const warning = openAddressProblem(opened.value.file);
+  const warning = openAddressProblem(opened.value.file, listenIn(flags));
   const source = ["VIEW", "IPPORT", "PORT"].find((name) => environment().has(name))!;
   return await runReplica(opened.value, { flags, path: source, warning, onLog: (each) => log = each });
 }
@@ -205,17 +214,27 @@ async function runReplica(
   },
 ): Promise<number> {
   const { id, dataDirectory } = process;
+  const listen = listenIn(flags);
+  const stdout = new LineQueue(Deno.stdout);
   const log = openLog(flags);
   reopenOnHangup(log);
   onLog?.(log);
   let found: ConfigurationStart | undefined;
-  const onFound = (start: ConfigurationStart): Promise<void> => {
+  let addresses: readonly ListenAddress[] = [];
+  const onFound = async (start: ConfigurationStart): Promise<void> => {
     found = start;
-    return checkCertificate(runningConfig(start), id, path);
+    const config = runningConfig(start);
+    await checkCertificate(config, id, path);
+    const member = config.members.find((candidate) => candidate.id === id)!;
+    addresses = await awaitAddresses(() => listenAddresses(member, listen, path), (text) => {
+      log.write("warn", text);
+      if (log.isFile) writeNote(text);
+    });
   };
   const onWait = (forMs: number): void =>
     writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
-  const refuse = (text: string, exitCode: number): number => {
+  const refuse = async (text: string, exitCode: number): Promise<number> => {
+    await log.drain();
     if (found?.spent?.length) writeNote(spentText(found.spent, id));
     if (log.isFile) log.write("error", text, { exit: exitCode });
     writeNote(`error: ${text}`);
@@ -227,10 +246,13 @@ async function runReplica(
     }
     const prepared = await prepareStart(
       { id, file, oldView, onWait, site: siteAt(dataDirectory), ...consentsIn(flags) },
-      { onFound, ...startPorts(process, log) },
+      { onFound, tryAddresses: () => void tryAddresses(addresses), ...startPorts(process, log) },
     );
     if (!prepared.ok) {
-      return refuse(prepared.failure.message, prepared.failure.mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE);
+      return await refuse(
+        prepared.failure.message,
+        prepared.failure.mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE,
+      );
     }
     const { start, acceptLoss } = prepared.value;
     return await runProcess({
@@ -240,7 +262,8 @@ async function runReplica(
         log,
         acceptLoss,
         isRestored: flags.has("restore"),
-        print,
+        listen,
+        print: (line) => stdout.write(line),
         printError: writeNote,
       },
       reread: async () => {
@@ -252,17 +275,17 @@ async function runReplica(
       },
     });
   } catch (cause) {
-    if (cause instanceof UsageError) return refuse(cause.message, EXIT_MISUSE);
-    if (found === undefined) throw cause;
+    if (cause instanceof UsageError) return await refuse(cause.message, EXIT_MISUSE);
+    if (addresses.length === 0) throw cause;
     const { text, exitCode } = startFailure(cause, {
-      config: runningConfig(found),
+      addresses,
       id,
-      path,
       dataDirectory,
       hasDirectory: await isDirectory(dataDirectory),
     });
-    return refuse(text, exitCode);
+    return await refuse(text, exitCode);
   } finally {
+    await Promise.all([log.drain(), stdout.drain()]);
     log.close();
   }
 }
@@ -294,23 +317,24 @@ function openLog(flags: Arguments["flags"]): HostLog {
 }
 
 /** Throws if the replica cannot listen on its addresses. */
-function tryAddresses(config: ClusterConfig, id: string): void {
-  const member = config.members.find((candidate) => candidate.id === id)!;
-  tryListen(member);
+function tryAddresses([wire, http]: readonly ListenAddress[]): void {
+  tryListen(wire!.place);
   try {
-    if (member.http !== undefined) tryListen(member.http);
+    if (http !== undefined) tryListen(http.place);
   } catch (cause) {
     throw new HttpAddressError("cannot listen on the HTTP address", { cause });
   }
 }
 
-function startPorts({ id, dataDirectory }: Pick<Launch, "id" | "dataDirectory">, log: HostLog): StartPorts {
+function startPorts(
+  { id, dataDirectory }: Pick<Launch, "id" | "dataDirectory">,
+  log: HostLog,
+): Omit<StartPorts, "tryAddresses"> {
   return {
     whileLocked: async (action) => {
       const disk = await openLockedDisk(dataDirectory);
       return await action(disk).finally(() => disk.close());
     },
-    tryAddresses: (config) => void tryAddresses(config, id),
     setAside: async () => {
       const aside = await setAside(dataDirectory);
       log.write("warn", "data directory set aside", { from: dataDirectory, to: aside });
@@ -331,25 +355,18 @@ async function isDirectory(path: string): Promise<boolean> {
 
 function startFailure(
   thrown: unknown,
-  { config, id, path, dataDirectory, hasDirectory }: {
-    config: ClusterConfig;
+  { addresses, id, dataDirectory, hasDirectory }: {
+    addresses: readonly ListenAddress[];
     id: string;
-    path: string;
     dataDirectory: string;
     hasDirectory: boolean;
   },
 ): { text: string; exitCode: number } {
-  const member = config.members.find((candidate) => candidate.id === id)!;
   const isHttp = thrown instanceof HttpAddressError;
   const cause = isHttp ? thrown.cause : thrown;
-  const place = isHttp ? member.http! : member;
+  const address = addresses[isHttp ? 1 : 0]!;
   const detail = cause instanceof Error ? cause.message : String(cause);
-  const listening = listenFailure(cause, {
-    id,
-    name: isHttp ? "HTTP address" : "address",
-    place,
-    source: path,
-  });
+  const listening = listenFailure(cause, address);
   if (listening !== undefined) {
     return { text: `${listening.text}; ${listening.mend}`, exitCode: listening.exit! };
   }
@@ -376,18 +393,9 @@ function startFailure(
   }
   if (cause instanceof Deno.errors.PermissionDenied) {
     return {
-      text: `${detail}; ${id} needs access to ${dataDirectory} and ${placeText(place)}`,
+      text: `${detail}; ${id} needs access to ${dataDirectory} and ${placeText(address.place)}`,
       exitCode: EXIT_MISUSE,
     };
   }
   return describeHalt(cause);
-}
-
-/** Prints to stdout. An error does not stop the replica, because the log has the same information. */
-function print(line: string): void {
-  try {
-    writeAll(Deno.stdout, `${line}\n`);
-  } catch (cause) {
-    if (!(cause instanceof OutputLostError)) throw cause;
-  }
 }

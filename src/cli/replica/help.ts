@@ -12,6 +12,14 @@ export const REPLICA_FLAGS: Flags = {
   config: { value: "FILE", help: "cluster file (default: cluster.toml, else the file that --local wrote)" },
   id: { value: "ID", help: "id of this replica in the cluster file" },
   data: { value: "DIR", help: "data directory (default: data/ID beside the cluster file)" },
+  listen: {
+    value: "HOST[:PORT]",
+    help: "listen here instead of on the address that others dial, as behind NAT",
+  },
+  "listen-http": {
+    value: "HOST[:PORT]",
+    help: "the same for HTTP (default: the host of --listen, if both addresses share one)",
+  },
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
   "log-format": { value: "FORMAT", help: "text (the default), or json for one object on each line" },
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
@@ -36,7 +44,7 @@ export const REPLICA_FLAGS: Flags = {
 /** The environment variables that supply the secret, as listed on the help pages. */
 export const SECRET_ENVIRONMENT: readonly (readonly [name: string, meaning: string])[] = [
   ["QUARTET_SECRET", "the cluster's secret; overrides the one in the cluster file"],
-  ["QUARTET_SECRET_FILE", "path of a file with the secret; only its owner may have access to it"],
+  ["QUARTET_SECRET_FILE", "path of a file with the secret; mode 600, or 440 where it is mounted"],
   [
     "QUARTET_OLD_SECRET",
     "the secret that is being replaced; QUARTET_OLD_SECRET_FILE is the path of a file with it",
@@ -112,7 +120,12 @@ FLAGS
 ${flagLines(REPLICA_FLAGS).join("\n")}
 
 ENVIRONMENT
-${rowLines([...VIEW_ENVIRONMENT, ...SECRET_ENVIRONMENT]).join("\n")}
+${
+    rowLines([...VIEW_ENVIRONMENT, [
+      "QUARTET_LISTEN",
+      "like --listen; QUARTET_LISTEN_HTTP is like --listen-http",
+    ], ...SECRET_ENVIRONMENT]).join("\n")
+  }
 
 FILES
 ${
@@ -134,6 +147,7 @@ EXAMPLES
   quartet replica --local kill r2
   quartet replica --config cluster.toml --id r1
   quartet replica --config cluster.toml --id r1 --check
+  quartet replica --config cluster.toml --id r1 --listen 0.0.0.0
   quartet replica --config cluster.toml --id r1 --data /var/lib/quartet/r1 --log /var/log/quartet-r1.log
   quartet replica --config cluster.toml --id r1 --rebuild
   quartet replica --config cluster.toml --id r1 --restore

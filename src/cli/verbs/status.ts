@@ -27,7 +27,7 @@ export const STATUS: Verb = defineVerb({
   words: "",
   summary: "shows the state of every replica: links, clocks, disks, memory",
   details:
-    `Asks every replica directly. Exits with 5 if no replica answers. Shows these tables, except empty ones:
+    `Asks every replica directly, or else through that of --connect. Exits with 5 if no replica answers. Shows these tables, except empty ones:
 
   replica        state, uptime, the replicas it sees, and the hints it keeps for others
   sees           whether each replica reaches the others (up, DOWN, or CUT if others reach it), and for how long

@@ -6,7 +6,7 @@ import { advised, prefixed, type Problem } from "../../base/problem.ts";
 import { dirname, resolve } from "@std/path";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { fileTextProblem, parseTextInput } from "../../base/text_input.ts";
-import { type ClusterConfig, isLoopback } from "../cluster.ts";
+import { type ClusterConfig, isLoopback, type Listen } from "../cluster.ts";
 import { TOKEN_PREFIX } from "../../protocol/rights.ts";
 import { mayBeSecret, parseSecret, withoutQuotes } from "../../protocol/secret_text.ts";
 
@@ -47,10 +47,16 @@ export async function findSecret(
  * If no secret is set, reports the addresses that other machines can reach. Any such machine could then read,
  * write and join the cluster.
  */
-export function openAddressProblem({ members, secret }: ClusterConfig): string | undefined {
+export function openAddressProblem(
+  { members, secret }: ClusterConfig,
+  listen: Listen = {},
+): string | undefined {
   const open = members.flatMap(({ id, host, http = { host } }) =>
     [...new Set([host, http.host])].filter((each) => !isLoopback(each)).map((each) => `${id} ${each}`)
   );
+  for (const place of Object.values(listen)) {
+    if (place !== undefined && !isLoopback(place.host)) open.push(`this replica on ${place.host}`);
+  }
   if (secret !== undefined || open.length === 0) return undefined;
   return `no secret is set, and other machines can reach ${open.join(", ")}`;
 }
@@ -58,12 +64,12 @@ export function openAddressProblem({ members, secret }: ClusterConfig): string |
 /** The reason why a replica must not start without a secret, and the fix. */
 export function secretProblem(
   config: ClusterConfig,
-  { isInsecure }: { readonly isInsecure: boolean },
+  { isInsecure, listen }: { readonly isInsecure: boolean; readonly listen?: Listen },
 ): { readonly text: string; readonly mend: string } | undefined {
   if ([config.secret, config.oldSecret].some((each) => each?.startsWith(TOKEN_PREFIX))) {
     return { text: "the secret is a token", mend: "a replica needs the secret of the cluster" };
   }
-  const text = openAddressProblem(config);
+  const text = openAddressProblem(config, listen);
   if (text === undefined) return undefined;
   // Fault injection requires a secret even with --insecure. Why: the flag lets unauthenticated clients read
   // and write, but not inject faults.
@@ -114,11 +120,12 @@ async function readSecret(
     if (file.isDirectory) {
       return fail(advised(`${by}: ${path} is a directory`, "name the file that holds the secret"));
     }
-    if (isOpenToOthers(file)) {
+    // Container platforms mount secrets read-only, owned by root, and readable by the group of the process.
+    if (isOpenToOthers(file) && (file.mode! & 0o777) !== 0o440) {
       return fail(
         advised(
           `${by}: other users have access to ${path} (mode ${modeText(file)})`,
-          `run chmod 600 ${path}`,
+          `run chmod 600 ${path}, or mount it with mode 0440`,
         ),
       );
     }

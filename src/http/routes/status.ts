@@ -1,5 +1,6 @@
 /** The routes for health, readiness, members and metrics. @module */
 import { placeText } from "../../config/cluster.ts";
+import type { Status } from "../../protocol/status.ts";
 import { metricsPage } from "../pages/metrics.ts";
 import { responsesOf, responsesWith, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpResponse, jsonResponse } from "../server/exchange.ts";
@@ -51,7 +52,24 @@ export function statusRoutes(backend: Backend): Route[] {
           503: "the replica does not serve requests, or may lack data; `reason` says which",
         }),
       },
-      answer: () => readiness(backend),
+      answer: () => readiness(status()),
+    },
+    {
+      method: "GET",
+      path: "/readyz/majority",
+      isOpen: true,
+      described: {
+        summary: "Check that the replica is ready, and has not lost the others",
+        responses: responsesOf({ 200: "Readiness", 503: "Readiness" }, {
+          503: "the replica is not ready, or forms no majority with the members that it reaches",
+        }),
+      },
+      answer: () => {
+        const own = status();
+        const reached = 1 + own.peers.filter(({ alive }) => alive).length;
+        if (2 * reached > 1 + own.peers.length) return readiness(own);
+        return jsonResponse(503, { ready: false, reason: "the replica reaches no majority of the members" });
+      },
     },
     {
       method: "GET",
@@ -95,8 +113,7 @@ export function statusRoutes(backend: Backend): Route[] {
   ];
 }
 
-function readiness({ status }: Backend): HttpResponse {
-  const { ready, recovering, disk_full } = status();
+function readiness({ ready, recovering, disk_full }: Status): HttpResponse {
   const reason = !ready
     ? "the replica is starting, or was rejected because another process uses its id"
     : recovering

@@ -163,7 +163,10 @@ function parseOperation(input: Fields): Result<Request, Failure> {
     case "transfer":
       return parseTransfer(input);
     case "status":
-      return ok(present({ op: "status", brief: flag(input.brief) }));
+      if (input.of !== undefined && typeof input.of !== "string") {
+        return refuseField("of", input.of, "the id of a member");
+      }
+      return ok(present({ op: "status", brief: flag(input.brief), of: input.of }));
     case "repair":
       return parseRepair(input);
     case "compact":

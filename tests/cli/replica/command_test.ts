@@ -227,9 +227,24 @@ Deno.test("addresses that other machines can reach need a secret or --insecure",
     );
     const checked = await run("--id", "r1", "--check");
     assertStringIncludes(checked.stdout, "no secret is set, and other machines can reach r1 203.0.113.1");
-    const allowed = await run("--id", "r1", "--insecure");
-    assertEquals(allowed.code, 64);
-    assertStringIncludes(allowed.stderr, "203.0.113.1:7411 of r1 is not an address of this machine");
+    const allowed = await run("--id", "r1", "--insecure", "--check");
+    assertEquals(allowed.code, 5);
+    assertStringIncludes(allowed.stdout, "203.0.113.1:7411 of r1 is not an address of this machine");
+  });
+});
+
+Deno.test("--listen needs an address, and a secret if other machines can reach it", async () => {
+  await withGround(async ({ run }) => {
+    const open = await run("--id", "r1", "--listen", "0.0.0.0");
+    assertEquals(open.code, 64);
+    assertStringIncludes(
+      open.stderr,
+      "no secret is set, and other machines can reach this replica on 0.0.0.0",
+    );
+    assertStringIncludes(
+      (await run("--id", "r1", "--listen", "7411")).stderr,
+      "--listen 7411: not an address",
+    );
   });
 });
 
@@ -244,8 +259,9 @@ Deno.test("on such addresses faults = true needs a secret, even with --insecure"
     assertStringIncludes(refused.stderr, `${expected}: anyone could inject faults; set a secret`);
     assertStringIncludes((await run("--id", "r1", "--insecure", "--check")).stdout, expected);
     await Deno.writeTextFile(configFile, `faults = true\nsecret = "sixteen characters"\n${open}`);
-    const allowed = await run("--id", "r1");
-    assertStringIncludes(allowed.stderr, "203.0.113.1:7411 of r1 is not an address of this machine");
+    const allowed = await run("--id", "r1", "--check");
+    assertEquals(allowed.code, 5);
+    assertStringIncludes(allowed.stdout, "203.0.113.1:7411 of r1 is not an address of this machine");
   });
 });
 

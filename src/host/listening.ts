@@ -1,0 +1,36 @@
+/** Where a replica listens. Behind address translation, that differs from the addresses that others dial. @module */
+import { isIpAddress } from "../base/address.ts";
+import { isLoopback, type Listen, type Member, type Place } from "../config/cluster.ts";
+import { addressesOf } from "../transport/connection/tcp_connect.ts";
+
+export interface Listening {
+  readonly wire: Place;
+  readonly http?: Place | undefined;
+}
+
+/** The places to listen on. A name that resolves is replaced by one of its addresses. */
+export async function findListening(member: Member, { wire, http }: Listen = {}): Promise<Listening> {
+  // An HTTP address on another host, such as loopback, was chosen to be reached differently.
+  const shared = wire !== undefined && member.http?.host === member.host ? { host: wire.host } : undefined;
+  return {
+    wire: await resolved({ ...member, ...wire }),
+    http: member.http && await resolved({ ...member.http, ...http ?? shared }),
+  };
+}
+
+/** Prefers an address that this machine has, and that other machines can reach. */
+async function resolved({ host, port }: Place): Promise<Place> {
+  if (isIpAddress(host) || isLoopback(host)) return { host, port };
+  const all = await addressesOf(host);
+  const outer = all.filter((each) => !isLoopback(each));
+  return { host: outer.find(isOwn) ?? outer[0] ?? all[0] ?? host, port };
+}
+
+function isOwn(hostname: string): boolean {
+  try {
+    Deno.listen({ hostname, port: 0 }).close();
+    return true;
+  } catch {
+    return false;
+  }
+}
