@@ -97,7 +97,7 @@ export class Keyspace {
     const { partitioner, replication, on } = config;
     this.#stored = also === undefined ? this.#placement : cachedIn(
       placements,
-      JSON.stringify([partitioner, replication, on, also, this.cellCount, named]),
+      JSON.stringify([partitioner, replication, on, also, this.cellCount, ids]),
       () => this.#placement.with(placementOf(also), named),
     );
     this.#next = also !== undefined && config.isJoint ? placementOf(also) : undefined;

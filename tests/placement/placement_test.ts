@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import type { ByteString } from "../../src/base/bytes.ts";
-import { keyspacesOf } from "../../src/placement/keyspace.ts";
+import { Keyspace, keyspacesOf } from "../../src/placement/keyspace.ts";
 import { dataKey } from "../../src/placement/store_keys.ts";
 import { leavesOf } from "../../src/replica/merkle/leaves.ts";
 import { encodeRecord } from "../../src/versions/record.ts";
@@ -54,4 +54,14 @@ Deno.test("Keyspaces with equal placement share its caches, and an empty keyspac
   );
   assert(leaves.of("a").high.some((half) => half !== 0));
   assert(leaves.of("b").high.every((half) => half === 0));
+});
+
+Deno.test("Moves that differ only in their members share no cached placement", () => {
+  const main = configOf({ main: { replication: 2 } }).keyspaces.get("main")!;
+  const moving = { ...main, also: { partitioner: "all", replication: 1, on: ["r1", "r2"] } } as const;
+  const cache = new Map();
+  const holdersAmong = (...ids: string[]): readonly string[] =>
+    new Keyspace(moving, ids.map((id) => ({ id })), cache).holdersOf("k" as ByteString);
+  assertEquals(holdersAmong("r1", "r2", "r3"), ["r1", "r2"]);
+  assertEquals(holdersAmong("r1", "r3"), ["r1", "r3"]);
 });
