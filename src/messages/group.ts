@@ -4,8 +4,9 @@
  * @module
  */
 import type { Append, MemberName, Membership, RaftMessage } from "../consensus/messages.ts";
+import { RESTORE_BASES_MAX } from "../protocol/limits.ts";
 import type { WireKey } from "../protocol/request.ts";
-import { count, marker, oneOf, record, type TypeOf } from "../protocol/shape.ts";
+import { count, marker, oneOf, record, type TypeOf, upTo } from "../protocol/shape.ts";
 import type { Stamp } from "../versions/stamp.ts";
 import type { Origin } from "../versions/version.ts";
 import type { Command, Outcome } from "./command.ts";
@@ -63,6 +64,10 @@ const RESTORED = record({
   "damaged?": marker,
 });
 
+/** The ends of the logs from which restores have continued since a person last accepted a loss, the oldest first. */
+export type Bases = TypeOf<typeof BASES>;
+export const BASES = upTo(RESTORE_BASES_MAX, record({ generation: count(), term: count(), index: count() }));
+
 /**
  * Acknowledges a part of a snapshot. The part is on disk, unless `storing` or `needless` is set. `needless`
  * means that the sender does not need the snapshot.
@@ -116,6 +121,8 @@ export interface GroupMessage {
   readonly group: string;
   /** Identifies the last forced recovery, and increases with each recovery. Absent if there has been none. */
   readonly generation?: number;
+  /** Sent with the messages that can make the receiver a member. */
+  readonly bases?: Bases;
   readonly from: MemberName;
   readonly to: readonly MemberName[];
   readonly body: GroupBody;

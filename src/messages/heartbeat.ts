@@ -1,6 +1,6 @@
 /** The heartbeat messages that members exchange. Wire format: only append. @module */
 import type { Lives } from "../membership/gossip.ts";
-import { isCount, isString } from "../protocol/fields.ts";
+import { isCount, isOptional, isString } from "../protocol/fields.ts";
 import {
   count,
   flag,
@@ -18,13 +18,14 @@ import {
   upTo,
   where,
 } from "../protocol/shape.ts";
+import { BASES, type Bases } from "./group.ts";
 import { epoch, ids, name, stamp, view } from "./parts.ts";
 
-/** The id of a Raft group, and its last forced recovery. */
-export type GroupName = readonly [id: string, generation: number];
+/** The id of a Raft group, its last forced recovery, and the copies that it was restored from. */
+export type GroupName = readonly [id: string, generation: number, bases?: Bases];
 
 const GROUP_NAME = guarded((value): value is GroupName =>
-  Array.isArray(value) && isString(value[0]) && isCount(value[1])
+  Array.isArray(value) && isString(value[0]) && isCount(value[1]) && isOptional(value[2], BASES.is)
 );
 
 const LIVES: Shape<Lives> = where(

@@ -409,3 +409,6 @@ export const TOKENS_MAX = 256;
 
 /** The number of earlier authorities whose tokens and saved certificates stay valid. Verifiers limit the length of a chain. */
 export const AUTHORITIES_KEPT = 4;
+
+/** The number of restores for which a Raft group remembers the copy that it continued from. */
+export const RESTORE_BASES_MAX = 16;

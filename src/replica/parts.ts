@@ -305,8 +305,10 @@ export class Parts extends Services {
 
   /** Whether the group of a strong keyspace needs the copy of this replica no more. */
   #isReleased(keyspace: string): boolean {
-    const name = this.groups.get(keyspace)?.name;
-    return name === undefined || this.configuration?.isHandedOver(keyspace, name) === true;
+    const group = this.groups.get(keyspace);
+    if (group?.name === undefined) return true;
+    return this.configuration?.successorsOf(keyspace, group.name).some((name) => group.yieldTo(name)) ===
+      true;
   }
 
   #isEmpty(): boolean {

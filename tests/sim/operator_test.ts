@@ -769,3 +769,64 @@ story("a replica that was excluded, and has deleted its copy, joins the group ag
   await lab.pause(3000);
   await must(lab, "setting ledger.replication 3");
 });
+
+/** Restores a founder from before `newcomer` was added, and lets it go on before the newer copy starts. */
+async function restoreLate(lab: Lab, founder: Machine, newcomer: Machine): Promise<void> {
+  const early = copiesOf(founder);
+  startListed(lab, newcomer);
+  await lab.pause(1000);
+  await must(lab, `member add ${newcomer.id} ${newcomer.host}:7411 --yes`);
+  await lab.pause(1000);
+  restoreAll(lab, new Map([...early, ...copiesOf(newcomer)]));
+  newcomer.stop();
+  await lab.pause(6000);
+  startWith(lab, newcomer, { isRestored: true });
+  await assertKeepsCopy(lab, newcomer);
+}
+
+async function assertKeepsCopy(lab: Lab, { id }: Machine): Promise<void> {
+  await lab.pause(6000);
+  const { problems, remedies } = (await runClient(lab, "status")).health as Health;
+  assertStringIncludes(problems.join(), `ledger was restored without the copy of ${id}`);
+  assertEquals(remedies?.[0]?.command, `quartet replica --id ${id} --accept-loss ledger`);
+}
+
+const LATE_PLAN = { ids: [2, 1], founderCount: 1, keyspaces: { ledger: 1 } };
+
+story("a copy that is late for a restore stays until a person chooses", LATE_PLAN, async (lab, [r2, r1]) => {
+  await restoreLate(lab, r2, r1);
+  for (const line of [{}, { isRestored: true }]) {
+    for (const machine of [r1, r2]) startWith(lab, machine, line);
+    await assertKeepsCopy(lab, r1);
+  }
+});
+
+story("a copy that is late for a restore can be given up", LATE_PLAN, async (lab, [r2, r1]) => {
+  await restoreLate(lab, r2, r1);
+  startWith(lab, r1, { isRebuilt: true, acceptLoss: ["ledger"] });
+  await lab.pause(6000);
+  await assertHealthy(lab);
+});
+
+story("a copy that is late for a restore stays on a former replica", {
+  ids: [1, 2, 3],
+  founderCount: 1,
+  keyspaces: { ledger: 1 },
+}, async (lab, [r1, r2, r3]) => {
+  const early = copiesOf(r1);
+  for (const machine of [r2, r3]) {
+    startListed(lab, machine);
+    await lab.pause(1000);
+    await must(lab, `member add ${machine.id} ${machine.host}:7411 --yes`);
+  }
+  await must(lab, "setting ledger.replication 2");
+  const later = copiesOf(r2);
+  await must(lab, "setting ledger.replication 1");
+  restoreAll(lab, new Map([...early, ...later, ...copiesOf(r3)]));
+  for (const machine of [r2, r3]) machine.stop();
+  for (const machine of [r3, r2]) {
+    await lab.pause(6000);
+    startWith(lab, machine, { isRestored: true });
+  }
+  await assertKeepsCopy(lab, r2);
+});

@@ -266,15 +266,12 @@ export class Configuration {
     return running !== this.#running.number || keeps.includes(keyspace);
   }
 
-  /** Whether a replica of a keyspace has reported that this group goes on there, without its former replicas. */
-  isHandedOver(keyspace: string, [id, generation]: GroupName): boolean {
-    return this.#core.peers.ids().some((peer) => {
+  /** The groups in which this one goes on without its former replicas, as the replicas of the keyspace report them. */
+  successorsOf(keyspace: string, [id, generation]: GroupName): GroupName[] {
+    return this.#core.peers.ids().flatMap((peer) => {
       const { running, groups = {} } = this.#reportOf(peer) ?? {};
-      const [other, later] = running === this.#running.number && Object.hasOwn(groups, keyspace)
-        ? groups[keyspace]!
-        : [];
-      return later !== undefined && (later > generation || later === generation && other === id);
-    });
+      return running === this.#running.number && Object.hasOwn(groups, keyspace) ? [groups[keyspace]!] : [];
+    }).filter(([other, later]) => later > generation || later === generation && other === id);
   }
 
   /** Handles the heartbeat of any replica. Returns whether it belongs to this cluster. */

@@ -46,7 +46,7 @@ import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
 import { GroupWaits, Proposals, type Waiting } from "./proposals.ts";
-import { NO_COPY, type Ranked, Restoring } from "./restoring.ts";
+import { exceedsBases, NO_COPY, type Ranked, Restoring, withBase } from "./restoring.ts";
 import { hasDeletedLog } from "./state/deleted_log.ts";
 import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
@@ -76,6 +76,8 @@ export class Group {
   readonly #identity: MemberIdentity;
   /** After a start with `--accept-loss`: when this copy goes on alone, unless the group shows by then that it works. */
   #consentMs: number | undefined;
+  /** By this time a group that works has reached this replica. */
+  #listenedMs = 0;
   #isRecoveryDue = false;
   readonly #founding = new Founding();
   /** Defined from a start with `--restore` until the group goes on. */
@@ -236,11 +238,10 @@ export class Group {
     const found = this.#applied.recover();
     // Decided at startup. Why: a copy received later from other members must not replace their state.
     const { acceptsLoss, core: { queue, config: { settings } } } = this.#options;
+    this.#listenedMs = queue.now.monotonicMs + settings.redialCapMs +
+      LISTENED_ELECTIONS * settings.electionTimeoutMs;
     if (acceptsLoss && !hasCopy(found)) this.#logger.onRecoveryRefused();
-    else if (acceptsLoss) {
-      this.#consentMs = queue.now.monotonicMs + settings.redialCapMs +
-        LISTENED_ELECTIONS * settings.electionTimeoutMs;
-    }
+    else if (acceptsLoss) this.#consentMs = this.#listenedMs;
     if (found === undefined) return;
     this.#join(found);
     if (this.#options.isRestored && !this.#options.acceptsLoss) {
@@ -266,6 +267,22 @@ export class Group {
     return [this.#store.memberWrite(this.#identity.record(raft.state))];
   }
 
+  /**
+   * Whether this copy may be deleted in favour of a group that has gone on without it. If not, the member is excluded,
+   * so that late copies form no second group.
+   */
+  yieldTo([, generation, bases]: GroupName): boolean {
+    const [raft, identity] = [this.#raft, this.#identity];
+    if (raft === undefined || generation <= identity.generation) return true;
+    if (!exceedsBases(this.#copyOf(raft.log), bases)) return true;
+    mark("group: a copy that was late for a restore is kept");
+    identity.missedRestore = Math.max(generation, identity.missedRestore ?? 0);
+    this.#restoring = undefined;
+    const writes = identity.isDamaged ? [] : this.onWentBack();
+    if (writes.length > 0) this.#core.queue.apply(writes, () => {});
+    return false;
+  }
+
   /** Why this replica has no vote, and what to do; undefined if it has one, or needs no help to get one. */
   get problem(): { readonly reason: string; readonly remedy: Remedy | undefined } | undefined {
     const { name } = this.keyspace;
@@ -281,6 +298,13 @@ export class Group {
       return { reason, remedy: acceptLoss(selfId, name) };
     }
     if (!this.#identity.isDamaged || this.#consentMs !== undefined) return undefined;
+    if (this.#identity.missedRestore !== undefined) {
+      const reason =
+        `${name} was restored without the copy of ${selfId}, which has later entries, up to ${this.#raft.log.lastIndex}. ` +
+        `Start ${selfId} once with --accept-loss ${name} to go on from its copy and lose the writes since the restore, ` +
+        "or with --rebuild to give its copy up";
+      return { reason, remedy: acceptLoss(selfId, name) };
+    }
     const missing = this.#restoring?.missing;
     const restore = (ids: readonly ReplicaId[]): Remedy | undefined =>
       this.leaderId === undefined
@@ -488,6 +512,9 @@ export class Group {
     if (next.kind === "ask") return this.#send(next.names, { kind: "found" });
     const isLost = this.#founding.losers(this.#replicas).length > 0;
     if (next.kind === "wait" || isLost && !this.#options.acceptsLoss) return;
+    // A former replica may still lead the group, and would replace a new one together with its writes.
+    const isListening = isLost && this.#core.queue.now.monotonicMs < this.#listenedMs;
+    if (isListening && peers.ids().some((id) => this.#options.mayKeep(id, this.keyspace.name))) return;
     // By its own file a newcomer may be the only replica of a keyspace that has long had a group.
     if (!this.#options.directory.isInformed) return;
     const member = { group: newGroupId(this.#options, this.#self), ...NEW_STATE };
@@ -535,15 +562,19 @@ export class Group {
     this.#isRecoveryDue = true;
   }
 
-  /** Compares the restored copies, and continues with the local one if it is the most recent. */
-  #restore({ log }: Raft<Command>, restoring: Restoring): void {
-    const { selfId, queue } = this.#core;
-    const { generation, ...copy }: Ranked = this.#applied.isIncomplete ? NO_COPY : {
+  #copyOf(log: RaftLog<Command>): Ranked {
+    return this.#applied.isIncomplete ? NO_COPY : {
       generation: this.#identity.generation,
       term: log.lastTerm,
       index: log.lastIndex,
       ...(this.#identity.isDamaged && !this.#identity.isOld && { damaged: true }),
     };
+  }
+
+  /** Compares the restored copies, and continues with the local one if it is the most recent. */
+  #restore({ log }: Raft<Command>, restoring: Restoring): void {
+    const { selfId, queue } = this.#core;
+    const { generation, ...copy } = this.#copyOf(log);
     restoring.onCopy(selfId, { generation, ...copy });
     if (restoring.takeReport(queue.now.monotonicMs)) {
       const names = this.#awaitedCopies.filter((id) => id !== selfId).flatMap((id) =>
@@ -581,7 +612,8 @@ export class Group {
     if (this.#applied.isIncomplete) return this.#logger.onRecoveryRefused();
     const { log } = raft;
     const generation = this.#identity.generationAt(this.#core.queue.now.wallMs);
-    const member = this.#identity.record(raft.state, generation);
+    const bases = this.#options.acceptsLoss ? undefined : withBase(this.#copyOf(log), this.#identity.bases);
+    const member = { ...this.#identity.record(raft.state, generation), bases };
     const alone = { term: log.lastTerm, membership: { voters: [this.#self], learners: [] } };
     // No other writes are made during this save. Why: such writes would have the old generation.
     this.#isReplacing = true;
@@ -597,8 +629,8 @@ export class Group {
   }
 
   /** Rejoins as a new member, because the group was recovered without this member or has excluded it. */
-  #rejoin({ group, generation = 0 }: GroupMessage, life: number): void {
-    if (this.#isReplacing) return;
+  #rejoin({ group, generation = 0, bases }: GroupMessage, life: number): void {
+    if (this.#isReplacing || !this.yieldTo([group, generation, bases])) return;
     mark("group: a member starts again in a group that continued without it");
     this.#isReplacing = true;
     this.#receiver.drop();
@@ -611,6 +643,7 @@ export class Group {
     const member = {
       group,
       generation,
+      bases,
       life,
       ...NEW_STATE,
       isDamaged: this.#identity.isDamaged && !isFresh || undefined,

@@ -8,7 +8,7 @@ import type { MemberName } from "../../consensus/messages.ts";
 import type { HardState } from "../../consensus/saves.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { History } from "../watch/history.ts";
-import type { CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
+import type { Bases, CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
 import { lifeOf, memberName } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
 
@@ -20,6 +20,7 @@ export class MemberIdentity {
   readonly #directory: MemberName;
   #group = "";
   #generation = 0;
+  #bases: Bases | undefined;
   #life = 0;
   /** The generation of the forced recovery that this replica has started, if any. */
   #recovery: number | undefined;
@@ -28,6 +29,8 @@ export class MemberIdentity {
   isDamaged = false;
   /** Whether the only fault of an excluded copy is its age. */
   isOld = false;
+  /** The generation of a group that was restored without entries of this copy, if this process has met one. */
+  missedRestore: number | undefined;
 
   /** `set` gives `history` a name that is the same on all members of the group. */
   constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
@@ -42,7 +45,11 @@ export class MemberIdentity {
   }
 
   get name(): GroupName {
-    return [this.#group, this.#generation];
+    return this.#bases ? [this.#group, this.#generation, this.#bases] : [this.#group, this.#generation];
+  }
+
+  get bases(): Bases | undefined {
+    return this.#bases;
   }
 
   /** Identifies the last forced recovery; 0 if there has been none. */
@@ -61,7 +68,7 @@ export class MemberIdentity {
    * the same reason, a retry after a full disk keeps the generation of the first attempt.
    */
   generationAt(wallMs: number): number {
-    return this.#recovery ??= Math.max(this.#generation + 1, Math.floor(wallMs));
+    return this.#recovery ??= Math.max((this.missedRestore ?? this.#generation) + 1, Math.floor(wallMs));
   }
 
   /** Whether a message comes from a group that was recovered after this replica began its own recovery. */
@@ -70,9 +77,13 @@ export class MemberIdentity {
   }
 
   /** Sets the member and its group. */
-  set({ group, generation = 0, life = 0, isDamaged, isOld }: Omit<MemberRecord, keyof HardState>): void {
+  set(
+    { group, generation = 0, bases, life = 0, isDamaged, isOld }: Omit<MemberRecord, keyof HardState>,
+  ): void {
     this.#group = group;
     this.#generation = generation;
+    this.#bases = bases;
+    this.missedRestore = undefined;
     this.#history.name = hexOf(hash64(utf8ByteString(`${this.#keyspace} ${group} ${generation}`)));
     this.#life = life;
     this.#self = memberName(this.#directory, life);
@@ -118,6 +129,7 @@ export class MemberIdentity {
       ...state,
       group: this.#group,
       generation: generation || undefined,
+      bases: this.#bases,
       life: this.#life || undefined,
       isDamaged: this.isDamaged || undefined,
       isOld: this.isDamaged && this.isOld || undefined,
@@ -130,6 +142,7 @@ export class MemberIdentity {
       keyspace: this.#keyspace,
       group: this.#group,
       generation: this.#generation || undefined,
+      bases: body.kind === "append" || body.kind === "request_vote" ? this.#bases : undefined,
       from: this.#self,
       to,
       body,

@@ -3,11 +3,15 @@
  *
  * An election would not do: a majority of older copies could outvote the newest one. So the members wait for each
  * other, and the intact one with the most recent log continues alone, as with `--accept-loss`.
+ *
+ * Older copies cannot wait for members that were added later. So the group remembers the end of the log that it has
+ * continued from, its base. A copy that comes late and has more is kept until a person chooses.
  * @module
  */
 import type { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type { RestoredCopy } from "../../messages/group.ts";
+import type { Bases, RestoredCopy } from "../../messages/group.ts";
+import { RESTORE_BASES_MAX } from "../../protocol/limits.ts";
 
 /** The interval between two reports to the other replicas. */
 const REPORT_MS = 200;
@@ -72,6 +76,18 @@ export class Restoring {
     const others = [...this.#copies].filter(([, copy]) => !isContained(copy)).map(([id]) => id);
     return others.length === 0 ? undefined : `lacks entries of ${others.sort().join(" ")}`;
   }
+}
+
+/** The bases of a group that continues from this copy. */
+export function withBase({ generation, term, index }: Ranked, bases: Bases = []): Bases {
+  return [...bases, { generation, term, index }].slice(-RESTORE_BASES_MAX);
+}
+
+/** Whether a copy has entries that a later generation with these bases lacks, and whose loss nobody has accepted. */
+export function exceedsBases({ generation, term, index }: Ranked, bases: Bases = []): boolean {
+  const base = bases.findLast((each) => each.generation <= generation);
+  if (base === undefined || index === 0) return false;
+  return generation > base.generation || term > base.term || index > base.index;
 }
 
 function isAfter([id, a]: readonly [ReplicaId, Ranked], [otherId, b]: readonly [ReplicaId, Ranked]): boolean {

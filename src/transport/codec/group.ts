@@ -10,6 +10,7 @@ import { ENTRIES_MAX, EXPIRED_KEYS_MAX, MEMBERS_MAX, SNAPSHOT_COUNT_MAX } from "
 import type { Expectation, Once } from "../../protocol/request.ts";
 import type { Command } from "../../messages/command.ts";
 import {
+  BASES,
   type CopyMark,
   type GroupBody,
   type GroupMessage,
@@ -35,14 +36,15 @@ const CLIENTS_MAX = 1024;
 
 /** Parses a message of a Raft group; undefined if the message is malformed. */
 export function parseGroupMessage(
-  { keyspace, group, generation, from, to, body, copy, damaged, room }: Fields,
+  { keyspace, group, generation, bases, from, to, body, copy, damaged, room }: Fields,
 ): GroupMessage | undefined {
   if (!isName(keyspace) || !(group === "" || isOrigin(group)) || !isOrigin(from)) return undefined;
   if (!Array.isArray(to) || to.length > MEMBERS_MAX || !to.every(isOrigin)) return undefined;
   if (!isFields(body) || !isBody(body)) return undefined;
   if (!isOptional(generation, isCount) || !isOptional(room, isCount)) return undefined;
   if (!isOptional(copy, isCopyMark) || !isOptional(damaged, isTrue)) return undefined;
-  return present({ type: "group", keyspace, group, generation, from, to, body, copy, damaged, room });
+  if (!isOptional(bases, BASES.is)) return undefined;
+  return present({ type: "group", keyspace, group, generation, bases, from, to, body, copy, damaged, room });
 }
 
 function isCopyMark(value: unknown): value is CopyMark {

@@ -1,8 +1,8 @@
 /** The choice among restored copies of a strong keyspace. @module */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { RaftLog } from "../../../src/consensus/raft_log.ts";
 import { BEGIN } from "../../../src/replica/strong/options.ts";
-import { Restoring } from "../../../src/replica/strong/restoring.ts";
+import { exceedsBases, Restoring } from "../../../src/replica/strong/restoring.ts";
 
 /** Each copy is given as the terms of its entries, and is damaged if its id is in `damaged`. */
 function choose(
@@ -31,4 +31,14 @@ Deno.test("H32: a damaged copy never continues by itself", () => {
   assertEquals(choose({ r1: [1, 1], r2: [1, 1], r3: [1] }, ["r1"]), "r2 continues");
   assertEquals(choose({ r1: [1, 1], r2: [1], r3: [1] }, ["r1"]), "r2 lacks entries of r1");
   assertEquals(choose({ r1: [1, 1], r2: [] }, ["r1"]), "r1 is damaged");
+});
+
+Deno.test("restoring: a late copy is compared with the base of its own generation", () => {
+  const bases = [{ generation: 10, term: 2, index: 5 }, { generation: 20, term: 3, index: 9 }];
+  const exceeds = (generation: number, term: number, index: number): boolean =>
+    exceedsBases({ generation, term, index }, bases);
+  assertEquals([exceeds(10, 2, 5), exceeds(10, 2, 6), exceeds(10, 3, 4)], [false, true, true]);
+  assertEquals([exceeds(20, 3, 9), exceeds(20, 3, 10)], [false, true]);
+  assert(!exceeds(0, 9, 99), "a person has accepted its loss");
+  assertEquals([exceeds(15, 1, 1), exceeds(15, 0, 0)], [true, false], "a separate recovery");
 });

@@ -30,6 +30,7 @@ import type { EffectQueue } from "../../core/effect_queue.ts";
 import type { Command, HeldValue } from "../../../messages/command.ts";
 import {
   type AppliedRecord,
+  type Bases,
   type ClientRecord,
   NOTHING_APPLIED,
   type OutcomeRecord,
@@ -45,6 +46,7 @@ export interface MemberRecord extends HardState {
   readonly group: string;
   /** Identifies the last forced recovery, if there was one. A later recovery has a greater generation. */
   readonly generation?: number;
+  readonly bases?: Bases;
   /** The number of times that this data directory's member was replaced; absent if the number is 0. */
   readonly life?: number;
   /** Set if the member's data is corrupt or lacks acknowledged entries. Such a member is excluded. */
