@@ -7,7 +7,7 @@ import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
 import { QUARTET_VERSION } from "../base/quartet_version.ts";
 import { Warnings } from "../base/warnings.ts";
-import type { ClusterConfig } from "../config/cluster.ts";
+import { type ClusterConfig, isLoopback } from "../config/cluster.ts";
 import { errorInFormatOf, HttpApi } from "../http/api.ts";
 import type { Backend } from "../http/routes/route.ts";
 import { errorResponse, type HttpHead, type HttpResponse } from "../http/server/exchange.ts";
@@ -299,11 +299,16 @@ export class Host {
     const { config, id, log, halt } = this.#options;
     const place = config.members.find((member) => member.id === id)?.http;
     if (place === undefined) return;
-    this.#api = new HttpApi(this.#backend(), place);
+    const local = this.#options.listening.http ?? place;
+    // Without a secret, a port that is published on loopback needs the check of `Host` too.
+    this.#api = new HttpApi(
+      this.#backend(),
+      config.secret === undefined && isLoopback(place.host) ? place : local,
+    );
     const refusal = (asked: HttpHead): HttpResponse | undefined =>
       this.#api!.refusal(asked) ?? (failure && errorInFormatOf(asked, errorResponse(failure)));
     this.#http = await HttpServer.start({
-      place: this.#options.listening.http ?? place,
+      place: local,
       ...{ refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
       get valueBytesMax() {
         return config.settings.valueBytesMax;

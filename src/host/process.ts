@@ -44,7 +44,12 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const http = member.http && httpPort !== undefined
     ? placeText({ host: member.http.host, port: member.http.port || httpPort })
     : undefined;
-  log.write("info", "listening", { id, address, http, data: dataDirectory, epoch });
+  const { wire: given, http: givenHttp } = options.listen ?? {};
+  const local = {
+    listen: given && placeText({ port, ...given }),
+    listen_http: givenHttp && placeText({ port: httpPort ?? 0, ...givenHttp }),
+  };
+  log.write("info", "listening", { id, address, http, ...local, data: dataDirectory, epoch });
   if (await Promise.race([process.ready.then(() => true), signal.then(() => false)])) {
     log.write("info", "ready", { id });
     print(`ready ${id} ${address} data=${dataDirectory} epoch=${epoch}`);

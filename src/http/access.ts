@@ -32,8 +32,8 @@ export class Access {
     this.#secretHashes = [secret, oldSecret].flatMap((each) =>
       each === undefined ? [] : [hashOf(encodeText(each))]
     );
-    const named = members.find(({ id }) => id === selfId)?.httpHosts ?? [];
-    this.#hosts = isLoopback(place.host) ? new Set([place.host.toLowerCase(), ...named]) : undefined;
+    const { http = place, httpHosts: named = [] } = members.find(({ id }) => id === selfId) ?? {};
+    this.#hosts = isLoopback(place.host) ? new Set([http.host.toLowerCase(), ...named]) : undefined;
   }
 
   /**

@@ -216,6 +216,7 @@ async function runReplica(
   const { id, dataDirectory } = process;
   const listen = listenIn(flags);
   const stdout = new LineQueue(Deno.stdout);
+  const stderr = new LineQueue(Deno.stderr);
   const log = openLog(flags);
   reopenOnHangup(log);
   onLog?.(log);
@@ -228,16 +229,16 @@ async function runReplica(
     const member = config.members.find((candidate) => candidate.id === id)!;
     addresses = await awaitAddresses(() => listenAddresses(member, listen, path), (text) => {
       log.write("warn", text);
-      if (log.isFile) writeNote(text);
+      if (log.isFile) stderr.write(text);
     });
   };
   const onWait = (forMs: number): void =>
     writeNote(`the cluster has no ${id}: waiting ${forMs / 1000} s for quartet client member add ${id}`);
   const refuse = async (text: string, exitCode: number): Promise<number> => {
     await log.drain();
-    if (found?.spent?.length) writeNote(spentText(found.spent, id));
+    if (found?.spent?.length) stderr.write(spentText(found.spent, id));
     if (log.isFile) log.write("error", text, { exit: exitCode });
-    writeNote(`error: ${text}`);
+    stderr.write(`error: ${text}`);
     return exitCode;
   };
   try {
@@ -285,7 +286,7 @@ async function runReplica(
     });
     return await refuse(text, exitCode);
   } finally {
-    await Promise.all([log.drain(), stdout.drain()]);
+    await Promise.all([log.drain(), stdout.drain(), stderr.drain()]);
     log.close();
   }
 }
@@ -327,7 +328,7 @@ function tryAddresses([wire, http]: readonly ListenAddress[]): void {
 }
 
 function startPorts(
-  { id, dataDirectory }: Pick<Launch, "id" | "dataDirectory">,
+  { dataDirectory }: Pick<Launch, "dataDirectory">,
   log: HostLog,
 ): Omit<StartPorts, "tryAddresses"> {
   return {
