@@ -171,6 +171,58 @@ Deno.test("Importing an export gives the same values, and no exported cell begin
 
 const PLAIN = [["a", "1"], ["b", "x y"]];
 
+const ETCD = {
+  header: { cluster_id: 1, revision: 2, raft_term: 2 },
+  kvs: PLAIN.map(([key, value]) => ({
+    key: btoa(key!),
+    create_revision: 2,
+    mod_revision: 2,
+    value: btoa(value!),
+  })),
+  count: 2,
+};
+const CONSUL = PLAIN.map(([key, value]) => ({ key, flags: 0, value: btoa(value!) }));
+const PAGES = PLAIN.map(([key, value], at) => ({
+  ...{ ok: true, coordinator: "r1", keyspace: "main" },
+  entries: [{ key, value, version: { stamp: 1, origin: "r1" } }],
+  more: at === 0,
+}));
+
+Deno.test("Listings of etcd, Consul and scan are imported, also after jq", async () => {
+  for (
+    const values of [
+      [ETCD],
+      ETCD.kvs,
+      [CONSUL],
+      CONSUL,
+      PAGES,
+      [PAGES],
+      PAGES.flatMap((page) => page.entries),
+    ]
+  ) {
+    for (const indent of [0, 2]) {
+      const file = values.map((value) => JSON.stringify(value, null, indent)).join("\r\n");
+      assertEquals(await imported(file, { path: "a.json" }), PLAIN, file);
+    }
+  }
+});
+
+Deno.test("An import warns of what it drops or may misread", async () => {
+  const cases: [string, string, Partial<ImportOptions>?][] = [
+    [JSON.stringify({ ...ETCD, more: true }), "incomplete"],
+    [JSON.stringify(PAGES[0]), "incomplete"],
+    [JSON.stringify([{ ...ETCD.kvs[0], lease: 7 }]), "leases"],
+    [JSON.stringify([{ ...CONSUL[0], flags: 7 }]), "flags"],
+    [JSON.stringify(CONSUL), "base64", { valueColumn: "value" }],
+    ['key\tvalue\na\t"1"\n', "--quotes none"],
+  ];
+  for (const [file, wanted, options] of cases) {
+    let said = "";
+    await imported(file, { ...options, warn: (text) => said += text });
+    assertStringIncludes(said, wanted);
+  }
+});
+
 const UNDERSTOOD: readonly [
   file: string | Uint8Array,
   options: Partial<ImportOptions>,
@@ -194,6 +246,13 @@ const UNDERSTOOD: readonly [
   ['{"key":"a","value":1}\r\n\r\n{"value":"x y","key":"b"}', { path: "a.json" }],
   ['[\n{"key":"a","value":"1"},\n{"key":"b",\n"value":"x y"}]', {}],
   ['{"a":1,"b":"x y"}', {}],
+  ['{"header":"a","kvs":[1],"entries":[]}', {}, [["header", "a"], ["kvs", "[1]"], ["entries", "[]"]]],
+  ['{\n"key":"a",\n"value":"1"\n}', { format: "ndjson" }, [["a", "1"]]],
+  ['key\tvalue\na\t{"n":1}\nb\t"x"\n', {}, [["a", '{"n":1}'], ["b", '"x"']]],
+  ['key\tvalue\na\t"1\n""2"""\n', {}, [["a", '1\n"2"']]],
+  ['key\tvalue\na\t"1\nb\t2"\n', { quotes: "none" }, [["a", '"1'], ["b", '2"']]],
+  ['key,value\na,12" steel\nb,"""1,2"\n', { quotes: "csv" }, [["a", '12" steel'], ["b", '"1,2']]],
+  ["key,value\na\n", { padsRows: true }, [["a", ""]]],
   ['{"key":7,"value":{"n":12345678901234567890,"f":1.0}}', {}, [["7", '{"n":12345678901234567890,"f":1.0}']]],
   ['{"key":"a","siblings":[{"value":"1"},{"value":"2","expires_ms":5}]}', {}, [["a", "1", "2"]]],
 ];
@@ -223,6 +282,13 @@ const REFUSED: readonly [file: string | Uint8Array, begin: string, advice: strin
   ['{\n"a":1,\n"b":2', "line 3", "ends before"],
   ['{\n"a":1,\n}', "line 3", "remove the comma"],
   ['{\n"key":"a",\n"value":"1"\n}', "line 1", "--format json or --format ndjson"],
+  ['key\tvalue\na\t"1\nb\t2\nc\t3"\n', "line 2", "--quotes none"],
+  ['[{"key":"a","flags":0,"value":"/w=="}]', "line 1", "--value-column value"],
+  [JSON.stringify(ETCD).slice(0, -12), "line 1", "ends before"],
+  [JSON.stringify(ETCD).replaceAll(/,"value":"[^"]*"/g, ""), "no key", "--keys-only"],
+  [JSON.stringify(PAGES[0]).replace('"value":"1",', ""), "line 1", "scan --json"],
+  [JSON.stringify(PAGES[0]) + '\n{"ok":false,"error":{}}', "line 2", "failed"],
+  ['{"ok":false,"error":"timeout","message":"late"}', "line 1", "failed"],
   [FORMAT_1, "this is a gzip file", "restore"],
 ];
 

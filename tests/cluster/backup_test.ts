@@ -49,6 +49,9 @@ clusterTest(
         await Deno.writeTextFile(`${directory}/old`, JSON.stringify({ key: "a", value: "1", expires_ms }));
         assertStringIncludes(await run(cluster, `import ${directory}/old --replace`, 2), problem);
       }
+      await Deno.writeTextFile(`${directory}/line`, '{"keyspace":"ledger","key":"z","value":"1"}');
+      assertStringIncludes(await run(cluster, `import ${directory}/line`, 2), "--keyspace ledger");
+      assertStringIncludes(await run(cluster, `import ${csv} --prefix z --dry-run`), "2 rows skipped");
       assertStringIncludes(await run(cluster, `restore ${file} --prefix user* --replace`, 2), "no pattern");
       assertStringIncludes(
         decodeText(gunzipSync(await Deno.readFile(file))),

@@ -7,7 +7,7 @@
  */
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import type { Entry } from "../entry.ts";
-import { namesText, type Row, type RowOptions } from "./rows.ts";
+import { HEAD_CHARS, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, type InputError, lineError, peek, tooLong } from "./text.ts";
 
 const MARK = " (escaped by quartet)";
@@ -19,9 +19,6 @@ export const CSV_HEAD = `\ufeffkey${MARK},value${MARK}\r\n`;
 const ESCAPED = /^(?:[\s'=+\-@＝＋－＠]|key \(escaped)/;
 
 const DELIMITERS = [",", ";", "\t", "|"];
-
-/** The header is looked for in this much text. */
-const HEAD_CHARS = 256 * 1024;
 
 export function csvLine({ key, values: [first] }: Entry): string {
   return `${cellOf(String(key))},${cellOf(first!.value)}\r\n`;
@@ -43,8 +40,9 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
   const declared = /^"?sep=(.)"?$/i.exec(lines[0]!)?.[1];
   if (declared !== undefined) lines[0] = "";
   const delimiter = options.delimiter ?? declared ?? findDelimiter(lines, options);
+  const quotes = options.quotes ?? (delimiter === "\t" && hasBareQuote(head.join("")) ? "none" : undefined);
   let table: Table | undefined;
-  for await (const records of recordsOf(whole, { ...options, delimiter }, declared !== undefined)) {
+  for await (const records of recordsOf(whole, { ...options, delimiter, quotes }, declared !== undefined)) {
     const rows: Row[] = [];
     for (const record of records) {
       const isHeader = table === undefined && !options.hasNoHeader;
@@ -55,36 +53,79 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
   }
 }
 
+/** Whether the first quote of text with tabs is inside a cell, which shows that its writer does not quote cells. */
+function hasBareQuote(text: string): boolean {
+  let at = text.indexOf('"') - 1;
+  while (text[at] === " ") at--;
+  return at >= 0 && !"\t\r\n".includes(text[at]!);
+}
+
 interface CsvRecord {
   readonly cells: readonly string[];
   readonly line: number;
 }
 
 const CSV_PROBLEMS: Readonly<Record<string, string>> = {
-  CSV_QUOTE_NOT_CLOSED: "a quote is opened and never closed",
+  CSV_QUOTE_NOT_CLOSED:
+    "a quote is opened and never closed; if quotes are ordinary text in this file, add --quotes none",
   INVALID_OPENING_QUOTE:
-    'a cell has a quote inside; put the whole cell in quotes, and write "" for each quote in it. ' +
+    "a cell has a quote inside; add --quotes csv to keep it, or --quotes none if no cell is quoted. " +
     "If spaces precede quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
-  CSV_INVALID_CLOSING_QUOTE: 'text follows a closing quote; write "" for a quote inside a cell. ' +
+  CSV_INVALID_CLOSING_QUOTE:
+    'text follows a closing quote; write "" for a quote inside a cell, or add --quotes none if no cell is quoted. ' +
     "If spaces follow quoted cells, add --spaces trim; if the separator is another one, name it with --delimiter",
 };
+
+/** What is wrong or ambiguous about the quotes of a record that the parser has accepted. `raw` is its text. */
+function quoteProblem(
+  cells: readonly string[],
+  raw: string,
+  { delimiter, quotes, warn }: RowOptions,
+): string | undefined {
+  if (quotes === "csv") {
+    // Where text follows a closing quote, the relaxed parser puts the opening quote back.
+    let at = 0;
+    for (const cell of cells.filter((cell) => cell.startsWith('"'))) {
+      const quoted = `"${cell.replaceAll('"', '""')}"`;
+      at = raw.indexOf(quoted, at);
+      if (at < 0) return CSV_PROBLEMS.CSV_INVALID_CLOSING_QUOTE;
+      at += quoted.length;
+    }
+  } else if (delimiter === "\t" && raw.includes('"')) {
+    const lines = raw.split(/[\r\n]/).filter((line) => line.trim() !== "");
+    if (lines.length > 1 && lines.every((line) => line.split("\t").length >= cells.length)) {
+      return `quotes join ${lines.length} lines that look like rows; add --quotes none if they are, or --quotes csv if they are one row`;
+    }
+    warn?.("quotes around cells are removed; --quotes none keeps them, and --quotes csv ends this warning");
+  }
+  return undefined;
+}
 
 /** Yields the records that are not empty. */
 async function* recordsOf(
   pieces: AsyncIterable<string>,
-  { delimiter, spaces, skipped }: RowOptions,
+  options: RowOptions,
   skipsFirst: boolean,
 ): AsyncGenerator<CsvRecord[]> {
   const { parse } = await import("csv-parse");
+  const { delimiter, spaces, skipped, quotes } = options;
+  const checksQuotes = quotes === "csv" || quotes === undefined && delimiter === "\t";
+  let problem: string | undefined;
   let line = skipped + 1;
   const records: CsvRecord[] = [];
   const parser = parse({
     delimiter,
     record_delimiter: ["\r\n", "\n", "\r"],
     relax_column_count: true,
+    quote: quotes !== "none",
+    relax_quotes: quotes === "csv",
+    raw: checksQuotes,
     trim: spaces === "trim",
     max_record_size: LINE_BYTES_CEILING,
-    on_record(cells: string[]): null {
+    on_record(found: string[] | { record: string[]; raw: string }): null {
+      const cells = Array.isArray(found) ? found : found.record;
+      if (!Array.isArray(found)) problem ??= quoteProblem(cells, found.raw, options);
+      if (problem !== undefined) return null;
       const isSkipped = skipsFirst && line === skipped + 1;
       if (!isSkipped && cells.some((cell) => cell.trim() !== "")) records.push({ cells, line });
       line += 1 + breaksIn(cells.join(" "));
@@ -97,6 +138,7 @@ async function* recordsOf(
     const error = await new Promise<(Error & { code?: string }) | null | undefined>(start);
     // An earlier line may have the real cause, such as a title.
     yield records.splice(0);
+    if (problem !== undefined) throw lineError(line, problem);
     if (error?.code === "CSV_MAX_RECORD_SIZE") throw tooLong(line);
     if (error) {
       throw lineError(line, CSV_PROBLEMS[error.code ?? ""] ?? CSV_PROBLEMS.CSV_INVALID_CLOSING_QUOTE!);
@@ -198,13 +240,13 @@ class Table {
 
   rowOf({ cells, line }: CsvRecord): Row {
     const names = this.#names;
-    const { valueColumn, hasNoHeader } = this.#options;
+    const { valueColumn, hasNoHeader, padsRows } = this.#options;
     const isLost = (cell: string, at: number): boolean =>
       (at >= names.length || names[at] === "" && valueColumn === undefined && at !== this.#key) &&
       cell.trim() !== "";
-    if (cells.length < names.length || cells.some(isLost)) {
-      const problem = cells.length < names.length
-        ? "complete the row, or remove it if it is a comment or a total"
+    if (cells.length < names.length && !padsRows || cells.some(isLost)) {
+      const problem = cells.length < names.length && !padsRows
+        ? "add --pad-rows if its last cells are empty, or remove it if it is a comment or a total"
         : "put cells that contain the separator in quotes, and give each column a name";
       throw lineError(
         line,
@@ -213,11 +255,11 @@ class Table {
         } columns; ${problem}`,
       );
     }
-    if (!hasNoHeader && names.every((_, at) => cells[at]!.trim() === this.#header.cells[at]!.trim())) {
+    if (!hasNoHeader && names.every((_, at) => (cells[at] ?? "").trim() === this.#header.cells[at]!.trim())) {
       throw lineError(line, "the header is repeated here; remove this line");
     }
-    const cellAt = (at: number): string => this.#isEscaped[at] ? unescaped(cells[at]!) : cells[at]!;
-    if (!this.#isEscaped[this.#key]) this.#checkSpaces(cells[this.#key]!, line);
+    const cellAt = (at: number): string => this.#isEscaped[at] ? unescaped(cells[at] ?? "") : cells[at] ?? "";
+    if (!this.#isEscaped[this.#key]) this.#checkSpaces(cellAt(this.#key), line);
     const value = this.#value !== undefined ? cellAt(this.#value) : JSON.stringify(
       Object.fromEntries(names.flatMap((name, at) => name === "" ? [] : [[name, cellAt(at)]])),
     );

@@ -7,7 +7,9 @@ import type { Sink } from "../read.ts";
 import { CSV_HEAD, csvLine, csvRows } from "./csv.ts";
 import type { Draft } from "./draft.ts";
 import { jsonRows, ndjsonRows } from "./json.ts";
-import type { Row, RowOptions } from "./rows.ts";
+import { isListing } from "./listings.ts";
+import { firstObject } from "./objects.ts";
+import { HEAD_CHARS, type Row, type RowOptions } from "./rows.ts";
 import { decoded, InputError, lineError, peek } from "./text.ts";
 
 interface Syntax {
@@ -98,14 +100,24 @@ export async function* rowsOf(
   const [first, bytes] = await peek(chunks, 4);
   const encoding = encodingOf(Buffer.concat(first).toString("hex", 0, 4), options.encoding);
   const advice = "; save the file as UTF-8, or name its encoding, such as --encoding windows-1252";
-  const [head, text] = await peek(withoutLines(decoded(bytes, encoding, advice), options.skipped), 64 * 1024);
+  const [head, text] = await peek(
+    withoutLines(decoded(bytes, encoding, advice), options.skipped),
+    HEAD_CHARS,
+  );
   const format = options.format ?? formatOfText(head.join(""), options);
-  if (format !== "csv" && (options.delimiter ?? options.spaces ?? options.hasHeader ?? options.hasNoHeader)) {
+  if (
+    format !== "csv" &&
+    (options.delimiter ?? options.spaces ?? options.hasHeader ?? options.hasNoHeader ?? options.quotes ??
+      options.padsRows)
+  ) {
     throw new InputError(
-      `--delimiter, --spaces, --header and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
+      `--delimiter, --spaces, --quotes, --pad-rows, --header and --no-header are for CSV, and this file is read as ${format.toUpperCase()}`,
     );
   }
-  yield* FORMATS[format].rows(text, options);
+  yield* FORMATS[format === "json" && isListing(head.join(""), options) ? "ndjson" : format].rows(
+    text,
+    options,
+  );
 }
 
 /** `begin` is the first bytes in hex. A byte-order mark counts more than what the user has said. */
@@ -131,6 +143,7 @@ function formatOfText(head: string, { path, skipped, keyColumn = "key" }: Import
   const isOneLine = /^[^\r\n]*\}\s*$/.test(text);
   // Objects that follow each other, or one that begins like an entry and is too long to see its end.
   if (named === "ndjson" || /^[^\r\n]*\}[ \t]*[\r\n]\s*\{/.test(text)) return "ndjson";
+  if (/^\s*\{/.test(firstObject(text).rest)) return "ndjson";
   const whole = parseJson(text);
   const isEntry = isFields(whole) ? Object.hasOwn(whole, keyColumn) : /^\{\s*"key"\s*:/.test(text);
   if (!isEntry) return "json";

@@ -3,8 +3,10 @@ import { parseJsonInput } from "../../base/json_input.ts";
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import { type Fields, isFields } from "../../protocol/fields.ts";
 import { parseValues } from "../entry.ts";
-import { namesText, type Row, type RowOptions } from "./rows.ts";
-import { breaksIn, lineError, linesOf, tooLong } from "./text.ts";
+import { isListing, Listings } from "./listings.ts";
+import { firstObject, type Item, Nesting, objectsOf } from "./objects.ts";
+import { HEAD_CHARS, namesText, type Row, type RowOptions } from "./rows.ts";
+import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
 
 /** The fields of an entry, as `export` and `backup` write them. */
 const FIELDS = ["value", "expires_ms", "siblings", "keyspace"];
@@ -15,17 +17,29 @@ const { rawJSON, isRawJSON } = JSON as unknown as {
   isRawJSON(value: unknown): boolean;
 };
 
-/** Yields the rows of a file with one object on each line. */
+/** Yields the rows of objects that follow each other, usually one on each line. */
 export async function* ndjsonRows(pieces: AsyncIterable<string>, options: RowOptions): AsyncGenerator<Row[]> {
   const records = new Records(options);
-  let line = options.skipped;
-  for await (const lines of linesOf(pieces)) {
-    yield lines.flatMap((text) => {
-      line++;
-      const advice = "; each line must be one object, or else add --format json";
-      return text.trim() === "" ? [] : [records.rowOf(parsed(text, line, advice), line)];
-    });
+  const [begin, whole] = await peek(pieces, HEAD_CHARS);
+  const head = begin.join("");
+  const [first, isWrapped] = [firstObject(head), isListing(head, options)];
+  if (isWrapped || /^[^\r\n]*[{[,][ \t]*[\r\n]/.test(first.text) || /^[ \t]*\{/.test(first.rest)) {
+    for await (const items of objectsOf(whole, options.skipped + 1, isWrapped)) {
+      yield items.flatMap(({ text, line }) => records.rowsOf(parsed(text, line), line));
+    }
+  } else {
+    const advice = /^\s*\[/.test(head)
+      ? "; for an array, add --format json"
+      : "; each line must be one object";
+    let line = options.skipped;
+    for await (const lines of linesOf(whole)) {
+      yield lines.flatMap((text) => {
+        line++;
+        return text.trim() === "" ? [] : records.rowsOf(parsed(text, line, advice), line);
+      });
+    }
   }
+  records.end();
 }
 
 /** Yields the rows of one object of keys and values, or of one array of entries. */
@@ -33,8 +47,8 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
   const records = new Records(options);
   const items = new Items(options.skipped + 1);
   for await (const piece of pieces) {
-    yield items.add(piece).map(({ text, line }) => {
-      if (items.isArray) return records.rowOf(parsed(text, line), line);
+    yield items.add(piece).flatMap(({ text, line }) => {
+      if (items.isArray) return records.rowsOf(parsed(text, line), line);
       if (options.keyColumn ?? options.valueColumn ?? options.isRowValue) {
         throw lineError(
           line,
@@ -46,18 +60,29 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
     });
   }
   items.end();
+  records.end();
 }
 
 /** Turns objects into rows. */
 class Records {
   readonly #options: RowOptions;
+  readonly #listings: Listings;
   #keyspace: unknown;
 
   constructor(options: RowOptions) {
     this.#options = options;
+    this.#listings = new Listings(options);
   }
 
-  rowOf(fields: unknown, line: number): Row {
+  rowsOf(object: unknown, line: number): Row[] {
+    return this.#listings.entriesOf(object, line).map((entry) => this.#rowOf(entry, line));
+  }
+
+  end(): void {
+    this.#listings.end();
+  }
+
+  #rowOf(fields: unknown, line: number): Row {
     const { keyColumn = "key", valueColumn, isRowValue } = this.#options;
     if (!isFields(fields) || isRawJSON(fields)) {
       throw lineError(line, 'expected an object such as {"key":"a","value":"b"}');
@@ -82,7 +107,10 @@ class Records {
     const kept = valueColumn === undefined
       ? fields
       : { expires_ms: valueColumn === "expires_ms" ? undefined : fields.expires_ms };
-    return { key, values: this.#valuesOf({ ...kept, value }, line), line };
+    const isNamed = (fields.keyspace ?? null) !== null && keyColumn !== "keyspace" &&
+      (valueColumn ?? "value") === "value";
+    const keyspace = isNamed ? valueText(fields.keyspace, line) : undefined;
+    return { key, values: this.#valuesOf({ ...kept, value }, line), line, keyspace };
   }
 
   #valuesOf(fields: Fields, line: number): Row["values"] {
@@ -133,9 +161,7 @@ function parsed(text: string, line: number, advice = ""): unknown {
 /** Cuts one object or array at its own commas. The parser checks the text between them. */
 class Items {
   isArray = false;
-  #depth = 0;
-  #isInString = false;
-  #isAfterBackslash = false;
+  readonly #nesting = new Nesting();
   #isOver = false;
   #count = 0;
   /** The text since the last cut, and the line on which it begins. */
@@ -146,7 +172,7 @@ class Items {
     this.#line = line;
   }
 
-  add(piece: string): { readonly text: string; readonly line: number }[] {
+  add(piece: string): Item[] {
     const items = [];
     let begin = 0;
     for (let at = 0; at < piece.length; at++) {
@@ -162,7 +188,11 @@ class Items {
       } else if (this.#isOver) {
         throw lineError(
           this.#line,
-          "text follows the end of the JSON; for one entry on each line, add --format ndjson",
+          `text follows the end of the JSON; ${
+            this.isArray
+              ? "import one array at a time"
+              : "for entries that follow each other, add --format ndjson"
+          }`,
         );
       } else {
         this.#isOver = character !== ",";
@@ -186,19 +216,13 @@ class Items {
 
   /** Whether this is a bracket or a comma of the outermost value, or anything outside of it. */
   #isCut(character: string): boolean {
-    if (this.#isInString) {
-      this.#isInString = this.#isAfterBackslash || character !== '"';
-      this.#isAfterBackslash = !this.#isAfterBackslash && character === "\\";
-      return false;
-    }
-    if (character === "{" || character === "[") return this.#depth++ === 0;
-    if (this.#depth === 0) return !" \t\r\n".includes(character);
-    if (character === "}" || character === "]") return --this.#depth === 0;
-    this.#isInString = character === '"';
-    return character === "," && this.#depth === 1;
+    const { depth } = this.#nesting;
+    if (!this.#nesting.step(character)) return false;
+    if (depth === 0) return !" \t\r\n".includes(character);
+    return depth === 1 && ",]}".includes(character);
   }
 
-  #take(end: string): { readonly text: string; readonly line: number } {
+  #take(end: string): Item {
     const whole = this.#text + end;
     const text = whole.trimStart();
     const line = this.#line + breaksIn(whole.slice(0, whole.length - text.length));

@@ -4,6 +4,8 @@ import type { Entry } from "../entry.ts";
 /** An entry, and the line on which it begins. */
 export interface Row extends Entry {
   readonly line: number;
+  /** The keyspace that the file names for it. */
+  readonly keyspace?: string | undefined;
 }
 
 /** How to read a file. What is undefined is found out, or asked for if the file is ambiguous. */
@@ -16,9 +18,19 @@ export interface RowOptions {
   readonly hasHeader?: true | undefined;
   readonly hasNoHeader?: true | undefined;
   readonly spaces?: "keep" | "trim" | undefined;
+  readonly quotes?: "csv" | "none" | undefined;
+  /** Whether cells that are missing at the end of a row count as empty. */
+  readonly padsRows?: true | undefined;
+  /** Whether keys that the file lacks will be deleted. */
+  readonly replaces?: boolean | undefined;
+  /** May be called many times with the same text. */
+  readonly warn?: (text: string) => void;
   /** The number of lines that were skipped before the text. */
   readonly skipped: number;
 }
+
+/** The layout of a file is judged by this much of its text. */
+export const HEAD_CHARS = 256 * 1024;
 
 /** The names of columns or fields, for a message. */
 export function namesText(names: readonly string[]): string {

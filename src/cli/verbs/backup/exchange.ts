@@ -151,6 +151,12 @@ const IMPORT_FLAGS = {
     help: "what to do with spaces around the cells of the CSV",
     parse: (text) => parseCommand("--spaces", text, ["keep", "trim"] as const),
   },
+  quotes: {
+    value: "csv|none",
+    help: "csv: quotes may enclose a cell, and are text elsewhere; none: all quotes are text",
+    parse: (text) => parseCommand("--quotes", text, ["csv", "none"] as const),
+  },
+  "pad-rows": { help: "cells that are missing at the end of a row of the CSV are empty" },
   encoding: {
     value: "NAME",
     help: "of a file without a byte-order mark, such as windows-1252 (default: utf-8)",
@@ -168,7 +174,8 @@ with its line. Keys of the file overwrite those of the keyspace. After a failure
 
 CSV needs a header with the columns key and value, or flags that choose others. The separator may be , ; | or a tab. Objects
 in NDJSON or in a JSON array have the same fields, and may have expires_ms or siblings. A JSON object maps keys to values.
-A value that is not a string is stored as its JSON.
+A value that is not a string is stored as its JSON. The output of etcdctl get -w json, consul kv export and scan --json
+is recognized. A file that names a keyspace other than the default one needs --keyspace.
 
 EXAMPLES
   quartet client import items.csv --keyspace items
@@ -196,8 +203,12 @@ EXAMPLES
         const dry_run = flags["dry-run"];
         const counts = await (dry_run ? job.compare(part, source) : job.write("import", part, source));
         const { name: keyspace } = part.keyspace;
-        const receipt = dry_run ? "nothing was written" : `${keysText(source.total!)} in the file`;
-        job.report({ dry_run, keyspace, ...counts }, [`${keyspace}: ${countsText(counts)}`], receipt);
+        const receipt = dry_run
+          ? "nothing was written"
+          : `${keysText(source.total!)} in the file${source.skipped > 0 ? " with the prefix" : ""}`;
+        job.report({ dry_run, keyspace, ...counts, skipped: source.skipped, warnings: source.warnings }, [
+          `${keyspace}: ${countsText(counts)}`,
+        ], receipt);
       });
   },
 });
@@ -235,6 +246,9 @@ function importOptions(path: string, flags: FlagValues<typeof IMPORT_FLAGS>): Im
     hasHeader: flags.header || undefined,
     hasNoHeader: flags["no-header"] || undefined,
     spaces: flags.spaces,
+    quotes: flags.quotes,
+    padsRows: flags["pad-rows"] || undefined,
+    replaces: flags.replace,
   };
 }
 
@@ -243,7 +257,7 @@ async function spool(
   job: Job,
   part: Part,
   { options, sorted }: { readonly options: ImportOptions; readonly sorted: SortedRows },
-): Promise<Source & { readonly live: number }> {
+): Promise<Source & { readonly live: number; readonly skipped: number; readonly warnings: string[] }> {
   const { path } = options;
   const size = path === "-" ? undefined : await Deno.stat(path).then(({ size }) => size, () => undefined);
   const show = job.progress.begin({ title: "read", unit: "bytes", total: size });
@@ -254,10 +268,19 @@ async function spool(
       yield chunk;
     }
   }
-  for await (const rows of rowsOf(chunks(), options)) {
+  const warnings = new Set<string>();
+  let skipped = 0;
+  for await (const rows of rowsOf(chunks(), { ...options, warn: (text) => warnings.add(text) })) {
     for (const row of rows) {
       if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
+      else skipped++;
     }
+  }
+  for (const text of warnings) job.note(`warning: ${text}`);
+  if (skipped > 0) {
+    job.note(
+      `${counted(skipped, "row")} skipped: --prefix takes only keys that start with ${keyText(part.prefix!)}`,
+    );
   }
   let [total, live] = [0, 0];
   const showChecked = job.progress.begin({ title: "sort", unit: "keys" });
@@ -268,12 +291,20 @@ async function spool(
     ).length;
     showChecked(total += rows.length);
   }
-  return { entries: sorted.read(), total, live };
+  return { entries: sorted.read(), total, live, skipped, warnings: [...warnings] };
 }
 
-/** The row with its key as the keyspace has it. Throws `InputError` if a replica would refuse it. */
-function checked({ config, cluster }: Job, { keyspace }: Part, row: Row): Row {
+/** The row with its key as the keyspace has it. Throws `InputError` if it does not belong or fit there. */
+function checked({ call, config, cluster }: Job, { keyspace }: Part, row: Row): Row {
   const [{ line, values }, nowMs] = [row, cluster.wallMs()];
+  if (call.keyspace === undefined && (row.keyspace ?? keyspace.name) !== keyspace.name) {
+    const other = config.keyspaces.has(row.keyspace!) ? `--keyspace ${row.keyspace} or ` : "";
+    throw lineError(
+      line,
+      `the file names the keyspace ${keyText(row.keyspace!)}, and the default is ${keyspace.name}; ` +
+        `say where its keys go with ${other}--keyspace ${keyspace.name}`,
+    );
+  }
   const placed = keyspacesOf(config).get(keyspace.name)!;
   const key = placed.parseKey(row.key);
   if (!key.ok) throw lineError(line, `${key.failure.message} (keyspace ${keyspace.name})`);

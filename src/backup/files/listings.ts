@@ -1,0 +1,148 @@
+/** Reads what `etcdctl get -w json`, `consul kv export` and `scan --json` print. @module */
+import { Buffer, isUtf8 } from "node:buffer";
+import { bytesOfBase64 } from "../../base/bytes.ts";
+import { type Fields, isFields } from "../../protocol/fields.ts";
+import { keyText } from "../entry.ts";
+import { firstObject } from "./objects.ts";
+import type { RowOptions } from "./rows.ts";
+import { InputError, lineError } from "./text.ts";
+
+/** Whether a file begins with an object in which etcd or `scan` has wrapped its entries. */
+export function isListing(head: string, { keyColumn = "key" }: RowOptions): boolean {
+  const { text, names } = firstObject(head);
+  const has = (name: string, ...signs: RegExp[]): boolean =>
+    names.includes(name) && signs.every((sign) => sign.test(text));
+  return !has(keyColumn) && (
+    has("kvs", /"kvs"\s*:\s*\[/, /"mod_revision"\s*:/) ||
+    has("header", /"header"\s*:\s*\{/, /"raft_term"\s*:/) ||
+    has("entries", /"entries"\s*:\s*\[/, /"coordinator"\s*:|"stamp"\s*:\s*\d+,\s*"origin"/) ||
+    has("ok", /^\{\s*"ok"\s*:\s*false,\s*"error"\s*:\s*"\w+",\s*"message"/)
+  );
+}
+
+/** Turns the objects of listings into entries as `export` writes them. Throws `InputError`. */
+export class Listings {
+  readonly #options: RowOptions;
+  #hasMore = false;
+  /** Undefined until there is an entry of etcd. */
+  #hasEtcdValue: boolean | undefined;
+
+  constructor(options: RowOptions) {
+    this.#options = options;
+  }
+
+  /** The entries that an object stands for. What belongs to no listing stays as it is. */
+  entriesOf(object: unknown, line: number): unknown[] {
+    if (!isFields(object)) return [object];
+    if (Object.hasOwn(object, this.#options.keyColumn ?? "key")) return [this.#entryOf(object, line)];
+    if (object.ok === false) {
+      throw lineError(line, "the command that wrote this file failed here; list the keys again");
+    }
+    const entries = object.entries ?? object.kvs ??
+      (isFields(object.header) && "revision" in object.header && []);
+    if (!Array.isArray(entries)) return [object];
+    this.#hasMore = object.more === true;
+    const { keyspace } = object;
+    return entries.map((entry) => isFields(entry) ? this.#entryOf({ keyspace, ...entry }, line) : entry);
+  }
+
+  end(): void {
+    if (this.#hasEtcdValue === false) {
+      throw new InputError(
+        "no key of this listing has a value; list them without --keys-only, or add --value-column value if all are empty",
+      );
+    }
+    if (!this.#hasMore) return;
+    const problem = "the listing is incomplete: it says that more keys follow";
+    if (this.#options.replaces) throw new InputError(`${problem}; list all of them, or leave out --replace`);
+    this.#options.warn?.(problem);
+  }
+
+  #entryOf(fields: Fields, line: number): Fields {
+    const { keyColumn = "key", valueColumn, isRowValue, warn } = this.#options;
+    if (keyColumn !== "key") return fields;
+    if ("create_revision" in fields && "mod_revision" in fields) return this.#ofEtcd(fields, line);
+    if (isRowValue || (valueColumn ?? "value") !== "value") return fields;
+    if ("flags" in fields && typeof fields.value === "string" && /^\d+$/.test(JSON.stringify(fields.flags))) {
+      const { flags, ...rest } = fields;
+      if (JSON.stringify(flags) !== "0" && valueColumn === undefined) {
+        warn?.("the flags of Consul are dropped");
+      }
+      return { ...rest, value: this.#valueOf(String(fields.key), fields.value, line) };
+    }
+    if (!isFields(fields.version) || !("stamp" in fields.version && "origin" in fields.version)) {
+      return fields;
+    }
+    const { version: _, value, siblings, ...rest } = fields;
+    if (value === undefined) throw lineError(line, "this listing has no values; make one with scan --json");
+    if (siblings === undefined || valueColumn !== undefined) {
+      return { expires_ms: fields.version.expires_ms, ...rest, value };
+    }
+    if (!Array.isArray(siblings) || !siblings.every(isFields)) return { ...rest, siblings };
+    // A sibling without a value is a delete.
+    return {
+      ...rest,
+      siblings: siblings.flatMap(({ value, expires_ms }) =>
+        value === undefined ? [] : [{ value, expires_ms }]
+      ),
+    };
+  }
+
+  #ofEtcd(fields: Fields, line: number): Fields {
+    const { valueColumn, isRowValue, warn } = this.#options;
+    // etcd leaves out a value that is empty.
+    const {
+      create_revision: _created,
+      mod_revision: _changed,
+      version: _version,
+      lease,
+      value = "",
+      ...rest
+    } = fields;
+    const key = textOfBase64(fields.key);
+    const hasColumns = isRowValue || valueColumn !== undefined;
+    if (key === undefined) {
+      const problem = "is not UTF-8 text in base64";
+      if (!hasColumns) {
+        throw lineError(
+          line,
+          `key ${
+            keyText(String(fields.key))
+          } ${problem}; remove it, or take it as it is with --value-column value`,
+        );
+      }
+      warn?.(`a key that ${problem} is taken as it is, with its value`);
+      return { ...fields, value };
+    }
+    this.#hasEtcdValue ||= value !== "" || hasColumns;
+    if (/[1-9]/.test(JSON.stringify(lease ?? 0))) {
+      warn?.("the leases of etcd are dropped, so their keys will not expire");
+    }
+    return { ...hasColumns ? fields : rest, key, value: this.#valueOf(key, value, line) };
+  }
+
+  #valueOf(key: string, value: unknown, line: number): unknown {
+    const text = textOfBase64(value);
+    if (this.#options.valueColumn !== undefined) {
+      if (text) {
+        this.#options.warn?.(
+          "the values seem to be base64, and are stored so; without --value-column they are decoded",
+        );
+      }
+      return value;
+    }
+    if (text !== undefined) return text;
+    throw lineError(
+      line,
+      `this looks like a listing of etcd or Consul, but the value of key ${
+        keyText(key)
+      } is not UTF-8 text in base64; ` +
+        "remove it, or store all values undecoded with --value-column value",
+    );
+  }
+}
+
+function textOfBase64(text: unknown): string | undefined {
+  const bytes = typeof text === "string" && text.length % 4 === 0 ? bytesOfBase64(text) : undefined;
+  return bytes !== undefined && isUtf8(bytes) ? Buffer.from(bytes).toString() : undefined;
+}
