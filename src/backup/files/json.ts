@@ -124,7 +124,7 @@ class Records {
         } would be lost; leave them out with --value-column value, or keep them with --row-as-json`,
       );
     }
-    if ((fields.keyspace ?? this.#keyspace) !== (this.#keyspace ??= fields.keyspace)) {
+    if ((fields.keyspace ?? this.#keyspace) !== (this.#keyspace ??= fields.keyspace ?? undefined)) {
       throw lineError(line, "the lines name several keyspaces; import those of one at a time");
     }
     const isPlain = fields.expires_ms === undefined && fields.siblings === undefined;
