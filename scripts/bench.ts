@@ -13,6 +13,7 @@ import { type BenchOptions, HELP, parseBenchOptions } from "./bench/options.ts";
 import { headerLines, markdownLines, type Report, resultLines } from "./bench/report.ts";
 import { loadResults, resultsOf, saveResults } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
+import { measureScans } from "./bench/scans.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
 import { print, printError } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
@@ -51,6 +52,7 @@ async function bench(options: BenchOptions): Promise<number> {
   };
   if (!options.isJson) print([...headerLines(machine, binary ?? "source"), ""].join("\n"));
   if (mode === "start") return show(await measureStart(binary));
+  if (mode === "scans") return show(await measureScans(options));
   await using quartet = await startQuartet(options);
   if (mode === "fill") return show(await fillCluster(quartet, options));
   if (mode === "http") return show(await measureHttp(quartet, options));

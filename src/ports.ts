@@ -119,6 +119,8 @@ export interface EntryRange extends KeyRange {
    * A page, even an empty page, also ends after skipping this many deleted keys. This limit bounds read time.
    */
   readonly passedMax?: number;
+  /** Whether values may be views of larger buffers, because the caller keeps none of them. */
+  readonly mayShare?: boolean;
 }
 
 /**

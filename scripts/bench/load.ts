@@ -24,6 +24,8 @@ export interface LoadCommand extends Run {
    * The number of operations per process. If set, `durationMs` is ignored, and clients use the keys in order.
    */
   readonly operationCount?: number;
+  /** Only for the libraries: reads all keys once instead. */
+  readonly isScan?: true;
 }
 
 /** The result of one run. */

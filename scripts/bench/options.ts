@@ -35,11 +35,15 @@ const FLAGS: Flags = {
   start: { help: "only measure how long a replica takes to start on an empty directory" },
   http: { help: "only compare puts at ONE over HTTP (using wrk and ab) with the wire protocol" },
   engine: { help: "only compare the storage engine with LevelDB; default: 200000 entries of 100 bytes" },
+  scans: {
+    value: "DIR",
+    help: "only compare scans, count and backup with the checkout in DIR; defaults as for --engine",
+  },
   json: { help: "print one JSON object" },
   help: { help: "show this text", short: "h" },
 };
 
-const MODES = ["help", "fill", "start", "http", "engine"] as const;
+const MODES = ["help", "fill", "start", "http", "engine", "scans"] as const;
 const OPERATIONS: readonly Operation[] = [
   { op: "mix", level: "ONE" },
   ...[undefined, ...EVENTUAL_LEVELS].map((level) => ({ op: "put", level } as const)),
@@ -89,6 +93,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
   if (peer === "plain" && !isLibrary) throw new UsageError("--peer plain needs --library, which speaks TLS");
   const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
   if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
+  const isBulk = mode === "engine" || mode === "scans";
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
   return {
     mode,
@@ -104,12 +109,13 @@ export const parseBenchOptions = (args: readonly string[]) => {
     clientsPerConnection: peer === "etcd" ? 64 : 1,
     seconds: integer("seconds", 3, 3600),
     rounds: integer("rounds", 5, 1000),
-    valueSizes: integers("value-bytes", mode === "engine" ? "100" : "128", 1024 * 1024),
-    keyCount: integer("keys", mode === "engine" ? 200_000 : 10_000, 1_000_000),
+    valueSizes: integers("value-bytes", isBulk ? "100" : "128", 1024 * 1024),
+    keyCount: integer("keys", isBulk ? 200_000 : 10_000, 1_000_000),
     generatorCount: integer("generators", 1, 64),
     /** A replica id, or `all` for round-robin. If undefined, `coordinatorOf` chooses the coordinator. */
     coordinator: choice("coordinator", [...replicaIds, "all"]),
     binary: flags.get("binary") ?? binaryUnderTest(),
+    checkout: flags.get("scans"),
     fillCount: integer("fill", 5_000_000, 1_000_000_000),
     isSyncCounted: flags.has("syncs"),
     isJson: flags.has("json"),

@@ -15,6 +15,7 @@ import type { Page, Reply } from "../protocol/reply.ts";
 import type { Request } from "../protocol/request.ts";
 import { type Cluster, isPassing, sendPatiently } from "./cluster.ts";
 import { type Entry, entryOf } from "./entry.ts";
+import { Pace } from "./pace.ts";
 import { remainsOf } from "./remains.ts";
 
 type Scan = Omit<Extract<Request, { op: "scan" }>, "op">;
@@ -91,12 +92,14 @@ class PartReader {
   readonly #part: Part & { readonly acceptsDoubt?: boolean };
   /** The level in use, and then those that may follow. */
   readonly #levels: Level[];
+  readonly #pace: Pace;
   #doubt: string | undefined;
 
   constructor(cluster: Cluster, part: Part & { readonly acceptsDoubt?: boolean }) {
     const { keyspace, level = fullLevel(keyspace), acceptsDoubt } = part;
     this.#cluster = cluster;
     this.#part = part;
+    this.#pace = new Pace(cluster);
     this.#levels = [level, ...acceptsDoubt ? lowerLevels(keyspace) : []];
   }
 
@@ -127,6 +130,7 @@ class PartReader {
 
   async #page(scan: Scan): Promise<Result<Reply, never>> {
     const cluster = this.#cluster;
+    await this.#pace.rest();
     for (let { patienceMs } = cluster;; patienceMs = LOWER_MS) {
       try {
         return await sendPatiently(cluster, { op: "scan", ...scan, level: this.#levels[0] }, { patienceMs });

@@ -4,12 +4,18 @@
  */
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Failure } from "../protocol/failure.ts";
+import { PAGE_COUNT_MAX, SCAN_COUNT_MAX } from "../protocol/limits.ts";
 import type { Held, Page, Reply } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { answerTo } from "./ask.ts";
 
 /** Requests the page after a key. Resolving to undefined ends the listing, for example after an abort. */
 type Send = (after: WireKey | undefined) => Promise<Result<Reply, Failure> | undefined>;
+
+/** The `limit` of the next request, when this many keys are still wanted. Pages without one are larger. */
+export function pageLimit(wanted: number): number | undefined {
+  return wanted >= SCAN_COUNT_MAX ? undefined : Math.min(wanted, PAGE_COUNT_MAX);
+}
 
 /** Yields the pages of a `scan`. */
 export async function* scanPages(

@@ -7,7 +7,7 @@
 import type { Result } from "../base/failure.ts";
 import { type ErrorCode, isErrorCode } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { PAGE_COUNT_MAX } from "../protocol/limits.ts";
+import { PAGE_COUNT_MAX, SCAN_COUNT_MAX } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { ForwardedRequest, WireKey } from "../protocol/request.ts";
 import { count, flag, guarded, marker, record, text, type TypeOf, where } from "../protocol/shape.ts";
@@ -168,13 +168,21 @@ export const SCAN = record({
   limit: where(count(), (limit) => limit >= 1 && limit <= PAGE_COUNT_MAX),
   /** Whether each value in the page is replaced by "". */
   "keys_only?": marker,
+  /** Raises `limit` to `SCAN_COUNT_MAX`. */
+  "wide?": marker,
+  /** The digest of the sender's records that both replicas should have; see `replica/eventual/scan_digest.ts`. */
+  "digest?": count(),
+  /** With `digest`: the last key of the sender's page, if it has more. No later key is needed. */
+  "last?": key,
 });
 
 /** One page of the sender's keys, including deleted keys. A page with `more` has at least one key. */
 export type ScannedMessage = TypeOf<typeof SCANNED>;
 export const SCANNED = record({
   ...head("scanned"),
-  entries: entries(PAGE_COUNT_MAX),
+  entries: entries(SCAN_COUNT_MAX),
+  /** The sender also has exactly the records of `digest`, and has left them out. */
+  "same?": marker,
   more: flag(),
   /** The sender is recovering, so the page does not count towards any level. */
   "recovering?": marker,

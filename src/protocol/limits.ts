@@ -180,8 +180,11 @@ export const HTTP_BATCH_CHARS_MAX = 4 * 1024 * 1024;
  */
 export const HTTP_BATCHES_CHARS_MAX = 64 * 1024 * 1024;
 
-/** Maximum number of entries in one page of `inspect`, of a scan, or of a rebuild from another replica. */
+/** Maximum number of entries in one page of `inspect`, of a scan with `limit`, or of a rebuild. */
 export const PAGE_COUNT_MAX = 256;
+
+/** Scans without `limit`: maximum number of entries in one page. */
+export const SCAN_COUNT_MAX = 1024;
 
 /** Scans: approximate limit on the bytes of keys and values in one page. A larger value is sent alone. */
 export const SCAN_PAGE_BYTES_MAX = 128 * 1024;

@@ -60,7 +60,7 @@ export function skipDeleted(cursor: Cursor): void {
 /** Reads a page of entries. Requires: the cursor is at the beginning of the range. */
 export function readPage(
   cursor: Cursor,
-  { end, countMax, bytesMax, passedMax = Infinity }: EntryRange,
+  { end, countMax, bytesMax, passedMax = Infinity, mayShare }: EntryRange,
 ): EntryPage {
   const entries: StoreWrite[] = [];
   let bytes = 0;
@@ -76,7 +76,10 @@ export function readPage(
       return { entries, more: true };
     }
     // The value is copied. Why: a value may be a view of a larger buffer, which would stay in memory.
-    entries.push({ key, value: value.byteLength < value.buffer.byteLength ? value.slice() : value });
+    entries.push({
+      key,
+      value: !mayShare && value.byteLength < value.buffer.byteLength ? value.slice() : value,
+    });
   }
   return { entries, more: false };
 }

@@ -44,9 +44,8 @@ const FIRST_ORIGIN = FIRST_STAMP + 8;
 const SCRATCH = new Uint8Array(16 * 1024);
 const SCRATCH_VIEW = new DataView(SCRATCH.buffer);
 
-/** Encodes versions. Requires: at least one version, all with well-formed values. */
-export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuffer> {
-  assert(versions.length > 0, "record without versions");
+/** An upper bound for the size of a record. */
+export function recordBytesBound(versions: readonly Version[]): number {
   let sizeMax = HEADER_BYTES;
   for (let i = 0; i < versions.length; i++) {
     const { origin, seen, deps, value, expires, extra } = versions[i]!;
@@ -54,6 +53,13 @@ export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuff
       (value === undefined ? 0 : BYTES_PER_UNIT_MAX * value.length) +
       (expires === undefined ? 0 : 2 + EXPIRES_BYTES) + (extra === undefined ? 0 : 2 + extra.length);
   }
+  return sizeMax;
+}
+
+/** Encodes versions. Requires: at least one version, all with well-formed values. */
+export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuffer> {
+  assert(versions.length > 0, "record without versions");
+  const sizeMax = recordBytesBound(versions);
   // Encodes into a large buffer and copies the result. Why: encoding each value into its own array first
   // takes twice as long, and creates more garbage.
   const isSmall = sizeMax <= SCRATCH.length;
@@ -84,14 +90,15 @@ export function encodeRecord(versions: readonly Version[]): Uint8Array<ArrayBuff
 /** Decodes a record. Requires: the bytes come from `encodeRecord`, which the engine's checksums ensure. */
 export function decodeRecord(bytes: Uint8Array): Version[] {
   assert(bytes[0] === FORMAT, () => `unknown record format ${bytes[0]}`);
-  const single = bytes[1] === 1 ? decodePlain(bytes) : undefined;
+  const single = bytes[1] === 1 ? decodePlain(bytes, undefined) : undefined;
   return single === undefined ? decodeVersions(bytes, { isOutline: false }) : [single];
 }
 
 /** Decodes a record without `deps`, and with "" in place of each value. Faster for large values. */
 export function decodeOutline(bytes: Uint8Array): Version[] {
   assert(bytes[0] === FORMAT, () => `unknown record format ${bytes[0]}`);
-  return decodeVersions(bytes, { isOutline: true });
+  const single = bytes[1] === 1 ? decodePlain(bytes, "") : undefined;
+  return single === undefined ? decodeVersions(bytes, { isOutline: true }) : [single];
 }
 
 function decodeVersions(bytes: Uint8Array, { isOutline }: { readonly isOutline: boolean }): Version[] {
@@ -130,7 +137,7 @@ function decodeVersions(bytes: Uint8Array, { isOutline }: { readonly isOutline: 
  * Decodes the most common kind of record: one version without vectors or extra fields. Returns undefined for
  * any other record. Avoids creating a `DataView`, which would be slow.
  */
-function decodePlain(bytes: Uint8Array): Version | undefined {
+function decodePlain(bytes: Uint8Array, substitute: string | undefined): Version | undefined {
   const flags = bytes[HEADER_BYTES]!;
   if (flags > TOMBSTONE) return undefined;
   const seen = FIRST_ORIGIN + 1 + bytes[FIRST_ORIGIN]!;
@@ -140,7 +147,7 @@ function decodePlain(bytes: Uint8Array): Version | undefined {
   assert(begin + length === bytes.length, () => `record of ${bytes.length} bytes ends at ${begin + length}`);
   const stamp = firstStamp(bytes);
   const origin = originAt(bytes, FIRST_ORIGIN);
-  if (flags !== TOMBSTONE) return { stamp, origin, value: decodeText(bytes.subarray(begin)) };
+  if (flags !== TOMBSTONE) return { stamp, origin, value: substitute ?? decodeText(bytes.subarray(begin)) };
   return { stamp, origin };
 }
 

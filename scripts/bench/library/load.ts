@@ -18,12 +18,14 @@ const require = createRequire(import.meta.url);
 interface Library {
   put(key: string, value: string): Promise<unknown>;
   get(key: string): Promise<unknown>;
+  /** Yields entries, or arrays of them. */
+  scan?(): AsyncIterable<unknown>;
   close(): void;
 }
 
 const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library | Promise<Library>> = {
   quartet({ places, level }): Promise<Library> {
-    const quartet: { connect: typeof connect } = require("./quartet/lib/client.js");
+    const quartet: { connect: typeof connect } = require(`${process.argv[3] ?? "./quartet"}/lib/client.js`);
     const addresses = places.map(({ host, port }) => `${host}:${port}`);
     return quartet.connect({
       addresses,
@@ -49,6 +51,11 @@ const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library 
         return Promise.all([written, copied ??= new Promise((resolve) => process.nextTick(wait, resolve))]);
       },
       get: (key) => redis.get(key),
+      async *scan(): AsyncIterable<unknown> {
+        for await (const keys of redis.scanStream({ count: 1000 })) {
+          if (keys.length > 0) yield await redis.mget(keys);
+        }
+      },
       close: () => redis.disconnect(),
     };
   },
@@ -104,4 +111,18 @@ async function run(command: LoadCommand): Promise<void> {
   process.stdout.write(`${JSON.stringify({ perSecond, latency: [...latency], ...errors })}\n`);
 }
 
-for await (const line of createInterface({ input: process.stdin })) await run(JSON.parse(line));
+async function scan(command: LoadCommand): Promise<void> {
+  const library = await LIBRARIES[command.store](command);
+  const beganMs = performance.now();
+  let count = 0;
+  for await (const found of library.scan!()) count += Array.isArray(found) ? found.length : 1;
+  const perSecond = count / (performance.now() - beganMs) * 1000;
+  library.close();
+  if (count !== command.keyCount) throw new Error(`the scan has found ${count} of ${command.keyCount} keys`);
+  process.stdout.write(`\n${JSON.stringify({ perSecond, latency: [], errorCount: 0 })}\n`);
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const command: LoadCommand = JSON.parse(line);
+  await (command.isScan ? scan : run)(command);
+}

@@ -31,6 +31,7 @@ export class Output {
   readonly widthOut: number | undefined;
   readonly widthErr: number | undefined;
 
+  #isTerminal: boolean | undefined;
   #isSilenced = false;
   #isReaderGone = false;
   readonly #options: OutputOptions;
@@ -86,7 +87,7 @@ export class Output {
 
   /** Escapes the control characters of a stored value, including line breaks, for use within a line. */
   inLine(text: string): string {
-    return text.replaceAll(Deno.stdout.isTerminal() ? UNSAFE : /\p{Cc}/gu, escaped);
+    return text.replaceAll((this.#isTerminal ??= Deno.stdout.isTerminal()) ? UNSAFE : /\p{Cc}/gu, escaped);
   }
 
   /** Writes the JSON object of the result. */

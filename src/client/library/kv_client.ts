@@ -7,7 +7,7 @@ import { base64Of, bytesOfBase64 } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
-import { PAGE_COUNT_MAX, TTL_MS_MAX } from "../../protocol/limits.ts";
+import { TTL_MS_MAX } from "../../protocol/limits.ts";
 import type { Change, OperationResult, PageEntry, Receipt, Reply, Sibling } from "../../protocol/reply.ts";
 import type {
   Condition,
@@ -22,7 +22,7 @@ import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { expiringIncrement } from "../counter.ts";
 import { deleteShown } from "../delete.ts";
 import { changeExpiry } from "../expire.ts";
-import { scanPages } from "../pages.ts";
+import { pageLimit, scanPages } from "../pages.ts";
 import { CallQueue, type Send } from "./call_queue.ts";
 import { type CallOptions, type Calls, isTemporary } from "./calls.ts";
 import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
@@ -371,8 +371,8 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time. */
-  async *scan(options: string | ScanOptions = {}): AsyncGenerator<Entry, void, void> {
-    for await (const entry of this.#pages(options, {})) yield entry as Entry;
+  scan(options: string | ScanOptions = {}): AsyncGenerator<Entry, void, void> {
+    return this.#pages(options, {}) as AsyncGenerator<Entry, void, void>;
   }
 
   /**
@@ -614,18 +614,31 @@ export class KvClient implements AsyncDisposable {
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
       throw new QuartetError(wrongField("limit", left, "a number of keys"));
     }
+    const { calls } = this.#parts;
+    const send = (after: WireKey | undefined): ReturnType<CallQueue["run"]> => {
+      const next = { ...request, after, limit: pageLimit(left) };
+      return this.#queue.run(given, (limits) => calls.send(next, limits));
+    };
+    let ahead: { readonly answer: ReturnType<typeof send>; readonly sinceMs: number } | undefined;
     const pages = scanPages(async (after) => {
       if (left <= 0) return undefined;
-      const next = { ...request, after, limit: left < PAGE_COUNT_MAX ? left : undefined };
-      return await this.#queue.run(given, (limits) => this.#parts.calls.send(next, limits));
+      // After a long pause of the program the early page is stale, and its time limit may have passed.
+      const isFresh = ahead !== undefined && calls.clock.nowMs() - ahead.sinceMs < AHEAD_MS &&
+        !given.signal?.aborted;
+      return await (isFresh ? ahead!.answer : send(after));
     }, given.after);
     for await (const page of pages) {
-      const { entries } = orThrow(page);
-      yield* entries.slice(0, left);
-      left -= entries.length;
+      const { entries, more, last } = orThrow(page);
+      const count = Math.min(entries.length, left);
+      left -= count;
+      if (more && left > 0) ahead = { answer: send(last), sinceMs: calls.clock.nowMs() };
+      for (let at = 0; at < count; at++) yield entries[at]!;
     }
   }
 }
+
+/** A scan asks for its next page early, and uses it if the program wants it within this time. */
+const AHEAD_MS = 100;
 
 const NOT_SENT = "not sent, because an earlier operation on this key has failed";
 

@@ -5,11 +5,12 @@
 import { type ByteString, utf8ByteString } from "../../base/bytes.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import type { StoreReader } from "../../ports.ts";
+import type { EntryPage, StoreReader } from "../../ports.ts";
 import { dataKey, dataPrefixRange, dataRange, keyOfDataKey } from "../../placement/store_keys.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import {
   PAGE_COUNT_MAX,
+  SCAN_COUNT_MAX,
   SCAN_KEYS_BYTES_MAX,
   SCAN_PAGE_BYTES_MAX,
   TEXT_KEY_BYTES_MAX,
@@ -17,7 +18,7 @@ import {
 import type { PageEntry } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
 import { versionName } from "../../protocol/version_name.ts";
-import { decodeOutline, decodeRecord, encodeRecord } from "../../versions/record.ts";
+import { decodeOutline, decodeRecord, recordBytesBound } from "../../versions/record.ts";
 import { type WallClock, withoutExpired } from "../../versions/expiry.ts";
 import type { Held } from "../../versions/resolve.ts";
 import type { Version } from "../../versions/version.ts";
@@ -53,7 +54,7 @@ export function parseScanRange(keyspace: Keyspace, asked: {
   return ok({
     prefix: prefix.value,
     after: after?.value,
-    limit: Math.min(asked.limit ?? PAGE_COUNT_MAX, PAGE_COUNT_MAX),
+    limit: Math.min(asked.limit ?? SCAN_COUNT_MAX, SCAN_COUNT_MAX),
     isKeysOnly: asked.keys_only === true,
   });
 }
@@ -80,7 +81,9 @@ function parsePrefix(keyspace: Keyspace, prefix: string): Result<ByteString, Fai
 
 /** The limits that make a page of a scan fit into a message. */
 export function pageBounds({ limit }: Pick<ScanRange, "limit">, valueBytesMax: number): PageBounds {
-  return { countMax: limit, bytesMax: Math.min(valueBytesMax, SCAN_PAGE_BYTES_MAX) + PAGE_SLACK_BYTES };
+  // Only the lines for large values have room for the versions of a wide page.
+  const countMax = valueBytesMax >= 2 * SCAN_PAGE_BYTES_MAX ? limit : Math.min(limit, PAGE_COUNT_MAX);
+  return { countMax, bytesMax: Math.min(valueBytesMax, SCAN_PAGE_BYTES_MAX) + PAGE_SLACK_BYTES };
 }
 
 /** Reads a page from the local store, or from the state of a strong keyspace. */
@@ -88,41 +91,50 @@ export function readPage(
   store: Pick<StoreReader, "scan">,
   keyspace: Keyspace,
   range: ScanRange,
-  { countMax, bytesMax }: PageBounds,
+  bounds: PageBounds,
 ): HeldPage {
-  const { prefix, after, isKeysOnly } = range;
-  const { begin, end } = prefix === "" ? dataRange(keyspace.name) : dataPrefixRange(keyspace.name, prefix);
-  const next = after === undefined ? begin : `${dataKey(keyspace.name, after)}\0` as ByteString;
-  const found = store.scan({
-    begin: next > begin ? next : begin,
-    end,
-    countMax,
-    bytesMax: isKeysOnly ? SCAN_KEYS_BYTES_MAX : bytesMax,
-  });
-  const decode = isKeysOnly ? decodeOutline : decodeRecord;
-  const entries = found.entries.map(({ key, value }) => ({
-    key: keyOfDataKey(key),
-    held: decode(value).map(withoutSession),
-  }));
-  const count = isKeysOnly ? fittingCount(entries, bytesMax) : entries.length;
-  return { entries: entries.slice(0, count), more: found.more || count < entries.length };
+  return decodePage(readRecords(store, keyspace, range, bounds), range, bounds);
 }
 
-/** The number of entries that fit into a keys-only page; at least one, unless `entries` is empty. */
-function fittingCount(entries: readonly HeldEntry[], bytesMax: number): number {
+/** Reads a page in its stored form, with no key after `last`. The caller must not keep the records. */
+export function readRecords(
+  store: Pick<StoreReader, "scan">,
+  keyspace: Keyspace,
+  { prefix, after, isKeysOnly, last }: ScanRange & { readonly last?: ByteString | undefined },
+  { countMax, bytesMax }: PageBounds,
+): EntryPage {
+  const { begin, end } = prefix === "" ? dataRange(keyspace.name) : dataPrefixRange(keyspace.name, prefix);
+  const beyond = (key: ByteString): ByteString => `${dataKey(keyspace.name, key)}\0` as ByteString;
+  return store.scan({
+    begin: after !== undefined && beyond(after) > begin ? beyond(after) : begin,
+    end: last !== undefined && beyond(last) < end ? beyond(last) : end,
+    countMax,
+    bytesMax: isKeysOnly ? SCAN_KEYS_BYTES_MAX : bytesMax,
+    mayShare: true,
+  });
+}
+
+/** Decodes as many records as fit into a page, and at least one. */
+export function decodePage(found: EntryPage, { isKeysOnly }: ScanRange, { bytesMax }: PageBounds): HeldPage {
+  const entries: HeldEntry[] = [];
   let bytes = 0;
-  const beyond = entries.findIndex(({ key, held }) =>
-    (bytes += key.length + encodeRecord(held).length) > bytesMax
-  );
-  return beyond < 0 ? entries.length : Math.max(1, beyond);
+  for (const record of found.entries) {
+    const key = keyOfDataKey(record.key);
+    const held = isKeysOnly ? decodeOutline(record.value) : decodeRecord(record.value).map(withoutSession);
+    if (isKeysOnly && (bytes += key.length + recordBytesBound(held)) > bytesMax && entries.length > 0) break;
+    entries.push({ key, held });
+  }
+  return { entries, more: found.more || entries.length < found.entries.length };
 }
 
 /**
  * Removes the writer's session from a version. Why: a scan does not need the session, which may take up most
  * of a record.
  */
-function withoutSession({ deps: _, ...version }: Version): Version {
-  return version;
+function withoutSession(version: Version): Version {
+  if (version.deps === undefined) return version;
+  const { deps: _, ...rest } = version;
+  return rest;
 }
 
 /**
@@ -169,15 +181,14 @@ export function pageEntry(
   const wireKey = keyspace.wireKey(key);
   const name = versionName(version);
   if (isKeysOnly) return { key: wireKey, version: name };
+  if (held.length === 1) return { key: wireKey, value: version.value!, version: name };
   return {
     key: wireKey,
     value: version.value!,
-    ...(held.length === 1 ? {} : {
-      siblings: held.map((one) => ({
-        ...versionName(one),
-        ...(one.value === undefined ? {} : { value: one.value }),
-      })),
-    }),
+    siblings: held.map((one) => ({
+      ...versionName(one),
+      ...(one.value === undefined ? {} : { value: one.value }),
+    })),
     version: name,
   };
 }

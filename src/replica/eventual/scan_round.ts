@@ -12,7 +12,7 @@
 import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Quorum } from "../../placement/keyspace.ts";
-import { type Held, type Resolution, resolve } from "../../versions/resolve.ts";
+import { type Resolution, resolve } from "../../versions/resolve.ts";
 import type { HeldEntry, HeldPage, PageBounds } from "../core/pages.ts";
 
 /** The merged pages, in key order, without deleted keys. */
@@ -100,12 +100,17 @@ export class ScanRound {
   /** The merged page. Requires: the verdict is `answered`. */
   page({ countMax, bytesMax }: PageBounds): MergedPage {
     const end = this.#end();
-    const held = this.#merged(end);
+    const sides = Array.from(this.#pages, ([id, { entries, floor = 0 }]) => ({ id, entries, floor, at: 0 }));
     const entries: HeldEntry[] = [];
     let bytes = 0;
     let last: ByteString | undefined;
-    for (const key of [...held.keys()].sort()) {
-      const entry = { key, held: held.get(key)! };
+    for (
+      let key = leastKey(sides);
+      key !== undefined && !(end !== undefined && key > end);
+      key = leastKey(sides)
+    ) {
+      const entry = this.#take(key, sides);
+      if (entry === undefined) continue;
       if (entry.held.some(({ value }) => value !== undefined)) {
         const size = sizeOf(entry);
         const isFull = entries.length === countMax || (entries.length > 0 && bytes + size > bytesMax);
@@ -128,36 +133,42 @@ export class ScanRound {
     return end;
   }
 
-  #merged(end: ByteString | undefined): Map<ByteString, Held> {
+  /** Merges the versions of a key, and moves the sides past it. Undefined if only former replicas have the key. */
+  #take(key: ByteString, sides: readonly Side[]): HeldEntry | undefined {
     const { replicasOf, resolution } = this.#options;
-    const merged = new Map<ByteString, Held>();
-    for (const [id, { entries }] of this.#pages) {
-      for (const { key, held } of entries) {
-        if (end !== undefined && key > end) break;
-        // Keys that do not belong to the sender are ignored. Why: a replica may have keys that only another
-        // configuration assigns to it.
-        if (!replicasOf(key).includes(id)) {
-          mark("scan round: key of a former replica ignored");
-          continue;
-        }
-        merged.set(key, resolve(merged.get(key) ?? [], held, resolution));
-      }
+    const replicas = replicasOf(key);
+    let merged: HeldEntry | undefined;
+    let floor = 0;
+    for (const side of sides) {
+      const entry = side.entries[side.at]?.key === key ? side.entries[side.at++] : undefined;
+      if (!replicas.includes(side.id)) {
+        // A replica may have keys that only another configuration assigns to it.
+        if (entry !== undefined) mark("scan round: key of a former replica ignored");
+      } else if (entry === undefined) floor = Math.max(floor, side.floor);
+      else if (entry.held.length === 1 && (merged ?? entry) === entry) merged = entry;
+      else merged = { key, held: resolve(merged?.held ?? [], entry.held, resolution) };
     }
-    for (const [id, page] of this.#pages) this.#dropDeleted(merged, id, page);
-    return merged;
+    if (floor === 0 || (merged?.held[0]?.stamp ?? Infinity) > floor) return merged;
+    mark("scan round: deleted version ignored");
+    return { key, held: [] };
   }
+}
 
-  /** Removes the versions of deleted keys. The keys stay, since the merged page covers them. */
-  #dropDeleted(merged: Map<ByteString, Held>, id: string, { entries, floor = 0 }: HeldPage): void {
-    if (floor === 0) return;
-    const named = new Set(entries.map(({ key }) => key));
-    for (const [key, held] of merged) {
-      if (held.length === 0 || held[0]!.stamp > floor || named.has(key)) continue;
-      if (!this.#options.replicasOf(key).includes(id)) continue;
-      mark("scan round: deleted version ignored");
-      merged.set(key, []);
-    }
+/** The page of one replica during the merge. */
+interface Side {
+  readonly id: string;
+  readonly entries: readonly HeldEntry[];
+  readonly floor: number;
+  at: number;
+}
+
+function leastKey(sides: readonly Side[]): ByteString | undefined {
+  let least: ByteString | undefined;
+  for (const { entries, at } of sides) {
+    const key = entries[at]?.key;
+    if (key !== undefined && (least === undefined || key !== least && key < least)) least = key;
   }
+  return least;
 }
 
 /** The number of replicas that are in both lists. */

@@ -10,23 +10,31 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
-import { READ_BYTES_IN_FLIGHT_MAX, SCANS_MAX, SCANS_WAITING_MAX } from "../../protocol/limits.ts";
+import {
+  PAGE_COUNT_MAX,
+  READ_BYTES_IN_FLIGHT_MAX,
+  SCANS_MAX,
+  SCANS_WAITING_MAX,
+} from "../../protocol/limits.ts";
 import type { Request, RequestId } from "../../protocol/request.ts";
 import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import {
+  decodePage,
+  type HeldEntry,
   type HeldPage,
   pageAt,
   pageBounds,
   pageEntry,
   parsePage,
   parseScanRange,
-  readPage,
+  readRecords,
   type ScanRange,
 } from "../core/pages.ts";
 import type { Asker } from "../core/questions.ts";
 import type { ScanMessage, ScannedMessage } from "../../messages/copies.ts";
+import { SharedRecords, withShared } from "./scan_digest.ts";
 import { ScanRound } from "./scan_round.ts";
 
 interface Scan {
@@ -45,8 +53,10 @@ interface Scan {
 interface Running {
   readonly scan: Scan;
   readonly round: ScanRound;
-  /** The ids of the requests that were sent to replicas. */
-  readonly questions: number[];
+  /** The number of the request to the peers. */
+  question?: number;
+  /** For each peer that got a digest, the entries that it stands for. */
+  readonly shared: Map<ReplicaId, readonly HeldEntry[]>;
   refusal: string | undefined;
 }
 
@@ -113,29 +123,57 @@ export class Scans {
 
   /** Sends a page of the local copies to another coordinator. */
   onScan(from: ReplicaId, message: ScanMessage): void {
-    const { queue, store, config } = this.#core;
+    const { queue } = this.#core;
     const { round } = message;
     const keyspace = this.#keyspaces.get(message.keyspace);
     if (!keyspace) return this.#refuse(from, round, `unknown keyspace "${message.keyspace}"`);
-    const range = parseScanRange(keyspace, message);
+    const range = parseScanRange(keyspace, message.wide ? { ...message, limit: undefined } : message);
     if (!range.ok) return this.#refuse(from, round, range.failure.message);
-    const bounds = pageBounds(range.value, config.settings.valueBytesMax);
+    const last = message.last === undefined ? undefined : keyspace.parseKey(message.last);
+    if (last?.ok === false) return this.#refuse(from, round, last.failure.message);
     const floor = this.#core.collecting.deletedUntil(keyspace);
-    const { entries, more } = readPage(store, keyspace, range.value, bounds);
+    const { entries, more, same } = this.#pageFor(
+      from,
+      keyspace,
+      { ...range.value, last: last?.value },
+      message.digest,
+    );
     const isRecovering = this.#core.isRecovering();
     queue.send([from], {
       type: "scanned",
       round,
       entries: entries.map(({ key, held }) => ({ key: keyspace.wireKey(key), versions: held })),
       more,
+      ...(same && { same }),
       ...(isRecovering ? { recovering: true } : {}),
       ...(floor > 0 ? { floor } : {}),
     });
   }
 
+  #pageFor(
+    peer: ReplicaId,
+    keyspace: Keyspace,
+    range: Parameters<typeof readRecords>[2],
+    digest: number | undefined,
+  ): HeldPage & { readonly same?: true } {
+    const bounds = pageBounds(range, this.#core.config.settings.valueBytesMax);
+    const found = readRecords(this.#core.store, keyspace, range, bounds);
+    if (digest === undefined || found.more) return decodePage(found, range, bounds);
+    const records = new SharedRecords(keyspace, found.entries);
+    if (records.digestFor(peer) === digest) {
+      const entries = found.entries.filter((_, index) => !records.isShared(index, peer));
+      const rest = decodePage({ entries, more: false }, range, bounds);
+      if (!rest.more) return { ...rest, same: true };
+    }
+    mark("scans: digest differs");
+    return decodePage(found, range, bounds);
+  }
+
   #onScanned(running: Running, from: ReplicaId, message: ScannedMessage): void {
     const { scan, round } = running;
-    const page = parsePage(scan.keyspace, scan.range, message);
+    const sent = parsePage(scan.keyspace, scan.range, message);
+    const shared = message.more ? undefined : running.shared.get(from);
+    const page = message.same ? sent && shared && withShared(sent, shared) : sent;
     if (message.recovering === true) {
       mark("scans: page from a recovering replica");
       running.refusal = `${from} is recovering`;
@@ -174,7 +212,7 @@ export class Scans {
 
   #begin(waiting: Scan): void {
     const scan = this.#current(waiting);
-    const { queue, store, selfId, config, counted, uncounted, questions } = this.#core;
+    const { queue, selfId, config, counted, uncounted } = this.#core;
     const { keyspace, required, range } = scan;
     const replicas = keyspace.replicasAfter(range.after);
     const short = replicas.find((list) => counted(list).length < required);
@@ -203,7 +241,7 @@ export class Scans {
         replicasOf: (key) => next.length === 0 ? keyspace.replicasOf(key) : keyspace.holdersOf(key),
         resolution: keyspace.config,
       }),
-      questions: [],
+      shared: new Map(),
       refusal: undefined,
     };
     this.#running.add(running);
@@ -220,20 +258,41 @@ export class Scans {
         this.#advance(running);
       },
     };
+    this.#ask(running, asked, asker);
+    this.#advance(running);
+  }
+
+  /** Reads the own page if this replica is among `asked`, and asks the others for theirs. */
+  #ask(running: Running, asked: readonly ReplicaId[], asker: Asker<ScannedMessage>): void {
+    const { queue, store, selfId, config, questions } = this.#core;
+    const { keyspace, range } = running.scan;
+    const isWide = range.limit > PAGE_COUNT_MAX;
     const question = {
       type: "scan",
       keyspace: keyspace.name,
       prefix: range.prefix === "" ? undefined : textOfByteString(range.prefix),
       after: range.after === undefined ? undefined : keyspace.wireKey(range.after),
-      limit: range.limit,
+      limit: Math.min(range.limit, PAGE_COUNT_MAX),
+      wide: isWide || undefined,
       keys_only: range.isKeysOnly || undefined,
     } as const;
-    running.questions.push(questions.ask(asked.filter((id) => id !== selfId), question, asker));
-    if (isSelf) {
-      const bounds = pageBounds(range, config.settings.valueBytesMax);
-      this.#onPage(running, selfId, readPage(store, keyspace, range, bounds));
+    if (!asked.includes(selfId)) return void (running.question = questions.ask(asked, question, asker));
+    // On a ring the peers add further keys, and the merged page must have room for them.
+    const share = isWide && asked.length > keyspace.copies ? 0.9 * keyspace.copies / asked.length : 1;
+    const { countMax, bytesMax } = pageBounds(range, config.settings.valueBytesMax);
+    const bounds = { countMax: Math.ceil(share * countMax), bytesMax: Math.ceil(share * bytesMax) };
+    const found = readRecords(store, keyspace, range, bounds);
+    const own = decodePage(found, range, bounds);
+    this.#onPage(running, selfId, own);
+    if (asked.length === 1) return;
+    const records = new SharedRecords(keyspace, found.entries.slice(0, own.entries.length));
+    const last = own.more ? keyspace.wireKey(own.entries.at(-1)!.key) : undefined;
+    const peers = asked.filter((id) => id !== selfId);
+    const round = running.question = questions.expect("scan", peers, asker);
+    for (const peer of peers) {
+      running.shared.set(peer, own.entries.filter((_, index) => records.isShared(index, peer)));
+      queue.send([peer], { ...question, round, last, digest: records.digestFor(peer) });
     }
-    this.#advance(running);
   }
 
   #onPage({ round }: Running, from: ReplicaId, page: HeldPage): void {
@@ -293,7 +352,7 @@ export class Scans {
 
   #end(running: Running): void {
     this.#running.delete(running);
-    for (const number of running.questions) this.#core.questions.close(number);
+    if (running.question !== undefined) this.#core.questions.close(running.question);
   }
 
   #fail(running: Running, failure: Failure): void {

@@ -1,10 +1,10 @@
 /** `keys` and `scan`: list keys page by page. @module */
 import type { Result } from "../../../base/failure.ts";
 import { unlessAborted } from "../../../client/abort.ts";
-import { scanPages } from "../../../client/pages.ts";
+import { pageLimit, scanPages } from "../../../client/pages.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
-import { PAGE_COUNT_MAX } from "../../../protocol/limits.ts";
+import { SCAN_COUNT_MAX } from "../../../protocol/limits.ts";
 import type { Page, PageEntry, Reply } from "../../../protocol/reply.ts";
 import type { Request, WireKey } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
@@ -29,7 +29,7 @@ const PAGE_FLAGS = {
 
 const ORDER_HELP =
   `Text keys are sorted by their bytes, byte keys by number; byte keys have no PREFIX. LEVEL applies to each
-key. Keys are fetched in pages of up to ${PAGE_COUNT_MAX}, and printed as they arrive. The listing is not a snapshot: it
+key. Keys are fetched in pages of up to ${SCAN_COUNT_MAX}, and printed as they arrive. The listing is not a snapshot: it
 may or may not show keys that are written meanwhile. Ctrl-C stops it, and prints how to continue.
 
 Each line is one key. Control characters are written as \\u000a; bash, zsh and the console accept such a key as
@@ -128,7 +128,7 @@ async function askPage(
     keyspace,
     prefix,
     after,
-    limit: Math.min(limit, PAGE_COUNT_MAX),
+    limit: pageLimit(limit),
     level,
     keys_only: isKeysOnly ? true : undefined,
   };

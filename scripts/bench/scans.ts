@@ -1,0 +1,148 @@
+/** `--scans`: reads all keys, in turns with another checkout of quartet and with Redis. @module */
+import { join, resolve } from "@std/path";
+import type { Level } from "../../src/protocol/level.ts";
+import { LocalCluster, runCommand } from "../../tests/harness/processes.ts";
+import { runDeno } from "../compile/binary.ts";
+import { ROOT } from "../repository.ts";
+import { KEYSPACE } from "./dialects.ts";
+import { disposable } from "./interrupt.ts";
+import { installLibraries, LIBRARY_LOAD } from "./library/install.ts";
+import type { LoadCommand } from "./load.ts";
+import { LoadProcesses } from "./load_process.ts";
+import type { System } from "./measurement.ts";
+import type { BenchOptions } from "./options.ts";
+import type { Report } from "./report.ts";
+import { ratioOf, spreadOf, spreadText, takeTurns } from "./rounds.ts";
+import { PEERS } from "./stores.ts";
+
+/** Measures a rate. */
+type Work = () => Promise<number>;
+
+export async function measureScans(options: BenchOptions): Promise<Report> {
+  await PEERS.redis.version();
+  await installLibraries();
+  const directory = await Deno.makeTempDir({ prefix: "quartet-bench-scans-" });
+  await using _removal = disposable(() => Deno.remove(directory, { recursive: true }));
+  const builds = [
+    await build(ROOT, join(directory, "own")),
+    await build(resolve(options.checkout!), join(directory, "other")),
+  ];
+  await using redis = await PEERS.redis.start({ generatorCount: 1, isLibrary: true });
+  const onRedis = await filled(redis, options);
+  const rows = [];
+  for (const replicas of [3, 5]) {
+    await using own = await start(builds[0]!, replicas, options);
+    await using other = await start(builds[1]!, replicas, options);
+    const pairs = Object.keys(own.works).map((
+      name,
+    ): [string, Work, Work] => [name, own.works[name]!, other.works[name]!]);
+    pairs.push(["scan at ONE; other: Redis", own.works["scan at ONE"]!, () => onRedis({ isScan: true })]);
+    const runs = pairs.map(([name, ...works]) =>
+      works.map((work) => ({ name, take: async () => ({ perSecond: await work() }) }))
+    );
+    for (const [at, both] of (await takeTurns(options.rounds, runs)).entries()) {
+      const [ours, theirs] = both.map((samples) => samples.map(({ perSecond }) => perSecond)) as [
+        number[],
+        number[],
+      ];
+      rows.push({
+        replicas,
+        work: pairs[at]![0],
+        ours: spreadOf(ours),
+        other: spreadOf(theirs),
+        ratio: ratioOf(ours, theirs),
+      });
+    }
+  }
+  const lines = rows.map(({ replicas, work, ours, other, ratio }) =>
+    `| ${replicas} | ${work} | ${spreadText(ours, 0)} | ${Math.round(other.median)} | ${
+      spreadText(ratio, 2)
+    } |`
+  );
+  const head = [
+    "| replicas | work | keys/s (min–max) | other | ratio (min–max) |",
+    "| --- | --- | --- | --- | --- |",
+  ];
+  return { fields: { scans: rows }, lines: [...head, ...lines] };
+}
+
+/** Makes the script and the library of a checkout in `directory`, and returns that. */
+async function build(checkout: string, directory: string): Promise<string> {
+  const library = `(await import("./scripts/package/modules.ts")).writeModules(${JSON.stringify(directory)})`;
+  for (
+    const args of [["task", "compile", "--script", "--output", join(directory, "quartet")], ["eval", library]]
+  ) {
+    const problem = await runDeno(args, checkout, Deno.env.toObject());
+    if (problem !== undefined) throw new Error(`${checkout}: ${problem}`);
+  }
+  return directory;
+}
+
+/** Writes all keys, and returns a function that measures further load. */
+async function filled(
+  { name: store, load, places }: Pick<System, "name" | "load" | "places">,
+  { keyCount, valueSizes }: BenchOptions,
+): Promise<(more: Partial<LoadCommand>) => Promise<number>> {
+  const usual = {
+    store,
+    places,
+    keyCount,
+    valueBytes: valueSizes[0]!,
+    clientCount: 64,
+    connectionCount: 1,
+    durationMs: 1500,
+  };
+  const run = async (more: Partial<LoadCommand>): Promise<number> => {
+    const { perSecond, firstError } = await load.run({ ...usual, op: "get", level: "QUORUM", ...more });
+    if (firstError !== undefined) throw new Error(firstError);
+    return perSecond;
+  };
+  await run({ op: "put", level: "THREE", clientCount: 512, operationCount: keyCount });
+  return run;
+}
+
+async function start(
+  build: string,
+  replicas: number,
+  options: BenchOptions,
+): Promise<{ works: Record<string, Work> } & AsyncDisposable> {
+  const launcher = join(build, "quartet");
+  const keyspaces = { [KEYSPACE]: { keys: "text", partitioner: "consistent-hash", replication: 3 } };
+  const cluster = await LocalCluster.create({ replicas, launcher, keyspaces });
+  const load = new LoadProcesses(1, "node", [LIBRARY_LOAD, "", build]);
+  const ending = disposable(async () => {
+    await load[Symbol.asyncDispose]();
+    await cluster[Symbol.asyncDispose]();
+  });
+  await cluster.begin();
+  const run = await filled({ name: "quartet", load, places: cluster.places }, options);
+  const client = ["client", "--config", cluster.config];
+  const backup = ["backup", join(cluster.directory, "backup.gz")];
+  const scan = (level: Level): Work => () => run({ isScan: true, level });
+  const verb = (...words: string[]): Work => async () => {
+    await Deno.remove(backup[1]!).catch(() => {});
+    const beganMs = performance.now();
+    const { code, stderr } = await runCommand(launcher, [...client, ...words]);
+    if (code !== 0) throw new Error(stderr);
+    return 1000 * options.keyCount / (performance.now() - beganMs);
+  };
+  const besideBackup: Work = async () => {
+    const alone = await run({ op: "mix" });
+    await Deno.remove(backup[1]!).catch(() => {});
+    // Disposing stops the backup.
+    await using _backup = new Deno.Command(launcher, {
+      args: [...client, ...backup],
+      stdout: "null",
+      stderr: "null",
+    }).spawn();
+    return 100 * await run({ op: "mix", durationMs: 3000 }) / alone;
+  };
+  const works = {
+    "scan at QUORUM": scan("QUORUM"),
+    "scan at ONE": scan("ONE"),
+    count: verb("count", "--level", "QUORUM"),
+    backup: verb(...backup),
+    "others during a backup, %": besideBackup,
+  };
+  return { ...ending, works };
+}

@@ -1,0 +1,56 @@
+/** Makes a backup or an export rest between its pages while other clients use the cluster. @module */
+import type { Cluster } from "./cluster.ts";
+
+/** The time between two looks at the load. */
+const LOOK_MS = 250;
+/** From this many requests a second of other clients on, the job rests `REST_FACTOR` times as long as it works. */
+const BUSY_PER_SECOND = 500;
+const REST_FACTOR = 3;
+/** A page that has waited for a replica was no work, and an unread snapshot ends. */
+const REST_MS_MAX = 500;
+
+export class Pace {
+  readonly #cluster: Pick<Cluster, "send" | "live" | "nowMs" | "pause">;
+  /** By replica: the requests that it had answered at the last look, and their rate before it. */
+  readonly #loads = new Map<
+    string,
+    { readonly atMs: number; readonly count: number; readonly pages: number; readonly perSecond: number }
+  >();
+  #pages = 0;
+  #lookedMs = -Infinity;
+  #restedMs: number | undefined;
+
+  constructor(cluster: Pick<Cluster, "send" | "live" | "nowMs" | "pause">) {
+    this.#cluster = cluster;
+  }
+
+  /** Called before each page. */
+  async rest(): Promise<void> {
+    const cluster = this.#cluster;
+    const nowMs = cluster.nowMs();
+    if (this.#pages++ > 0 && nowMs - this.#lookedMs >= LOOK_MS) {
+      this.#lookedMs = nowMs;
+      // A silent replica must not delay the job.
+      for (const id of cluster.live) this.#look(id).catch(() => {});
+    }
+    const others = [...this.#loads.values()].reduce((sum, { perSecond }) => sum + perSecond, 0);
+    const restMs = (nowMs - (this.#restedMs ?? nowMs)) * REST_FACTOR * Math.min(1, others / BUSY_PER_SECOND);
+    if (restMs >= 1) await cluster.pause(Math.min(restMs, REST_MS_MAX));
+    this.#restedMs = cluster.nowMs();
+  }
+
+  async #look(id: string): Promise<void> {
+    const answer = await this.#cluster.send({ op: "status" }, id);
+    if (!answer.ok || answer.value.kind !== "status") return void this.#loads.delete(id);
+    const { requests = [], uptime_ms: atMs } = answer.value.status;
+    const [count, pages] = [requests.reduce((sum, { ok }) => sum + ok, 0), this.#pages];
+    const before = this.#loads.get(id) ?? { atMs, count, pages };
+    const others = Math.max(0, count - before.count - (pages - before.pages));
+    this.#loads.set(id, {
+      atMs,
+      count,
+      pages,
+      perSecond: 1000 * others / Math.max(LOOK_MS, atMs - before.atMs),
+    });
+  }
+}
