@@ -157,7 +157,12 @@ export class Raft<C> {
       mark("raft: a leader without a majority steps down");
       this.#follow(this.#term, undefined);
     } else if (this.#timer.isExpired(nowMs)) this.#preCampaign();
-    else if (this.#role === "candidate") this.#requestVotes();
+    else if (this.#role === "candidate" || this.#isFirstPreVote) this.#requestVotes();
+  }
+
+  /** Only the first pre-vote of a group is repeated: no other member could start an election instead. */
+  get #isFirstPreVote(): boolean {
+    return this.#role === "pre_candidate" && this.cause === "founding" && this.#vote === undefined;
   }
 
   /** Handles a message from another member. */

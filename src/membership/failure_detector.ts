@@ -191,7 +191,8 @@ export class FailureDetector {
    */
   due(nowMs: number, isUninformed: (id: string) => boolean): Set<string> {
     const isPaused = nowMs < this.#pausedUntilMs(nowMs);
-    const due = new Set(isPaused ? [] : this.#gossip?.partners(nowMs, (id) => this.#isPartner(id)));
+    const partners = isPaused ? [] : this.#gossip?.partners(nowMs, (id) => this.#isPartner(id));
+    const due = new Set(partners?.filter((id) => !this.#hasJustTalked(id, nowMs)));
     if (isPaused) this.#gossip!.skip(nowMs);
     for (const [id, peer] of this.#peers) {
       if (peer.isLinked && nowMs >= this.#dueMs(id, peer, nowMs, { isPaused, isUninformed })) due.add(id);
@@ -251,6 +252,12 @@ export class FailureDetector {
   #isPartner(id: string): boolean {
     const peer = this.#peers.get(id);
     return peer !== undefined && peer.isLinked && peer.isGossiping;
+  }
+
+  /** Whether the peer was both told and heard within the interval, so that its turn of gossip would add little. */
+  #hasJustTalked(id: string, nowMs: number): boolean {
+    const { heardMs, toldMs } = this.#peers.get(id)!;
+    return nowMs - Math.min(heardMs!, toldMs) < this.#settings.intervalMs;
   }
 
   /** The time of the last sign of life of a linked peer, direct or through gossip. */

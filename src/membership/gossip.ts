@@ -24,7 +24,7 @@ export interface Lives {
 
 /**
  * The number of peers that a member sends heartbeats to in each interval. On average a member receives as
- * many heartbeats, and answers them. With the default interval an idle member sends 16 messages per second.
+ * many heartbeats, and answers them. With the default interval an idle member sends up to 16 messages per second.
  */
 const PARTNERS = 2;
 

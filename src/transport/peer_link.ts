@@ -4,6 +4,7 @@
  * @module
  */
 import { type Member, placeText, type Settings } from "../config/cluster.ts";
+import { DialPace, dialTimeoutMs } from "../membership/dial_pace.ts";
 import { quietMsMax } from "../membership/failure_detector.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -26,7 +27,8 @@ import {
   type Self,
   serverProblem,
 } from "./handshake.ts";
-import { greet, type Greeter, type Greeting, nextLine } from "./greeting.ts";
+import { DialRace, TOO_LATE } from "./dial_race.ts";
+import { type Greeter, type Greeting, nextLine } from "./greeting.ts";
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "./hello.ts";
 
 /** The part of the transport that links use. */
@@ -84,6 +86,8 @@ const READ_BYTES_MAX = 64 * 1024;
 const CALL_BACK_MS_MAX = 500;
 /** A peer may learn later than this replica that TLS is on. It is asked again after this time. */
 const ENCRYPT_AGAIN_MS = 3000;
+/** Ends a dial whose welcome is overdue. A spare dial follows at once. */
+const OVERDUE = "the welcome is overdue";
 
 /** The link to one peer. After a connection breaks, the link opens another. */
 export class PeerLink {
@@ -93,6 +97,12 @@ export class PeerLink {
   readonly #context: LinkContext;
   readonly #endFirstDial: () => void;
   #channel: LineChannel | undefined;
+  #pace = new DialPace();
+  #race: DialRace | undefined;
+  /** Connections whose welcome is overdue. They stay open only to show whether the peer is slow. */
+  readonly #overdue = new Set<LineChannel>();
+  /** The calls back that are under way, by the run id of their caller. */
+  readonly #callsBack = new Map<string, Promise<ServerHello | undefined>>();
   /** Undefined until the hello of the present connection has been read. */
   #isSecure: boolean | undefined;
   /** When a plain connection is replaced. */
@@ -131,6 +141,8 @@ export class PeerLink {
     while (!this.#isStopped) {
       const startedMs = this.#context.nowMs();
       const reason = await this.#connectAndServe();
+      if (reason === OVERDUE && !this.#isStopped) continue;
+      this.#closeOverdue();
       const spentMs = this.#context.nowMs() - startedMs;
       this.#channel?.close(reason);
       this.#channel = undefined;
@@ -143,7 +155,10 @@ export class PeerLink {
       // cause a tight loop.
       if (this.#isUp) {
         this.#isUp = false;
-        if (spentMs > redialCapMs) backoffMs = REDIAL_MIN_MS;
+        if (spentMs > redialCapMs) {
+          backoffMs = REDIAL_MIN_MS;
+          this.#pace = new DialPace();
+        }
         this.#context.onState(this.#member, "down");
       }
       const jitteredMs = backoffMs / 2 + (this.#context.uint32() % 1024) / 1024 * (backoffMs / 2);
@@ -172,10 +187,16 @@ export class PeerLink {
    * That process may only be slow, so the caller must retry.
    */
   async rivalOf(caller: Caller): Promise<Failure | undefined> {
-    // Compares with the last hello instead of `runId`. Why: `runId` is undefined until the link is up, but
-    // the hello already shows which process listens at this address.
-    if (caller.hello.run_id === undefined || caller.hello.run_id === this.#server?.run_id) return undefined;
-    const server = await this.#callBack();
+    const { run_id: runId } = caller.hello;
+    if (runId === undefined) return undefined;
+    // The dials of one process share a call, so that an earlier one is not admitted after a later one.
+    if (!this.#callsBack.has(runId)) {
+      // Compares with the last hello instead of `this.runId`. Why: that is undefined until the link is up, but
+      // the hello already shows which process listens at this address.
+      if (runId === this.#server?.run_id) return undefined;
+      this.#callsBack.set(runId, this.#callBack().finally(() => this.#callsBack.delete(runId)));
+    }
+    const server = await this.#callsBack.get(runId);
     const address = placeText(this.#member);
     if (server !== undefined) return rivalProblem(this.#context.self.id, caller, server, address);
     if (this.runId === undefined || this.runId === caller.hello.run_id) return undefined;
@@ -240,7 +261,7 @@ export class PeerLink {
 
   /** Applies timeouts: closes a silent dial or link, so that the replica dials again. */
   sweep(nowMs: number): void {
-    if (nowMs >= this.#deadlineMs) this.#channel?.close("no hello or welcome in time");
+    if (nowMs >= this.#deadlineMs) (this.#channel ?? this.#race)?.close(TOO_LATE);
     if (this.#isUp && !this.#isSecure && nowMs >= this.#encryptMs) this.#encrypt(nowMs);
     const silenceMs = Math.max(SILENCE_MIN_MS, 2 * this.#context.settings.failureTimeoutMs);
     this.#silentMs = this.#isWaiting ? this.#silentMs + Math.min(nowMs - this.#sweptMs, SWEEP_MAX_MS) : 0;
@@ -261,32 +282,22 @@ export class PeerLink {
   /** Stops dialling and closes the connection. */
   stop(): void {
     this.#isStopped = true;
-    this.#channel?.close("stopped");
+    (this.#channel ?? this.#race)?.close("stopped");
     this.#wake();
   }
 
-  /** Dials the peer's address once. Returns the answering replica's hello, if that replica is the peer. */
+  /** Dials the peer's address. Returns the answering replica's hello, if that replica is the peer. */
   async #callBack(): Promise<ServerHello | undefined> {
     const { self } = this.#context;
     const timeoutMs = this.#callBackTimeoutMs;
-    const endMs = this.#context.nowMs() + timeoutMs;
-    let socket: Socket;
+    const race = this.#dial(new DialPace(), timeoutMs);
+    let channel: LineChannel | undefined;
+    const cancel = this.#context.after(timeoutMs, () => (channel ?? race).close(TOO_LATE));
     try {
-      socket = await this.#context.connect(this.#member, timeoutMs);
-    } catch {
-      // No replica can be reached at the peer's address.
-      return undefined;
-    }
-    let channel!: LineChannel;
-    const greeted = this.#greet(socket, (made) => channel = made);
-    const cancel = this.#context.after(
-      endMs - this.#context.nowMs(),
-      () => channel.close("no hello or welcome in time"),
-    );
-    try {
-      const greeting = await greeted;
-      if (!greeting.ok) return undefined;
-      const { first, rest: lines } = greeting.value;
+      const greeting = await race.outcome;
+      if (typeof greeting === "string") return undefined;
+      channel = greeting.channel;
+      const { first, rest: lines } = greeting;
       const server = parseServerHello(first);
       if (!server.ok || serverProblem(self, server.value, this.#member.id) !== undefined) return undefined;
       if (!server.value.auth) return server.value;
@@ -299,26 +310,70 @@ export class PeerLink {
       return isProven ? server.value : undefined;
     } finally {
       cancel();
-      channel.close("called back");
+      channel?.close("called back");
     }
   }
 
-  /** Reads the peer's hello. `use` gets the channel at once, and again if TLS replaces it. */
-  #greet(socket: Socket, use: (channel: LineChannel) => LineChannel): ReturnType<typeof greet> {
+  /** Connects, and reads the peer's hello. */
+  #dial(pace: DialPace, timeoutMs: number, onConnected = (): void => {}): DialRace {
     const context = this.#context;
     const options = {
       lineBytesMax: context.settings.lineBytesMax,
       readBytesMax: READ_BYTES_MAX,
       onChange(): void {},
     };
-    return greet(socket, {
-      channelOver: (over) => use(new LineChannel(over, { ...options, halt: (cause) => context.halt(cause) })),
+    return new DialRace({
+      connect: () => context.connect(this.#member, timeoutMs),
+      channelOver: (over) => new LineChannel(over, { ...options, halt: (cause) => context.halt(cause) }),
       secure: (plain, hello) => context.secure(plain, hello, this.#member),
+      nowMs: () => context.nowMs(),
+      whenSpare: (dial) => this.#whenSpare(pace, dial),
+      onConnected,
+      onHello: (tookMs) => pace.onAnswer(tookMs),
     });
   }
 
+  /** Calls `dial` when the patience ends, which may grow meanwhile. The returned function cancels the call. */
+  #whenSpare(pace: DialPace, dial: () => void): () => void {
+    const { self, settings: { redialCapMs } } = this.#context;
+    let cancel = (): void => {};
+    const check = (waitedMs: number): void => {
+      const patienceMs = pace.patienceMs({ redialCapMs, peerCount: self.memberIds.size - 1 });
+      if (patienceMs === undefined || this.#isStopped) return;
+      if (waitedMs < patienceMs) cancel = this.#context.after(patienceMs - waitedMs, () => check(patienceMs));
+      else {
+        pace.onSpareDial();
+        dial();
+      }
+    };
+    check(0);
+    return () => cancel();
+  }
+
+  /** Waits for the answer to this replica's hello. Returns undefined if a spare dial takes over. */
+  async #answerOn(channel: LineChannel, lines: Line[]): Promise<{ readonly line: unknown } | undefined> {
+    const askedMs = this.#context.nowMs();
+    const answered = nextLine(channel, lines).then((line) => {
+      if (line !== undefined) this.#pace.onAnswer(this.#context.nowMs() - askedMs);
+      return { line };
+    });
+    const spare = Promise.withResolvers<undefined>();
+    const cancel = this.#whenSpare(this.#pace, () => spare.resolve(undefined));
+    const answer = await Promise.race([answered, spare.promise]).finally(cancel);
+    if (answer === undefined) {
+      this.#overdue.add(channel);
+      this.#channel = undefined;
+    }
+    return answer;
+  }
+
+  #closeOverdue(): void {
+    for (const channel of this.#overdue) channel.close(TOO_LATE);
+    this.#overdue.clear();
+  }
+
   get #dialTimeoutMs(): number {
-    return Math.max(100, this.#context.settings.redialCapMs);
+    return dialTimeoutMs(this.#context.settings.redialCapMs);
   }
 
   get #callBackTimeoutMs(): number {
@@ -328,24 +383,24 @@ export class PeerLink {
   /** Dials once, and serves the connection to its end. Returns the reason why the connection ended. */
   async #connectAndServe(): Promise<string> {
     const timeoutMs = this.#dialTimeoutMs;
-    this.#server = undefined;
-    let socket: Socket;
-    try {
-      socket = await this.#context.connect(this.#member, timeoutMs);
-    } catch (error) {
-      return String(error);
-    }
+    // A spare dial keeps the last hello, which saves a call back.
+    if (this.#overdue.size === 0) this.#server = undefined;
     this.#isSecure = undefined;
-    const greeted = this.#greet(socket, (channel) => this.#channel = channel);
     this.#isWaiting = false;
     this.#silentMs = 0;
+    this.#race = this.#dial(this.#pace, timeoutMs, () => {
+      this.#deadlineMs = Math.min(this.#deadlineMs, this.#context.nowMs() + timeoutMs);
+    });
+    const greeting = await this.#race.outcome;
+    this.#server = undefined;
+    this.#deadlineMs = Infinity;
+    if (typeof greeting === "string") return greeting;
+    const channel = this.#channel = greeting.channel;
     if (this.#isStopped) return "stopped";
-    this.#deadlineMs = this.#context.nowMs() + timeoutMs;
-    const greeting = await greeted;
-    const rest = greeting.ok ? await this.#shakeHands(greeting.value) : greeting.failure.message;
-    const channel = this.#channel!;
+    const rest = await this.#shakeHands(greeting);
     this.#deadlineMs = Infinity;
     if (typeof rest === "string") return rest;
+    this.#closeOverdue();
     channel.limitInput(LINE_BYTES_CEILING);
     this.#isUp = true;
     this.#lastReason = "";
@@ -372,7 +427,9 @@ export class PeerLink {
     this.#deadlineMs = this.#context.nowMs() + this.#dialTimeoutMs + this.#callBackTimeoutMs;
     channel.outbox.pushLine(encodeHello(peerHello(self, server.value, nonce)));
     channel.flush();
-    const second = await nextLine(channel, lines);
+    const answer = await this.#answerOn(channel, lines);
+    if (answer === undefined) return OVERDUE;
+    const second = answer.line;
     if (second === undefined) {
       return channel.lossReason || "the peer closed the connection before its welcome";
     }

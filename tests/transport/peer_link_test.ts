@@ -146,11 +146,12 @@ Deno.test("A message too long for an older peer is dropped and counted, and the 
 });
 
 /** Answers the dial of r1 like a replica that accepts lines of at most 70,000 bytes. */
-async function welcomeAsR2(conn: Deno.Conn): Promise<void> {
+async function welcomeAsR2(conn: Deno.Conn, beforeWelcome = async () => {}): Promise<void> {
   const hello = { protocol: 1, cluster: "lab", id: "r2", epoch: "ab", nonce: "0".repeat(32), auth: false };
   const versions = { replicas: REPLICA_PROTOCOL_VERSION, line_bytes_max: 70_000 };
   await conn.write(new TextEncoder().encode(`${JSON.stringify({ hello: { ...hello, ...versions } })}\n`));
   await conn.read(new Uint8Array(4096));
+  await beforeWelcome();
   const digest = { members: "r1,r2", "keyspace.main": "keys=byte partitioner=all replication=2" };
   await conn.write(new TextEncoder().encode(`${JSON.stringify({ welcome: { digest } })}\n`));
 }
@@ -206,6 +207,45 @@ Deno.test("A link is dialled again when its peer comes back", async () => {
   }
   r1.transport.send({ to: ["r2"], message: write });
   assertEquals(r1.transport.counters.dropped, 1);
+});
+
+/** Waits for a link to a listener that treats each dial with `serve`. No dial may time out. Counts the dials. */
+async function dialsUntilUp(serve: (conn: Deno.Conn, index: number) => Promise<void>): Promise<number> {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const conns: Deno.Conn[] = [];
+  const served: Promise<void>[] = [];
+  const accepting = (async () => {
+    // The dialler may close a connection at any time.
+    for await (const conn of listener) served.push(serve(conn, conns.push(conn) - 1).catch(() => {}));
+  })();
+  try {
+    const settings = { redial_cap_ms: 2400, staleness_bound_ms: 60_000 };
+    await using r1 = new FakeReplica(configOf({ ports: { r1: 0, r2: listener.addr.port }, settings }), "r1");
+    await r1.transport.firstDialsEnded();
+    assert(isUp(r1, "r2"), r1.logged.join("\n"));
+    return conns.length;
+  } finally {
+    listener.close();
+    await accepting;
+    for (const conn of conns) conn.close();
+    await Promise.all(served);
+  }
+}
+
+Deno.test("A lost hello and a lost welcome do not wait for the timeout of their dials", async () => {
+  await dialsUntilUp(async (conn, index) => {
+    if (index === 1) await welcomeAsR2(conn, () => Promise.reject(new Error("lost")));
+    if (index > 1) await welcomeAsR2(conn);
+  });
+});
+
+Deno.test("A peer with a slow hello or a slow welcome gets its link after a few dials", async () => {
+  const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 500));
+  const counts = await Promise.all([
+    dialsUntilUp((conn) => pause().then(() => welcomeAsR2(conn))),
+    dialsUntilUp((conn) => welcomeAsR2(conn, pause)),
+  ]);
+  assert(counts.every((count) => count <= 6), `${counts} dials`);
 });
 
 Deno.test("A link without responses is closed and dialled again", async () => {

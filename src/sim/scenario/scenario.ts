@@ -97,6 +97,7 @@ export interface NetworkProfile {
   readonly nearMs: number;
   /** The maximum normal delay between two sites. */
   readonly farMs: number;
+  /** Chance that a line between replicas is lost, in a handshake too. */
   readonly lossPerMille: number;
   readonly duplicatePerMille: number;
   /** Chance that a message arrives up to a second late, so that messages sent later may overtake it. */

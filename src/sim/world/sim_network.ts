@@ -2,6 +2,7 @@
 import type { Random } from "../../base/random.ts";
 import { isSameContent } from "../../config/agreed.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
+import { DialPace, dialTimeoutMs } from "../../membership/dial_pace.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Message } from "../../messages/envelope.ts";
 import { carryLine } from "../../transport/codec/message.ts";
@@ -28,6 +29,11 @@ interface Link {
   readonly to: ReplicaId;
   readonly random: Random;
   readonly delayMsMax: number;
+  /** Decides which lines of handshakes are lost. */
+  readonly greetings: Random;
+  pace: DialPace;
+  /** The `life` of the process that is waiting for a lost line of its handshake, if any. */
+  waitingLife?: number | undefined;
   isUp: boolean;
   /** The values of `life` at both ends when the connection was opened. */
   fromLife: number;
@@ -41,6 +47,8 @@ interface Link {
 
 const DELAY_MS_MIN = 0.05;
 const REDIAL_MS_MAX = 800;
+/** The listener's hello, the dialler's hello, and the welcome. */
+const HANDSHAKE_LINES = 3;
 const STRAGGLER_MS_MAX = 1000;
 
 /** All connections of one cluster. */
@@ -221,6 +229,8 @@ export class SimNetwork {
       to,
       random: this.#world.draw(`link ${from}>${to}`),
       delayMsMax,
+      greetings: this.#world.draw(`greetings ${from}>${to}`),
+      pace: new DialPace(),
       isUp: false,
       fromLife: 0,
       toLife: 0,
@@ -248,10 +258,35 @@ export class SimNetwork {
     const isStale = link.isUp && (link.toLife !== target.life || !target.isUp);
     if (isStale) this.#drop(link);
     if (link.isUp || !target.isUp || !mayLink(source, target, link.to)) return;
+    if (link.waitingLife === source.life || this.#losesGreeting(link, source)) return;
+    link.pace = new DialPace();
     link.isUp = true;
     link.fromLife = source.life;
     link.toLife = target.life;
     source.onLink(link.to, "up");
+  }
+
+  /** Draws whether a line of a handshake is lost. If so, dials again when a real link would. */
+  #losesGreeting(link: Link, { config, life }: SimEndpoint): boolean {
+    if (this.#isCalm || config === undefined) return false;
+    const { greetings, pace } = link;
+    let arrived = 0;
+    while (arrived < HANDSHAKE_LINES && !greetings.chance(this.#profile.lossPerMille)) arrived++;
+    if (arrived === HANDSHAKE_LINES) return false;
+    // A hello takes two round trips, and the mean delay is half the maximum.
+    const tripMs = link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
+    const helloMs = arrived > 0 ? 2 * tripMs : 0;
+    pace.onAnswer(helloMs);
+    const { redialCapMs } = config.settings;
+    const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
+    if (patienceMs !== undefined) pace.onSpareDial();
+    link.waitingLife = life;
+    this.#world.queue.after(helloMs + (patienceMs ?? dialTimeoutMs(redialCapMs)), () => {
+      if (link.waitingLife !== life) return;
+      link.waitingLife = undefined;
+      this.#attempt(link);
+    });
+    return true;
   }
 
   #drop(link: Link): void {

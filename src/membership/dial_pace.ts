@@ -1,0 +1,49 @@
+/**
+ * Decides how long a dial may be silent before the next one begins. Real and simulated links share this rule.
+ *
+ * A dial that has lost a packet takes far longer than a new one. So a link has some spare dials, which do not wait for
+ * the timeout of the one before. They run out, so that a peer that stays silent is not flooded.
+ * @module
+ */
+
+const SPARE_DIALS = 24;
+
+/** A spare dial begins after `redial_cap_ms` divided by this number, but not before `PATIENCE_MS_MIN`. */
+const CAP_PARTS = 12;
+const PATIENCE_MS_MIN = 80;
+
+/** With more peers than this the patience grows, so that all links together dial no faster. */
+const PEERS_MAX = 4;
+
+/** What the pace depends on. Both may change at run time. */
+export interface DialTerms {
+  readonly redialCapMs: number;
+  readonly peerCount: number;
+}
+
+/** The time after which one step of a dial has failed. */
+export function dialTimeoutMs(redialCapMs: number): number {
+  return Math.max(100, redialCapMs);
+}
+
+/** The spare dials of one link. */
+export class DialPace {
+  #spareCount = SPARE_DIALS;
+  #slowestMs = 0;
+
+  /** The silence after which a spare dial begins; undefined if the dial waits for its timeout. */
+  patienceMs({ redialCapMs, peerCount }: DialTerms): number | undefined {
+    const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
+    const patienceMs = Math.max(leastMs, 2 * this.#slowestMs);
+    return this.#spareCount > 0 && 2 * patienceMs <= dialTimeoutMs(redialCapMs) ? patienceMs : undefined;
+  }
+
+  onSpareDial(): void {
+    this.#spareCount--;
+  }
+
+  /** Records how long a hello or a welcome took, even a late one. A slow peer thus gets more time. */
+  onAnswer(tookMs: number): void {
+    this.#slowestMs = Math.max(this.#slowestMs, tookMs);
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Dials one peer, and adds spare dials while it is silent. The first to get a hello wins. The others are closed before
+ * they have sent anything, so they cannot replace the winner at the peer, and a slow link loses no time.
+ * @module
+ */
+import { ok } from "../base/failure.ts";
+import type { LineChannel, Socket } from "./connection/line_channel.ts";
+import { greet, type Greeter, type Greeting } from "./greeting.ts";
+
+export const TOO_LATE = "no hello or welcome in time";
+
+export interface Dialler extends Greeter {
+  connect(): Promise<Socket>;
+  nowMs(): number;
+  /** Calls `dial` when a spare dial is due, if ever. The returned function cancels the call. */
+  whenSpare(dial: () => void): () => void;
+  /** Called when a dial has connected. */
+  onConnected(): void;
+  onHello(tookMs: number): void;
+}
+
+/** The dials that compete for one connection. */
+export class DialRace {
+  readonly #dialler: Dialler;
+  readonly #outcome = Promise.withResolvers<Greeting | string>();
+  /** The dials that may still win. */
+  readonly #dials = new Set<{ channel?: LineChannel }>();
+  #cancelSpare = (): void => {};
+
+  constructor(dialler: Dialler) {
+    this.#dialler = dialler;
+    this.#add();
+  }
+
+  /** The greeting, whose channel the caller must close, or the reason why there is none. */
+  get outcome(): Promise<Greeting | string> {
+    return this.#outcome.promise;
+  }
+
+  /** Gives up, unless the race is over. */
+  close(reason: string): void {
+    this.#dropDials(reason);
+    this.#outcome.resolve(reason);
+  }
+
+  #dropDials(reason: string): void {
+    this.#cancelSpare();
+    for (const { channel } of this.#dials) channel?.close(reason);
+    this.#dials.clear();
+  }
+
+  #add(): void {
+    this.#cancelSpare = this.#dialler.whenSpare(() => this.#add());
+    this.#dial().catch(this.#outcome.reject);
+  }
+
+  async #dial(): Promise<void> {
+    const dialler = this.#dialler;
+    const dial: { channel?: LineChannel } = {};
+    const beganMs = dialler.nowMs();
+    this.#dials.add(dial);
+    const socket = await dialler.connect().catch(String);
+    if (typeof socket === "string") {
+      // The failure ends the race, unless another dial has got further.
+      const isLast = this.#dials.delete(dial) && ![...this.#dials].some(({ channel }) => channel);
+      return isLast ? this.close(socket) : undefined;
+    }
+    if (!this.#dials.has(dial)) return dialler.channelOver(socket).close(TOO_LATE);
+    dialler.onConnected();
+    const greeting = await greet(socket, {
+      channelOver: (over) => dial.channel = dialler.channelOver(over),
+      // The plain hello decides, so that only one dial pays for a TLS handshake.
+      secure: (plain, hello) => {
+        if (!this.#dials.delete(dial)) return ok(undefined);
+        this.#dropDials(TOO_LATE);
+        this.#dials.add(dial);
+        dialler.onHello(dialler.nowMs() - beganMs);
+        return dialler.secure(plain, hello);
+      },
+    });
+    if (!this.#dials.has(dial)) return;
+    if (!greeting.ok) return this.close(greeting.failure.message);
+    this.#dials.delete(dial);
+    this.#dropDials(TOO_LATE);
+    this.#outcome.resolve(greeting.value);
+  }
+}
