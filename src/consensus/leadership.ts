@@ -29,6 +29,9 @@ const SPARE_ENTRIES_MAX = 16;
 /** Larger entries do not wait. Why: the log may drop them, and the follower would then need a snapshot. */
 const SPARE_BYTES_MAX = 16 * 1024;
 
+/** The time in which a slow member receives and stores one MiB. */
+const MIB_MS = 250;
+
 const SHORT_WAIT_MS = 5;
 
 /** A spare follower stands in for one whose answer has taken this long, and twice as long as usual. */
@@ -155,7 +158,7 @@ export class Leadership<C> {
     }
     const silent: MemberName[] = [];
     for (const [name, progress] of this.#progress) {
-      if (progress.isOverdue(nowMs, heartbeatMs)) {
+      if (progress.isOverdue(nowMs, heartbeatMs) && progress.isOverdue(nowMs, this.#sendingMs(progress))) {
         mark("raft: unacknowledged entries sent again");
         progress.resend();
       }
@@ -395,6 +398,12 @@ export class Leadership<C> {
       known: isKnown ? true : undefined,
     };
     emit({ kind: "send", to, message });
+  }
+
+  /** The time that the oldest entry in flight needs for its size. Sending it again sooner would clog the link. */
+  #sendingMs({ oldestInFlight: index }: Progress): number {
+    if (index === undefined || this.#log.termAt(index - 1) === undefined) return 0;
+    return MIB_MS * Math.floor(this.#options.batch.sizeOf(this.#log.entryAt(index)) / 2 ** 20);
   }
 
   #batchFrom(first: number): Entry<C>[] {

@@ -45,6 +45,11 @@ export class Progress {
     return this.needsSnapshot || this.#inFlight.length > 0 ? this.match : this.next - 1;
   }
 
+  /** The first entry that was sent and is not acknowledged. */
+  get oldestInFlight(): number | undefined {
+    return this.#inFlight[0]?.first;
+  }
+
   /** Whether the oldest append in flight should have been answered by now. */
   isOverdue(nowMs: number, timeoutMs: number): boolean {
     const first = this.#inFlight[0];

@@ -25,6 +25,11 @@ export const VALUE_BYTES_DEFAULT = 1024 * 1024;
 /** Largest value size that the configuration may allow. */
 export const VALUE_BYTES_CEILING = 16 * 1024 * 1024;
 
+/** The extra time for a strong write of this length: a second for each MiB after the first. A repetition would only slow it. */
+export function largeWriteMs(chars: number): number {
+  return 1000 * Math.max(0, Math.floor(chars / 2 ** 20) - 1);
+}
+
 /** The smallest `line_bytes_max` that fits values of this size. JSON escaping can turn one byte into six. */
 export function lineBytesMin(valueBytesMax: number): number {
   return 6 * valueBytesMax + 64 * 1024;

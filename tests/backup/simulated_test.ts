@@ -210,3 +210,17 @@ Deno.test("A written value wins over one from a clock that is ahead, and keeps i
   ]);
   assert(Math.abs(found!.values[0]!.expires_ms! - future) < 10_000);
 });
+
+Deno.test("A large value may take longer to store than request_timeout_ms", async () => {
+  const settings = { value_bytes_max: 4 * 2 ** 20, request_timeout_ms: 100 };
+  await using cluster = await SimCluster.start({ replicas: IDS.length, keyspace: TABLES, settings });
+  const job = await jobCluster(cluster, IDS, 10_000);
+  const through = IDS.find((id) => id !== cluster.leader);
+  await cluster.request({ op: "put", keyspace: "ledger", key: "a", value: "small" }, { through });
+  const before = await copyOf(job, { keyspace: LEDGER! });
+  cluster.fault({ kind: "slow_disk", replicas: IDS, firstMs: 700, lastMs: 700 });
+  const value = "x".repeat(settings.value_bytes_max);
+  assert((await cluster.request({ op: "put", keyspace: "ledger", key: "a", value }, { through })).ok);
+  await cluster.advance(3000);
+  assertEquals((await copyOf(job, { keyspace: LEDGER! })).index, before.index! + 1);
+});

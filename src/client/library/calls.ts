@@ -10,6 +10,7 @@
 import { fail, type Result } from "../../base/failure.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import { largeWriteMs } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { onAbort } from "../abort.ts";
@@ -183,7 +184,9 @@ export class Calls {
   }
 
   #attempt(call: Call): void {
-    const { request, limits: { attemptMs, signal }, leftMs, unknown } = call;
+    const { request, limits: { signal }, leftMs, unknown } = call;
+    const attemptMs = call.limits.attemptMs +
+      (request.op === "put" && request.once ? largeWriteMs(request.value.length) : 0);
     if (this.isClosed) return call.resolve(fail(unknown ?? CLOSED));
     if (signal?.aborted) return call.resolve(fail(unknown ?? aborted(signal)));
     // If there is no time for two attempts, one attempt gets all the remaining time. Why: a longer attempt is

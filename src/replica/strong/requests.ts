@@ -13,7 +13,7 @@ import { PassingMap } from "../../base/passing_map.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { FORWARD_ROOM_MS } from "../../protocol/limits.ts";
+import { FORWARD_ROOM_MS, largeWriteMs } from "../../protocol/limits.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { isWrite, type RequestId, type StrongRequest, type WireKey } from "../../protocol/request.ts";
 import { hasExpiredValue } from "../../versions/expiry.ts";
@@ -85,9 +85,10 @@ export class StrongRequests {
   start(asked: StrongAsked): void {
     const { queue, config } = this.#core;
     const roomMs = asked.mayForward ? FORWARD_ROOM_MS : 0;
+    const chars = valueChars(asked.request);
     const pending: Pending = {
       asked,
-      deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs + roomMs,
+      deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs + roomMs + largeWriteMs(chars),
       isLocal: false,
       sent: undefined,
       timeoutMs: config.settings.electionTimeoutMs / FIRST_TIMEOUTS,
@@ -99,7 +100,7 @@ export class StrongRequests {
       stopWaiting: undefined,
     };
     this.#pending.set(asked.id, pending);
-    this.#bytes += valueChars(asked.request);
+    this.#bytes += chars;
     this.#attempt(pending);
   }
 
@@ -133,7 +134,8 @@ export class StrongRequests {
       }
       if (pending.notBeforeMs > nowMs) continue;
       if (pending.sent !== undefined) {
-        if (nowMs - pending.sent.atMs < pending.timeoutMs) continue;
+        const extraMs = largeWriteMs(valueChars(pending.asked.request)) / 2;
+        if (nowMs - pending.sent.atMs < pending.timeoutMs + extraMs) continue;
         mark("strong requests: a forwarded request timed out, and is sent again");
         pending.timeoutMs = Math.min(2 * pending.timeoutMs, timeoutMsMax);
       }
