@@ -14,6 +14,8 @@ export interface Entry {
   readonly key: WireKey;
   /** One value, or the siblings with the newest first. */
   readonly values: readonly Value[];
+  /** The time of the newest value, if known. */
+  readonly written_ms?: number | undefined;
 }
 
 /** Entries in the order of their keys, each key once. They come in batches, because a promise costs more than an entry. */
@@ -24,7 +26,11 @@ export function entryOf({ key, value = "", version, siblings }: PageEntry): Entr
   const values = siblings?.flatMap(({ value, expires_ms }) =>
     value === undefined ? [] : [{ value, expires_ms }]
   );
-  return { key, values: values ?? [{ value, expires_ms: version.expires_ms }] };
+  return {
+    key,
+    values: values ?? [{ value, expires_ms: version.expires_ms }],
+    written_ms: version.wall_ms,
+  };
 }
 
 /** The fields of an entry as JSON, without the braces. Format of backups: fields may only be added. */
@@ -132,6 +138,9 @@ export function sizesOf({ values }: Entry): Sizes {
   return { largest, total, count: values.length };
 }
 
+/** Ample room for what is stored beside a value. */
+const VERSION_BYTES = 1024;
+
 /** Why a keyspace cannot store an entry of these sizes; undefined if it can. */
 export function sizeProblem(
   { largest, total, count }: Sizes,
@@ -140,7 +149,7 @@ export function sizeProblem(
 ): string | undefined {
   const raise = "raise it with quartet client setting";
   if (largest > settings.valueBytesMax) {
-    return `has a value of ${largest} bytes, and value_bytes_max is ${settings.valueBytesMax}; ${raise}`;
+    return `has a value of ${largest} bytes, and value_bytes_max is ${settings.valueBytesMax}; ${raise} value_bytes_max ${largest}`;
   }
   if (!siblings) {
     return count === 1
@@ -148,11 +157,12 @@ export function sizeProblem(
       : `has ${count} siblings, and ${name} keeps none; use a keyspace with siblings = true`;
   }
   if (count > siblingsMax) {
-    return `has ${count} siblings, and ${name}.siblings_max is ${siblingsMax}; ${raise}`;
+    return `has ${count} siblings, and ${name}.siblings_max is ${siblingsMax}; ${raise} ${name}.siblings_max ${count}`;
   }
   const room = siblingBytesMax(settings, replication);
   if (total <= room) return undefined;
-  return `has ${total} bytes, and a key of ${name} has room for ${room}, which follows from value_bytes_max; ${raise}`;
+  const needed = (total + count * VERSION_BYTES) * (replication + 1);
+  return `has ${total} bytes, and a key of ${name} has room for ${room}, which follows from value_bytes_max; ${raise} value_bytes_max ${needed}`;
 }
 
 /** A key for a message. */

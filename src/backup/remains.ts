@@ -21,7 +21,7 @@ export async function* remainsOf(
       const sorted = versions.toSorted((a, b) => b.stamp - a.stamp || (a.origin < b.origin ? 1 : -1));
       const values = (siblings ? sorted : sorted.slice(0, 1))
         .flatMap(({ value, expires_ms }) => value === undefined ? [] : [{ value, expires_ms }]);
-      return values.length === 0 ? [] : [{ key, values }];
+      return values.length === 0 ? [] : [{ key, values, written_ms: sorted[0]!.wall_ms }];
     });
   }
 }

@@ -3,10 +3,11 @@
  * repeated after any failure. All functions throw `QuartetError`.
  * @module
  */
+import { TIMEOUT_MS_MAX } from "../client/library/calls.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
 import { QuartetError } from "../client/library/quartet_error.ts";
 import { type Level, requiredCount } from "../protocol/level.ts";
-import { TTL_MS_MAX } from "../protocol/limits.ts";
+import { largeWriteMs, TTL_MS_MAX } from "../protocol/limits.ts";
 import type { Receipt } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 import { encodeSession } from "../protocol/tokens.ts";
@@ -28,6 +29,14 @@ export interface Comparison {
   equal: number;
   surplus: number;
   expired: number;
+}
+
+/** Replicas that were apart may together have given a key more siblings than a client can write. */
+export interface Crowding {
+  /** Why the siblings of an entry do not fit; undefined if they do. */
+  problemOf(entry: Entry): string | undefined;
+  /** Called if such a key differs from its entry. The key stays as it is. */
+  onSkipped(entry: Entry, problem: string): void;
 }
 
 /** The limits on keys, and on the length of their values, that are being written. */
@@ -62,7 +71,7 @@ export async function* compared(cluster: Cluster, part: Part, entries: Entries):
 /** Writes entries to a part, and with `replaces` deletes its other keys. `counts` grows meanwhile. */
 export async function writePart(
   cluster: Cluster,
-  part: Part & { readonly replaces: boolean },
+  part: Part & { readonly replaces: boolean; readonly crowding?: Crowding },
   { entries, counts }: { readonly entries: Entries; readonly counts: Written },
 ): Promise<void> {
   const writer = new KeyWriter(cluster, part);
@@ -72,14 +81,16 @@ export async function writePart(
     running.reduce((sum, { keys }) => sum + keys, 0) > KEYS_MAX ||
     running.reduce((sum, { chars }) => sum + chars, 0) > CHARS_MAX;
   const errors: unknown[] = [];
-  const carryOut = ([wanted, surplus]: Pair): Promise<unknown> =>
-    writer.write(wanted ?? { key: surplus.key, values: [] }).then(
-      () => wanted ? counts.written++ : counts.deleted++,
-      (error) => errors.push(withKey(error, (wanted ?? surplus).key)),
-    );
+  const carryOut = ([wanted, surplus]: Pair): Promise<unknown> => {
+    const entry = wanted ?? { key: surplus.key, values: [] };
+    const onError = (error: unknown): unknown => errors.push(withKey(error, entry.key));
+    const problem = part.crowding?.problemOf(entry);
+    return problem === undefined
+      ? writer.write(entry).then(() => wanted ? counts.written++ : counts.deleted++, onError)
+      : writer.hasSiblings(entry).then((has) => has || part.crowding!.onSkipped(entry, problem), onError);
+  };
   try {
-    for await (const pairs of paired(unexpired(cluster, entries, counts), found)) {
-      const chars = pairs.reduce((sum, [wanted]) => sum + (wanted ? charsOf(wanted) : 0), 0);
+    for await (const { pairs, chars } of portions(paired(unexpired(cluster, entries, counts), found))) {
       running.push({ keys: pairs.length, chars, ended: Promise.all(pairs.map(carryOut)) });
       while (isFull()) await running.shift()!.ended;
       if (errors.length > 0) break;
@@ -88,6 +99,21 @@ export async function writePart(
     for (const { ended } of running) await ended;
   }
   if (errors.length > 0) throw errors[0];
+}
+
+/** Splits batches that have more than `CHARS_MAX`. */
+async function* portions(batches: Entries<Pair>): AsyncGenerator<{ pairs: Pair[]; chars: number }> {
+  for await (const batch of batches) {
+    let portion = { pairs: [] as Pair[], chars: 0 };
+    for (const pair of batch) {
+      portion.pairs.push(pair);
+      if (pair[0]) portion.chars += charsOf(pair[0]);
+      if (portion.chars <= CHARS_MAX) continue;
+      yield portion;
+      portion = { pairs: [], chars: 0 };
+    }
+    if (portion.pairs.length > 0) yield portion;
+  }
 }
 
 /** No entries. Replacing a part with them deletes it. */
@@ -110,6 +136,16 @@ class KeyWriter {
     return persist(
       this.#cluster,
       () => siblings ? this.#replace(entry) : this.#overwrite(entry),
+    );
+  }
+
+  /** Whether the key has exactly the siblings of this entry already. */
+  async hasSiblings({ key, values }: Entry): Promise<boolean> {
+    const { keyspace, level = fullLevel(keyspace) } = this.#part;
+    const { siblings = [] } = await persist(this.#cluster, () => this.#client.read(key, { level }));
+    return isEqual(
+      values,
+      siblings.flatMap(({ value, expires_ms }) => value === undefined ? [] : [{ value, expires_ms }]),
     );
   }
 
@@ -153,11 +189,19 @@ class KeyWriter {
     context: string | undefined,
   ): Promise<Receipt> {
     if (value === undefined) return client.delete(key, { context });
+    const extraMs = largeWriteMs(value.value.length);
+    const timeout_ms = extraMs === 0
+      ? undefined
+      : Math.min(TIMEOUT_MS_MAX, this.#cluster.patienceMs + extraMs);
     if (value.expires_ms === undefined) {
-      return client.put(key, value.value, context === undefined ? undefined : { context });
+      return client.put(
+        key,
+        value.value,
+        (context ?? timeout_ms) === undefined ? undefined : { context, timeout_ms },
+      );
     }
     const ttl_ms = Math.min(TTL_MS_MAX, Math.max(1, Math.ceil(value.expires_ms - this.#cluster.wallMs())));
-    return client.put(key, value.value, { context, ttl_ms });
+    return client.put(key, value.value, { context, ttl_ms, timeout_ms });
   }
 }
 

@@ -111,6 +111,8 @@ const OWN_FIELDS = {
   "abstains?": marker,
   /** For a token: the default keyspace of the cluster, if the token has no right for it, so that `content` lacks it. */
   "foreign_default?": text(),
+  /** For a token without `monitor`: the number of keyspaces that `content` lacks. */
+  "hidden_keyspaces?": count(),
   /** The reason why the current step of the move is not finished. */
   "waits_for?": text(),
 };

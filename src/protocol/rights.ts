@@ -229,6 +229,7 @@ function ownConfig(
     running,
     format,
     foreign_default,
+    hidden_keyspaces: Object.keys(all).length - Object.keys(keyspace).length,
     restores: only(restores, isOwn),
     content: { cluster, default_keyspace, replica: members, keyspace, settings },
   };

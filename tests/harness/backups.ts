@@ -53,7 +53,7 @@ export async function copyOf(
   const reading = await copyPart(cluster, part, {
     begin: () => void ([entries.length, attempts] = [0, attempts + 1]),
     add(page): void {
-      entries.push(...page);
+      entries.push(...page.map(({ key, values }) => ({ key, values })));
       onPage();
     },
   });

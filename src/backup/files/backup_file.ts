@@ -32,12 +32,16 @@ export interface Head {
   readonly created: string;
   readonly version: string;
   readonly configuration: ClusterTable;
+  /** The number of keyspaces that `configuration` lacks, because the token could not read them. */
+  readonly hidden_keyspaces?: number | "unknown" | undefined;
 }
 
 /** What the last line says of a keyspace. */
 export interface Saved extends Reading {
   readonly name: string;
   readonly keys: number;
+  /** The number of keys that expire, if any do. */
+  readonly expiring?: number;
 }
 
 /** What a verified backup contains. */
@@ -62,24 +66,28 @@ export class BackupWriter {
     this.#block = `${JSON.stringify({ quartet_backup: BACKUP_FORMAT, ...head })}\n`;
   }
 
-  /** Adds a keyspace, which `copy` passes to its sink. */
-  async add(name: string, copy: (sink: Sink) => Promise<Reading>): Promise<void> {
+  /** Adds a keyspace, which `copy` passes to its sink. With `hasTimes`, entries keep their `written_ms`. */
+  async add(name: string, copy: (sink: Sink) => Promise<Reading>, { hasTimes = false } = {}): Promise<void> {
     this.#flush();
     const [size, hash] = [this.#draft.size, this.#hash];
     const head = `{"keyspace":${JSON.stringify(name)},`;
-    let keys = 0;
+    let [keys, expiring] = [0, 0];
     const reading = await copy({
       begin: () => {
         this.#draft.truncate(size);
-        [this.#hash, this.#block, keys] = [hash.copy(), "", 0];
+        [this.#hash, this.#block, keys, expiring] = [hash.copy(), "", 0, 0];
       },
       add: (entries) => {
-        for (const entry of entries) this.#block += `${head}${encodeFields(entry)}}\n`;
+        for (const entry of entries) {
+          const time = hasTimes && entry.written_ms ? `,"written_ms":${entry.written_ms}` : "";
+          this.#block += `${head}${encodeFields(entry)}${time}}\n`;
+          if (entry.values[0]!.expires_ms !== undefined) expiring++;
+        }
         keys += entries.length;
         if (this.#block.length >= BLOCK_CHARS) this.#flush();
       },
     });
-    this.#keyspaces.push({ name, keys, ...reading });
+    this.#keyspaces.push({ name, keys, ...expiring > 0 && { expiring }, ...reading });
   }
 
   end(): void {
@@ -150,6 +158,19 @@ export async function looksLikeBackup(file: Deno.FsFile): Promise<boolean> {
     if (!(error instanceof InputError)) throw error;
   }
   return false;
+}
+
+/** The keyspaces that the last line of a backup lists, without verifying them; undefined if it cannot be read. */
+export async function listedKeyspaces(file: Deno.FsFile): Promise<Saved[] | undefined> {
+  let last = "";
+  try {
+    for await (const lines of backupLines(file)) last = lines.at(-1) ?? last;
+  } catch (error) {
+    if (!(error instanceof InputError)) throw error;
+  }
+  const fields = parseJson(last);
+  const listed = isFields(fields) && fields.keyspaces;
+  return Array.isArray(listed) && listed.every((each) => typeof each?.keys === "number") ? listed : undefined;
 }
 
 class BackupCheck {
@@ -229,13 +250,14 @@ function headIn(fields: unknown): Pick<Contents, "head" | "config"> {
   }
   const config = configOf({ content: configuration });
   if (!config.ok) throw damaged(`its configuration is invalid (${problemsText(config.failure)})`);
-  return { head: { quartet_backup, created, version, configuration }, config: config.value };
+  return { head: { ...fields, quartet_backup, created, version, configuration }, config: config.value };
 }
 
 function entryIn(fields: unknown, keyspace: string): Entry | undefined {
   if (!isFields(fields) || fields.keyspace !== keyspace) return undefined;
   const values = parseValues(fields);
-  return values && { key: fields.key as Entry["key"], values };
+  const [key, { written_ms }] = [fields.key as Entry["key"], fields];
+  return values && (typeof written_ms === "number" ? { key, values, written_ms } : { key, values });
 }
 
 /** The lines of a backup, which may also have been unpacked. */

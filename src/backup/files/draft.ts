@@ -29,6 +29,7 @@ export class Draft implements Disposable {
     const file = attempt(
       path,
       () => Deno.openSync(path, { read: true, write: true, create: true, mode: 0o600 }),
+      `create the directory ${dirname(path)}, or choose another one`,
     );
     // The lock may be that of a file that its previous owner has just renamed.
     // deno-lint-ignore no-boolean-literal-for-arguments
@@ -43,7 +44,11 @@ export class Draft implements Disposable {
 
   /** A draft in the directory for temporary files. */
   static temporary(): Draft {
-    const path = attempt("a temporary file (TMPDIR)", () => Deno.makeTempFileSync({ prefix: "quartet-" }));
+    const path = attempt(
+      "a temporary file (TMPDIR)",
+      () => Deno.makeTempFileSync({ prefix: "quartet-" }),
+      "the directory for temporary files is missing: set TMPDIR to one that exists",
+    );
     const draft = new Draft(Deno.openSync(path, { read: true, write: true }), path);
     if (Deno.build.os !== "windows") draft.#remove();
     return draft;
@@ -107,14 +112,17 @@ function statOf(path: string): Deno.FileInfo | undefined {
   }
 }
 
-function attempt<T>(name: string, action: () => T): T {
+/** `ifMissing` is the advice for a directory that does not exist. */
+function attempt<T>(name: string, action: () => T, ifMissing?: string): T {
   try {
     return action();
   } catch (cause) {
-    fail(name, cause);
+    fail(name, cause, cause instanceof Deno.errors.NotFound ? ifMissing : undefined);
   }
 }
 
-function fail(name: string, cause: unknown): never {
-  throw new DraftError(`${name} cannot be written: ${reasonOf(cause)}`, { cause });
+function fail(name: string, cause: unknown, advice?: string): never {
+  throw new DraftError(`${name} cannot be written: ${reasonOf(cause)}${advice ? `; ${advice}` : ""}`, {
+    cause,
+  });
 }

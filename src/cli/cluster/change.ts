@@ -175,6 +175,27 @@ export async function changeQuietly(
   return await carryOut({ ...call, output }, base, { op: "configure", number: base.number, ...change }, down);
 }
 
+/** Like `changeQuietly`, but does not wait for a move that is already under way. */
+export async function changeBesideMove(
+  call: Call,
+  base: ConfigStatus,
+  change: Pick<ConfigureRequest, "content" | "restores">,
+): Promise<Result<unknown, Failure>> {
+  if (base.step === undefined) return await changeQuietly(call, base, change);
+  const { timeoutMs: withinMs = TIMEOUT_DEFAULT_MS, caller: { clock } } = call;
+  const request = { op: "configure", number: base.number, ...change } as const;
+  const proposed = await propose(call, base, request, clock.nowMs() + withinMs);
+  if (!proposed.ok || isSameContent(base.content, change.content)) return proposed;
+  const isLate = ({ replica, running, unjoined }: ConfigStatus): boolean =>
+    running < proposed.value && !unjoined && !isWithout(base, replica);
+  const used = await until(
+    { clock, everyMs: POLL_INTERVAL_MS, withinMs },
+    async () => answered(await askConfigurations(call)).some(isLate) ? undefined : proposed,
+  );
+  const message = `not all replicas use configuration ${proposed.value} after ${withinMs} ms`;
+  return used ?? fail({ code: "timeout", message });
+}
+
 /** A change as it is shown and as it is requested. */
 interface PlannedChange {
   readonly plan: {

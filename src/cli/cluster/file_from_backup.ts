@@ -1,29 +1,32 @@
 /** Makes the cluster file for a new cluster on this machine that can take a backup. @module */
 import { parse, stringify } from "smol-toml";
-import { InputError } from "../../backup/files/text.ts";
+import { leftOutLines } from "../../backup/files/coverage.ts";
+import type { Contents } from "../../backup/files/backup_file.ts";
 import { fittedTable } from "../../backup/keyspaces.ts";
-import { UsageError } from "../text/arguments.ts";
+import { printable } from "../../base/printable.ts";
 import { Output } from "../text/output.ts";
 import { Progress } from "../text/progress.ts";
-import { openBackup } from "../verbs/backup/backup.ts";
+import { contentsOf } from "../verbs/backup/backup.ts";
 import { newClusterFile } from "./new_file.ts";
 
-/** Like `newClusterFile`, with the keyspaces and settings of a backup. Throws `UsageError`. */
-export async function fileFromBackup(
-  path: string,
-  ...made: Parameters<typeof newClusterFile>
-): Promise<string> {
-  const progress = new Progress(new Output({ isJson: false }));
-  using backup = await openBackup(path, progress).finally(() => progress.clear()).catch((error) => {
-    throw error instanceof InputError ? new UsageError(`${path}: ${error.message}`) : error;
-  });
-  const { head: { configuration, created }, config } = backup.contents;
+/** Verifies the backup in `--from`. Throws `UsageError`. */
+export function backupFrom(path: string): Promise<Contents> {
+  return contentsOf(path, new Progress(new Output({ isJson: false })));
+}
+
+/** Like `newClusterFile`, with the keyspaces and settings of a backup. Warns of what the file cannot keep. */
+export function fileFromBackup(backup: Contents, ...made: Parameters<typeof newClusterFile>): string {
+  const { head: { configuration, created }, config } = backup;
+  const output = new Output({ isJson: false });
+  for (const text of lossesOf(backup, ...made)) output.note(`warning: ${printable(text)}`);
   const { cluster, secret, replica, faults, settings: own } = parse(newClusterFile(...made));
   const keyspaces = [...config.keyspaces].map((
     [name, each],
   ) => [name, fittedTable(configuration, each, made[0])]);
-  // The new cluster has no secret, or one of its own.
-  const settings = { ...configuration.settings as object, tls: undefined, ...own as object };
+  const tls = secret === undefined || config.settings.tls === "off" || made[1].places
+    ? (own as { tls?: string }).tls
+    : config.settings.tls;
+  const settings = { ...configuration.settings as object, tls };
   const content = {
     ...configuration,
     cluster,
@@ -36,4 +39,17 @@ export async function fileFromBackup(
   return `# The keyspaces and settings are those of ${config.cluster} on ${
     created.replaceAll(/[^\w:.-]/g, "")
   }.\n${stringify(content)}\n`;
+}
+
+function lossesOf(backup: Contents, ...[count, { secret }]: Parameters<typeof newClusterFile>): string[] {
+  const { keyspaces, settings: { tls } } = backup.config;
+  const losses = [...keyspaces.values()].filter(({ replication }) => replication > count).map((
+    { name, replication },
+  ) => `${name} gets ${count} of its ${replication} copies; to keep all, use ${replication} replicas`);
+  if (tls !== "off" && secret === undefined) {
+    losses.push(
+      `tls = "${tls}" is dropped, because this cluster has no secret; quartet client init --from keeps it`,
+    );
+  }
+  return [...losses, ...leftOutLines(backup).map((line) => `the backup has ${line}`)];
 }

@@ -8,7 +8,7 @@ import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { DEFAULT_FILE } from "./default_file.ts";
-import { fileFromBackup } from "./file_from_backup.ts";
+import { backupFrom, fileFromBackup } from "./file_from_backup.ts";
 import { newClusterFile } from "./new_file.ts";
 
 const REPLICAS_DEFAULT = 3;
@@ -32,7 +32,10 @@ EXAMPLES
   quartet client init --stdout > other.toml`,
   flags: {
     replicas: { value: "COUNT", help: `number of replicas (default: ${REPLICAS_DEFAULT})` },
-    from: { value: "FILE", help: "take the keyspaces and settings of this backup" },
+    from: {
+      value: "FILE",
+      help: "take the keyspaces and settings of this backup, with enough replicas for its copies",
+    },
     stdout: { help: "print the file instead of writing it" },
   },
   run: initCommand,
@@ -43,15 +46,18 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
   if (places !== undefined && flags.has("replicas")) {
     throw new UsageError("init takes addresses or --replicas, not both");
   }
-  const secret = places?.some(({ host }) => !isLoopback(host)) ? generateSecret() : undefined;
   const foreign = [...flags.keys()].find((flag) => flag !== "json" && !Object.hasOwn(INIT.flags, flag));
   if (foreign !== undefined) throw new UsageError(`init takes no --${foreign}`);
+  const backup = flags.has("from") ? await backupFrom(flags.get("from")!) : undefined;
+  const copies = [...backup?.config.keyspaces.values() ?? []].map(({ replication }) => replication);
+  const isRemote = places?.some(({ host }) => !isLoopback(host));
+  const secret = isRemote || backup && backup.config.settings.tls !== "off" ? generateSecret() : undefined;
   const count = parseReplicaCount(
-    flags.get("replicas") ?? String(places?.length ?? REPLICAS_DEFAULT),
+    flags.get("replicas") ?? String(places?.length ?? Math.max(REPLICAS_DEFAULT, ...copies)),
     "replicas",
   );
-  const [from, made] = [flags.get("from"), [count, { hasFaults: false, places, secret }] as const];
-  const text = from === undefined ? newClusterFile(...made) : await fileFromBackup(from, ...made);
+  const made = [count, { hasFaults: false, places, secret }] as const;
+  const text = backup === undefined ? newClusterFile(...made) : fileFromBackup(backup, ...made);
   const checked = parseConfigText(text, "the new file");
   if (!checked.ok) throw new UsageError(checked.failure.join("\n"));
   if (flags.has("stdout")) {
@@ -74,7 +80,7 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
     throw new UsageError(`${DEFAULT_FILE} cannot be written: ${reason}`);
   }
   if (output.isJson) output.json({ ok: true, file: DEFAULT_FILE, replicas: count });
-  else if (secret !== undefined) {
+  else if (isRemote) {
     output.note(
       `wrote ${DEFAULT_FILE} with a secret; all traffic is encrypted. Copy the file to each machine, keep its mode 600, and run:
 
@@ -82,11 +88,15 @@ ${places!.map(({ host }, at) => `  quartet replica --id r${at + 1}    on ${host}
     );
   } else {
     const program = typedProgram();
-    output.note(`wrote ${DEFAULT_FILE} with ${count} ${count === 1 ? "replica" : "replicas"}. Next:
+    output.note(
+      `wrote ${DEFAULT_FILE} with ${count} ${count === 1 ? "replica" : "replicas"}${
+        secret ? " and a new secret" : ""
+      }. Next:
 
   ${program} replica --local ${count}    start all replicas on this machine
   ${program} replica --id r1      or start one, in a terminal of its own
-  ${program} client put 7 hello   write a key, from another terminal in this directory`);
+  ${program} client put 7 hello   write a key, from another terminal in this directory`,
+    );
   }
   return 0;
 }

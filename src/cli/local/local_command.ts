@@ -8,7 +8,7 @@ import { counted } from "../../base/counted.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
-import { fileFromBackup } from "../cluster/file_from_backup.ts";
+import { backupFrom, fileFromBackup } from "../cluster/file_from_backup.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
 import { readStored } from "../replica/find_cluster.ts";
@@ -50,7 +50,9 @@ export async function localCommand({ words, flags }: Arguments): Promise<void> {
       throw new UsageError(`there is no cluster here; start one: ${typedProgram()} replica --local 3`);
     }
     const made = [count, { hasFaults: true }] as const;
-    const text = from === undefined ? newClusterFile(...made) : await fileFromBackup(from, ...made);
+    const text = from === undefined
+      ? newClusterFile(...made)
+      : fileFromBackup(await backupFrom(from), ...made);
     await createDirectory(dirname(path));
     await Deno.writeTextFile(path, text, { createNew: true });
   }

@@ -1,8 +1,10 @@
 /** `backup`: copies a running cluster into a file, and verifies such files. @module */
 import { causeOf } from "../../../base/problem.ts";
+import { hiddenText, leftOut, leftOutLines, lossBetween } from "../../../backup/files/coverage.ts";
 import {
   BackupWriter,
   type Contents,
+  listedKeyspaces,
   looksLikeBackup,
   verifyBackup,
 } from "../../../backup/files/backup_file.ts";
@@ -20,7 +22,18 @@ import { defineVerb, WORD } from "../../text/syntax.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { bytesText } from "../../../view/machines.ts";
-import { inputChunks, type Job, keysText, openInput, reportingErrors, runJob, writeOutput } from "./job.ts";
+import {
+  inputChunks,
+  type Job,
+  keptFileError,
+  keysText,
+  openInput,
+  REPLACE_FILE_FLAG,
+  replacedBytes,
+  reportingErrors,
+  runJob,
+  writeOutput,
+} from "./job.ts";
 
 export const BACKUP: Verb = defineVerb({
   name: "backup",
@@ -32,9 +45,9 @@ one point of its log. An eventual one has every write that was acknowledged befo
 replicas. If one is away, the command waits for --timeout (30s) and fails; with --allow-doubt it then goes on, and records
 in the file what may be missing.
 
-FILE is replaced only by a backup that is complete, verified and synced. A FILE of - is stdout. backup verify reads a
-whole file and shows what it contains; it needs no cluster, and exits with 2 if the file is damaged.
-quartet help backup has more.
+FILE is replaced only by a backup that is complete, verified and synced, and only with --replace if it has much more than
+the new one. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
+no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES
   quartet client backup lab.ndjson.gz
@@ -44,14 +57,15 @@ EXAMPLES
   operands: { path: WORD },
   flags: {
     "allow-doubt": { help: "after --timeout, go on without replicas that are away, and record that" },
+    ...REPLACE_FILE_FLAG,
   },
   isOfShell: true,
-  prepare({ path }, { "allow-doubt": acceptsDoubt }): Action {
+  prepare({ path }, { "allow-doubt": acceptsDoubt, replace }): Action {
     return (call) => {
       if (path === "-" && (call.output.isJson || Deno.stdout.isTerminal())) {
         throw new UsageError("a backup to - needs stdout for itself: use a pipe, and leave out --json");
       }
-      return runJob(call, path, (job) => backUp(job, path, { acceptsDoubt }));
+      return runJob(call, path, (job) => backUp(job, path, { acceptsDoubt, replace }));
     };
   },
   runAlone({ words, flags }: Arguments, output: Output): Promise<number> | undefined {
@@ -60,7 +74,7 @@ EXAMPLES
     if (path === undefined || rest.length > 0) {
       throw wordCountError({ name: "backup verify", words: "FILE" }, words.slice(1));
     }
-    const foreign = ["allow-doubt", "keyspace"].find((flag) => flags.has(flag));
+    const foreign = ["allow-doubt", "keyspace", "replace"].find((flag) => flags.has(flag));
     if (foreign !== undefined) {
       throw new UsageError(`backup verify checks the whole file, and takes no --${foreign}`);
     }
@@ -72,7 +86,10 @@ EXAMPLES
       for (const line of contentsLines(backup.contents)) output.line(printable(line));
       const about =
         `cluster ${backup.contents.config.cluster}, made ${head.created} by quartet ${head.version}`;
-      output.note(`${output.paintErr.green("ok")}  the backup is intact: ${printable(about)}`);
+      const state = leftOutLines(backup.contents).length > 0
+        ? "intact, but covers only these keyspaces"
+        : "intact";
+      output.note(`${output.paintErr.green("ok")}  the backup is ${state}: ${printable(about)}`);
     });
   },
 });
@@ -80,7 +97,7 @@ EXAMPLES
 async function backUp(
   job: Job,
   path: string,
-  { acceptsDoubt }: { readonly acceptsDoubt: boolean },
+  { acceptsDoubt, replace }: { readonly acceptsDoubt: boolean; readonly replace: boolean },
 ): Promise<void> {
   const keyspaces = (namesIn(job.call.keyspace) ?? [...job.config.keyspaces.keys()]).map((name) =>
     job.keyspace(name)
@@ -94,6 +111,7 @@ async function backUp(
       created,
       version: QUARTET_VERSION,
       configuration: job.agreed.content,
+      hidden_keyspaces: job.hiddenKeyspaces,
     });
     for (const keyspace of keyspaces) {
       await writer.add(keyspace.name, async (sink) => {
@@ -111,12 +129,20 @@ async function backUp(
         }
         const isHalf = job.isHalfRestored(keyspace);
         return { index, doubt: doubt ?? (isHalf ? "was read while its restore was incomplete" : undefined) };
-      });
+      }, { hasTimes: acceptsDoubt });
     }
     await job.checkSameCluster();
     writer.end();
-    return [await verified(draft.file, job.progress), draft.size] as const;
+    const contents = await verified(draft.file, job.progress);
+    if (!replace) await checkReplaced(path, contents, draft.size);
+    return [contents, draft.size] as const;
   });
+  const hidden = hiddenText(contents.head);
+  if (hidden !== undefined && job.call.keyspace === undefined) {
+    job.note(
+      `warning: the backup lacks ${hidden}; use the secret or a token that reads all, or choose with --keyspace`,
+    );
+  }
   const lines = contentsLines(contents);
   if (path === "-") { for (const line of lines) job.note(line); }
   const count = contents.keyspaces.reduce((sum, { keys }) => sum + keys, 0);
@@ -128,6 +154,21 @@ async function backUp(
   );
 }
 
+/** Throws `InputError` if the backup at `path` has much more than the next one. */
+async function checkReplaced(path: string, next: Contents, nextBytes: number): Promise<void> {
+  const bytes = await replacedBytes(path);
+  if (bytes === 0) return;
+  using file = openInput(path);
+  const old = await listedKeyspaces(file);
+  if (old === undefined && bytes > 2 * nextBytes) {
+    throw keptFileError(
+      `a damaged backup of ${bytesText(bytes)}, and the new one has only ${bytesText(nextBytes)}`,
+    );
+  }
+  const loss = lossBetween(old ?? [], next.keyspaces);
+  if (loss !== undefined) throw keptFileError(loss);
+}
+
 /** The names in `--keyspace A,B`. */
 export function namesIn(flag: string | undefined): string[] | undefined {
   return flag === undefined ? undefined : [...new Set(flag.split(",").map((name) => name.trim()))];
@@ -135,8 +176,7 @@ export function namesIn(flag: string | undefined): string[] | undefined {
 
 /** Whether a file that would be replaced is a backup; undefined if it has no content to lose. */
 export async function isBackup(path: string): Promise<boolean | undefined> {
-  const found = path === "-" ? undefined : await Deno.stat(path).catch(() => undefined);
-  if (!found?.isFile || found.size === 0) return undefined;
+  if (await replacedBytes(path) === 0) return undefined;
   using file = openInput(path);
   return await looksLikeBackup(file);
 }
@@ -162,6 +202,14 @@ export async function openBackup(path: string, progress: Progress): Promise<Open
   }
 }
 
+/** Verifies a backup that a flag names. Throws `UsageError`. */
+export async function contentsOf(path: string, progress: Progress): Promise<Contents> {
+  using backup = await openBackup(path, progress).finally(() => progress.clear()).catch((error) => {
+    throw error instanceof InputError ? new UsageError(`${path}: ${error.message}`) : error;
+  });
+  return backup.contents;
+}
+
 function verified(file: Deno.FsFile, progress: Progress): Promise<Contents> {
   return verifyBackup(file, progress.begin({ title: "verify", unit: "bytes", total: file.statSync().size }));
 }
@@ -177,8 +225,21 @@ function keyspaceRows(
 }
 
 function contentsObject(contents: Contents): Record<string, unknown> {
-  const { head: { quartet_backup: format, created, version }, config: { cluster }, sha256 } = contents;
-  return { format, created, version, cluster, keyspaces: keyspaceRows(contents), sha256 };
+  const {
+    head: { quartet_backup: format, created, version, hidden_keyspaces },
+    config: { cluster },
+    sha256,
+  } = contents;
+  return {
+    format,
+    created,
+    version,
+    cluster,
+    keyspaces: keyspaceRows(contents),
+    left_out: leftOut(contents),
+    hidden_keyspaces,
+    sha256,
+  };
 }
 
 function contentsLines(contents: Contents): string[] {
@@ -191,5 +252,6 @@ function contentsLines(contents: Contents): string[] {
       ) => [name, kind, String(keys), bytesText(bytes), String(index ?? "")]),
     ]),
     ...rows.flatMap(({ name, doubt }) => doubt === undefined ? [] : [`doubt: ${name} ${doubt}`]),
+    ...leftOutLines(contents),
   ];
 }

@@ -24,9 +24,12 @@ import {
   countsText,
   inputChunks,
   type Job,
+  keptFileError,
   keysText,
   partOf,
   PREFIX_FLAG,
+  REPLACE_FILE_FLAG,
+  replacedBytes,
   runJob,
   type Source,
   writeOutput,
@@ -68,9 +71,14 @@ EXAMPLES
     ...PREFIX_FLAG,
     ...FORMAT_FLAG,
     level: SCAN_LEVEL_FLAG,
+    ...REPLACE_FILE_FLAG,
   },
   isOfShell: true,
-  prepare({ path = "-" }, { prefix, level, format = formatOfName(path) ?? "ndjson" }, given): Action {
+  prepare(
+    { path = "-" },
+    { prefix, level, replace, format = formatOfName(path) ?? "ndjson" },
+    given,
+  ): Action {
     if (path === "-" && given.flags.has("json")) {
       throw new UsageError("--json reports on an export to a FILE; for JSON on stdout, write --format json");
     }
@@ -82,7 +90,11 @@ EXAMPLES
     return (call) =>
       runJob(call, path, (job) => {
         const keyspace = job.keyspace();
-        return exportPart(job, partOf(keyspace, prefix, level ?? keyspace.defaultLevel), { path, format });
+        return exportPart(job, partOf(keyspace, prefix, level ?? keyspace.defaultLevel), {
+          path,
+          format,
+          replace,
+        });
       });
   },
 });
@@ -90,7 +102,7 @@ EXAMPLES
 async function exportPart(
   job: Job,
   part: Part,
-  { path, format }: { readonly path: string; readonly format: Format },
+  { path, format, replace }: { readonly path: string; readonly replace: boolean; readonly format: Format },
 ): Promise<void> {
   if (await isBackup(path)) throw new InputError("this file is a backup; choose another name");
   if (job.isHalfRestored(part.keyspace)) {
@@ -101,6 +113,10 @@ async function exportPart(
     await job.copy("export", part, writer);
     await job.checkSameCluster();
     writer.end();
+    const bytes = await replacedBytes(path);
+    if (!replace && bytes > (writer.keys === 0 ? 1 : 2) * draft.size) {
+      throw keptFileError(`${bytes} bytes, and the export only ${draft.size}, with ${keysText(writer.keys)}`);
+    }
     job.progress.clear();
     return writer;
   });

@@ -18,12 +18,13 @@ import { configOf } from "../../../config/agreed.ts";
 import type { ClusterConfig } from "../../../config/cluster.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import { problemsText } from "../../../config/table.ts";
-import { reasonOf } from "../../../host/disk_error.ts";
+import { isDiskFull, reasonOf } from "../../../host/disk_error.ts";
 import { heldCounters } from "../../../placement/copies.ts";
 import type { ConfigStatus } from "../../../protocol/agreed.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../../../protocol/level.ts";
+import { isLimited } from "../../../protocol/rights.ts";
 import type { Status } from "../../../protocol/status.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
 import { UsageError } from "../../text/arguments.ts";
@@ -45,6 +46,10 @@ const SILENT_MS = 1000;
 
 export const PREFIX_FLAG = {
   prefix: { value: "PREFIX", help: "only keys that start with this text" },
+} satisfies FlagRules;
+
+export const REPLACE_FILE_FLAG = {
+  replace: { help: "replace FILE even if it has much more than the new one" },
 } satisfies FlagRules;
 
 /** The entries of a file for one part, which can be read once, and their number. */
@@ -104,7 +109,10 @@ export async function reportingErrors(
     }
     if (error instanceof QuartetError) return reportFailure(error.failure, output, { isRead: true });
     if (!(error instanceof DraftError)) throw error;
-    reportFailure({ code: "disk_full", message: error.message }, output);
+    reportFailure({
+      code: isDiskFull(error.cause) ? "disk_full" : "malformed_request",
+      message: error.message,
+    }, output);
     return EXIT_OUTPUT_LOST;
   }
 }
@@ -186,6 +194,11 @@ export class Job {
     const message =
       "no file was written: all replicas have got new data directories while the keys were read";
     throw new QuartetError({ code: "unavailable", message });
+  }
+
+  /** The number of keyspaces that the token cannot see. Replicas of earlier releases do not tell. */
+  get hiddenKeyspaces(): number | "unknown" {
+    return this.agreed.hidden_keyspaces ?? (this.#statuses.some(isLimited) ? "unknown" : 0);
   }
 
   /** Whether a restore to this keyspace was incomplete when the job began. */
@@ -332,6 +345,17 @@ export async function* inputChunks(path: string): AsyncGenerator<Uint8Array> {
     if (count === null) return;
     yield buffer.subarray(0, count);
   }
+}
+
+/** The size of the file that an output would replace; 0 if there is none. */
+export async function replacedBytes(path: string): Promise<number> {
+  const found = path === "-" ? undefined : await Deno.stat(path).catch(() => undefined);
+  return found?.isFile ? found.size : 0;
+}
+
+/** The refusal to replace a file that has much more than the new one. */
+export function keptFileError(has: string): InputError {
+  return new InputError(`nothing was written: this file has ${has}; choose another name, or add --replace`);
 }
 
 /** Has a draft written, and then makes it the file `path`, or copies it to stdout for `-`. */

@@ -1,28 +1,30 @@
 /** `restore`: writes the keys of a backup to a running cluster. @module */
-import { keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
+import { leftOutLines, newerThan } from "../../../backup/files/coverage.ts";
+import { type Entries, type Entry, keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
 import { BackupReader, type Contents } from "../../../backup/files/backup_file.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { fittedTable } from "../../../backup/keyspaces.ts";
 import type { Part } from "../../../backup/read.ts";
-import { type Comparison, hasKeys, type Written } from "../../../backup/write.ts";
+import { type Comparison, type Crowding, hasKeys, type Written } from "../../../backup/write.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { type ClusterTable, configOf, contentHash } from "../../../config/agreed.ts";
 import type { KeyspaceConfig } from "../../../config/keyspace.ts";
 import { problemsText } from "../../../config/table.ts";
 import { kindOf } from "../../../placement/key_kinds.ts";
 import type { Level } from "../../../protocol/level.ts";
-import { changeQuietly } from "../../cluster/change.ts";
+import { changeBesideMove } from "../../cluster/change.ts";
 import { newestConfiguration } from "../../cluster/newest.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { levelFlag } from "../data/keys.ts";
-import { namesIn, type OpenBackup, openBackup } from "./backup.ts";
+import { contentsOf, namesIn, type OpenBackup, openBackup } from "./backup.ts";
 import {
   countsText,
   differs,
   HalfDoneError,
   type Job,
+  keysText,
   partOf,
   PREFIX_FLAG,
   runJob,
@@ -37,6 +39,11 @@ export const RESTORE_FLAGS = {
   into: { value: "KEYSPACE", help: "write one keyspace of the backup to a keyspace with this name" },
   merge: { help: "overwrite the keys that the backup has, and keep the others", excludes: "replace" },
   replace: { help: "overwrite the keys that the file has, and delete the others" },
+  since: {
+    value: "FILE",
+    help: "with --merge: write only what is newer than this other backup",
+    needs: "merge",
+  },
   "dry-run": { help: "count new, changed, equal and surplus keys, and write nothing" },
   level: levelFlag("level in eventual keyspaces; default: writes at QUORUM or above, comparisons at ALL"),
   "allow-doubt": { help: "with --replace: delete keys although the backup records that it may lack some" },
@@ -59,7 +66,8 @@ EXAMPLES
   quartet client restore lab.ndjson.gz
   quartet client restore lab.ndjson.gz --keyspace items --prefix user: --dry-run
   quartet client restore lab.ndjson.gz --keyspace ledger --into ledger-monday
-  quartet client restore lab.ndjson.gz --replace`,
+  quartet client restore lab.ndjson.gz --replace
+  quartet client restore survivor.ndjson.gz --merge --since lab.ndjson.gz`,
   operands: { words: OTHER_WORDS },
   flags: RESTORE_FLAGS,
   isOfShell: true,
@@ -76,11 +84,12 @@ EXAMPLES
     if (path === undefined || rest.length > 0) throw wordCountError(RESTORE, words);
     const { prefix, into, level, "dry-run": isDryRun, "allow-doubt": acceptsDoubt } = flags;
     const mode = flags.merge ? "merge" : flags.replace ? "replace" : undefined;
-    const options: Options = { prefix, into, level, mode, isDryRun, acceptsDoubt };
+    const options = { prefix, into, level, mode, isDryRun, acceptsDoubt } as const;
     return (call) =>
       runJob(call, path, async (job) => {
         using backup = await openBackup(path, job.progress);
-        await new Restore(job, backup, options).run();
+        const since = flags.since === undefined ? undefined : await contentsOf(flags.since, job.progress);
+        await new Restore(job, backup, { ...options, since }).run();
       });
   },
 });
@@ -92,6 +101,7 @@ interface Options {
   readonly mode: "merge" | "replace" | undefined;
   readonly isDryRun: boolean;
   readonly acceptsDoubt: boolean;
+  readonly since: Contents | undefined;
 }
 
 /** A keyspace of the backup, and the part of the cluster that gets its keys. */
@@ -110,9 +120,12 @@ class Restore {
   readonly #options: Options;
   readonly #notes: string[] = [];
   readonly #targets: readonly Target[];
+  /** The keys whose siblings have found no room. */
+  readonly #skipped: { readonly name: string; readonly bytes: number; readonly text: string }[] = [];
 
   constructor(job: Job, backup: OpenBackup, options: Options) {
     [this.#job, this.#backup, this.#options] = [job, backup, options];
+    if (job.call.keyspace === undefined) this.#notes.push(...leftOutLines(backup.contents));
     this.#targets = this.#chosen().map((saved) => this.#targetOf(saved));
   }
 
@@ -120,7 +133,7 @@ class Restore {
     const { mode, isDryRun } = this.#options;
     for (const note of this.#notes) this.#job.note(note);
     await this.#each(this.#targets, (target, source) => this.#checkSizes(target, source));
-    await this.#checkPrefix();
+    await (this.#options.since === undefined ? this.#checkPrefix() : this.#checkSince(this.#options.since));
     if (isDryRun) {
       return this.#report(await this.#each(this.#targets, (target, source) => this.#compare(target, source)));
     }
@@ -139,11 +152,25 @@ class Restore {
     await recordRestores(this.#job, recorded.map(({ part, id }) => [part.keyspace.name, id]), tablesOf(open));
     const counts = await this.#each(
       open,
-      ({ part }, source) => this.#job.write("restore", { ...part, replaces: mode === "replace" }, source),
+      ({ part }, source) =>
+        this.#job.write("restore", {
+          ...part,
+          replaces: mode === "replace",
+          crowding: this.#crowdingOf(part),
+        }, source),
     );
-    await recordRestores(this.#job, recorded.map(({ part }) => [part.keyspace.name, null])).catch((error) => {
+    const ended = recorded.filter(({ part }) =>
+      !this.#skipped.some(({ name }) => name === part.keyspace.name)
+    );
+    await recordRestores(this.#job, ended.map(({ part }) => [part.keyspace.name, null])).catch((error) => {
       throw error instanceof QuartetError ? new HalfDoneError(error.failure) : error;
     });
+    const [largest, ...others] = this.#skipped.sort((a, b) => b.bytes - a.bytes);
+    if (largest !== undefined) {
+      for (const { text } of others) this.#job.note(text);
+      const message = `all but ${keysText(this.#skipped.length)} were restored: ${largest.text}`;
+      throw new HalfDoneError({ code: "too_large", message });
+    }
     this.#report(
       this.#targets.map((target) => counts[open.indexOf(target)] ?? { written: 0, deleted: 0, expired: 0 }),
     );
@@ -173,7 +200,7 @@ class Restore {
 
   #targetOf(saved: Target["saved"]): Target {
     const { config, head, sha256 } = this.#backup.contents;
-    const { prefix, into: name = saved.name, level, mode } = this.#options;
+    const { prefix, into: name = saved.name, level, mode, since } = this.#options;
     const source = config.keyspaces.get(saved.name)!;
     const fitted = this.#job.config.keyspaces.has(name)
       ? undefined
@@ -192,6 +219,20 @@ class Restore {
       this.#notes.push(`${name} is missing, and is created${fewerText(source, keyspace)}`);
     }
     if (saved.doubt !== undefined) this.#notes.push(`doubt: ${saved.name} ${saved.doubt}`);
+    if (saved.doubt !== undefined && mode === "merge" && since === undefined) {
+      this.#notes.push(
+        `warning: values of ${saved.name} may be older than those of an earlier backup; --since FILE leaves these out`,
+      );
+    }
+    if (
+      fitted !== undefined && this.#dropped(name) && this.#job.agreed.step !== undefined &&
+      !this.#options.isDryRun
+    ) {
+      throw new UsageError(
+        `${name} was dropped, and cannot come back before the move of keys has ended; choose a new name with ` +
+          `--keyspace ${saved.name} --into NAME`,
+      );
+    }
     const part = partOf(keyspace, prefix, keyspace.mode === "strong" ? undefined : level);
     return { saved, part, table: fitted, id: contentHash({ sha256, keyspace: saved.name, prefix, mode }) };
   }
@@ -213,15 +254,16 @@ class Restore {
     targets: readonly Target[],
     use: (target: Target, source: Source) => Promise<T>,
   ): Promise<T[]> {
-    const { prefix } = this.#options;
+    const { prefix, since } = this.#options;
     await using reader = new BackupReader(this.#backup.file, this.#backup.contents);
     const results: T[] = [];
     for (const target of targets) {
       const { name, keys } = target.saved;
+      const entries = reader.entries(name, prefix);
       results.push(
         await use(target, {
-          entries: reader.entries(name, prefix),
-          total: prefix === undefined ? keys : undefined,
+          entries: since === undefined ? entries : filtered(entries, newerThan(since, target.saved)),
+          total: prefix === undefined && since === undefined ? keys : undefined,
         }),
       );
     }
@@ -235,11 +277,42 @@ class Restore {
     for await (const batch of entries) {
       for (const entry of batch) {
         const problem = sizeProblem(sizesOf(entry), keyspace, settings);
-        if (problem !== undefined) {
-          throw new InputError(`key ${keyText(entry.key)} of ${saved.name} ${problem}`);
-        }
+        if (problem === undefined) continue;
+        const text = `key ${keyText(entry.key)} of ${saved.name} ${problem}`;
+        if (entry.values.length === 1) throw new InputError(text);
+        if (this.#options.isDryRun) this.#job.note(`warning: ${text}`);
       }
     }
+  }
+
+  #crowdingOf({ keyspace, keyspace: { name } }: Part): Crowding {
+    return {
+      problemOf: (entry) =>
+        entry.values.length > 1
+          ? sizeProblem(sizesOf(entry), keyspace, this.#job.config.settings)
+          : undefined,
+      onSkipped: (entry, problem) => {
+        const text = `key ${keyText(entry.key)} of ${name} ${problem}`;
+        this.#skipped.push({ name, bytes: sizesOf(entry).total, text });
+      },
+    };
+  }
+
+  /** Throws, before anything is written, unless the two files can be compared. */
+  async #checkSince({ config: { cluster }, head, keyspaces }: Contents): Promise<void> {
+    if (cluster !== this.#backup.contents.config.cluster) {
+      throw new UsageError(`--since needs a backup of the same cluster, but names one of ${cluster}`);
+    }
+    await this.#each(this.#targets, async ({ saved: { name } }, { entries }) => {
+      let count = 0;
+      for await (const batch of entries) count += batch.length;
+      const doubt = keyspaces.find((each) => each.name === name)?.doubt;
+      this.#job.note(
+        `${name} has ${keysText(count)} to add to the backup of ${head.created}${
+          doubt ? `, which ${doubt}` : ""
+        }`,
+      );
+    });
   }
 
   async #checkPrefix(): Promise<void> {
@@ -307,6 +380,10 @@ class Restore {
   }
 }
 
+async function* filtered(entries: Entries, isKept: (entry: Entry) => boolean): Entries {
+  for await (const batch of entries) yield batch.filter(isKept);
+}
+
 function fewerText(source: KeyspaceConfig, { replication, defaultLevel }: KeyspaceConfig): string {
   return (replication < source.replication
     ? `, with replication = ${replication} instead of ${source.replication}`
@@ -336,7 +413,7 @@ async function recordRestores(
 ): Promise<void> {
   if (restores.length === 0) return;
   const base = await newestConfiguration(job.call);
-  const changed = !base.ok ? base : await changeQuietly(
+  const changed = !base.ok ? base : await changeBesideMove(
     { ...job.call, timeoutMs: Math.max(CHANGE_MS, job.cluster.patienceMs) },
     base.value,
     {

@@ -1,0 +1,66 @@
+/** What a backup lacks, by itself or compared with another one. @module */
+import { counted } from "../../base/counted.ts";
+import type { Entry } from "../entry.ts";
+import type { Contents, Head, Saved } from "./backup_file.ts";
+import { InputError } from "./text.ts";
+
+/** A keyspace may lose this many keys without alarm if the backup as a whole keeps its size. Queues run empty. */
+const FEW_KEYS = 10;
+
+/** The keyspaces of its configuration that a backup does not have. */
+export function leftOut({ config, keyspaces }: Contents): string[] {
+  return [...config.keyspaces.keys()].filter((name) => !keyspaces.some((saved) => saved.name === name));
+}
+
+/** Describes the keyspaces that even the configuration of a backup lacks; undefined if there are none. */
+export function hiddenText({ hidden_keyspaces: count }: Head): string | undefined {
+  if (!count) return undefined;
+  return `${
+    count === "unknown" ? "any keyspaces" : counted(count, "keyspace")
+  } that its token could not read`;
+}
+
+/** A line on all that is left out, or none. */
+export function leftOutLines(contents: Contents): string[] {
+  const parts = leftOut(contents).concat(hiddenText(contents.head) ?? []);
+  return parts.length === 0 ? [] : [`left out: ${parts.join(", ")}`];
+}
+
+/** What an old backup has that makes it much better than the next one, if anything. Keys that expire do not count. */
+export function lossBetween(old: readonly Saved[], next: readonly Saved[]): string | undefined {
+  const lasting = (...all: readonly Saved[]): number =>
+    all.reduce((sum, { keys, expiring = 0 }) => sum + keys - expiring, 0);
+  const tolerated = 2 * lasting(...next) < lasting(...old) ? 0 : FEW_KEYS;
+  for (const before of old) {
+    const after = next.find(({ name }) => name === before.name);
+    const has = `${counted(before.keys, "key")} of ${before.name}`;
+    if (after === undefined) {
+      if (before.keys > 0) return `${has}, which the new backup leaves out`;
+      continue;
+    }
+    const isDoubted = after.doubt !== undefined;
+    const lost = lasting(before) - after.keys;
+    if (lost > Math.max(tolerated, lasting(before) * (isDoubted ? 0.1 : 0.5))) {
+      return `${has}, and the new backup has ${after.keys}`;
+    }
+    if (isDoubted && (after.index ?? Infinity) < (before.index ?? 0)) {
+      return `${before.name} up to log index ${before.index}, and the new backup only up to ${after.index}`;
+    }
+  }
+  return undefined;
+}
+
+/** Whether an entry of `saved` is newer than what the backup `last` has. Throws `InputError` if the files cannot tell. */
+export function newerThan(last: Contents, { name, index }: Saved): (entry: Entry) => boolean {
+  const known = last.keyspaces.find((each) => each.name === name);
+  if (known === undefined) return () => true;
+  if (known.index !== undefined && index !== undefined) return () => index > known.index!;
+  const beganMs = Date.parse(last.head.created);
+  return ({ written_ms }) => {
+    if (written_ms !== undefined) return written_ms >= beganMs;
+    throw new InputError(
+      `this file does not record when the keys of ${name} were written; choose other keyspaces with --keyspace, ` +
+        "or restore it without --since, and then the other file with --merge",
+    );
+  };
+}

@@ -1,0 +1,154 @@
+/** Backups and restores when something is missing, stale or too large. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { parse } from "smol-toml";
+import type { Entry } from "../../src/backup/entry.ts";
+import { BackupWriter } from "../../src/backup/files/backup_file.ts";
+import { Draft } from "../../src/backup/files/draft.ts";
+import type { Reading } from "../../src/backup/read.ts";
+import { generateSecret } from "../../src/transport/secret_proof.ts";
+import { runInProcess } from "../harness/command_line.ts";
+import { clusterTest, type LocalCluster } from "../harness/processes.ts";
+
+const KEYSPACES = {
+  main: { keys: "text" },
+  carts: { keys: "text", siblings: true, siblings_max: 2 },
+  ledger: { keys: "text", mode: "strong" },
+};
+
+/** Runs a command line, which must end with this exit code and print this text. `@` is a directory for files. */
+type Run = (line: string, text?: string, exit?: number) => Promise<string>;
+
+function guardTest(name: string, test: (run: Run, at: string, cluster: LocalCluster) => Promise<void>): void {
+  const setup = { inProcess: true, replicas: 1, keyspaces: KEYSPACES, top: { secret: generateSecret() } };
+  clusterTest(name, setup, async (cluster) => {
+    const directory = await Deno.makeTempDir({ prefix: "quartet-backup-" });
+    const run: Run = async (line, text = "", exit = 0) => {
+      const words = line.split(" ").map((word) => word.replace("@", directory));
+      const { code, stdout, stderr } = await runInProcess(
+        ["client", "--config", cluster.config, ...words],
+        "",
+        {},
+      );
+      assertEquals(code, exit, `${line}: ${stdout}${stderr}`);
+      assertStringIncludes(stdout + stderr, text);
+      return stdout.trim();
+    };
+    await test(run, directory, cluster).finally(() => Deno.remove(directory, { recursive: true }));
+  });
+}
+
+/** Writes a backup of five replicas with TLS, in which each keyspace has the same keys. */
+async function writeBackup(
+  path: string,
+  readings: Record<string, Reading>,
+  keys: Record<string, string[]>,
+): Promise<void> {
+  using draft = Draft.for(path);
+  const replica = [1, 2, 3, 4, 5].map((at) => ({ id: `r${at}`, address: `127.0.0.1:${at}` }));
+  const configuration = {
+    cluster: "lab",
+    default_keyspace: "main",
+    replica,
+    keyspace: KEYSPACES,
+    settings: { tls: "required" },
+  };
+  const writer = new BackupWriter(draft, { created: new Date().toISOString(), version: "0", configuration });
+  const entries = Object.entries(keys).map(([key, texts]): Entry => ({
+    key,
+    values: texts.map((value) => ({ value })),
+  }));
+  for (const [name, reading] of Object.entries(readings)) {
+    await writer.add(name, (sink) => {
+      sink.add(entries);
+      return Promise.resolve(reading);
+    });
+  }
+  writer.end();
+  await draft.publish();
+}
+
+guardTest("backup: the command and the file say what is left out", async (run, at, { places: [place] }) => {
+  const env = { QUARTET_TOKEN: await run("token create nightly --read main") };
+  const { stderr } = await runInProcess(
+    ["client", "--connect", `${place!.host}:${place!.port}`, "backup", `${at}/b`],
+    "",
+    env,
+  );
+  assertStringIncludes(stderr, "warning: the backup lacks 2 keyspaces");
+  for (const verb of ["backup verify", "restore"]) await run(`${verb} @/b`, "left out: 2 keyspaces");
+  await run("backup @/b --keyspace main", "left out: carts, ledger");
+});
+
+guardTest("backup and export: a file that has much more is kept", async (run) => {
+  for (const line of ["put a 1 --ttl 1h", "backup @/b", "delete a", "backup @/b"]) await run(line);
+  for (const line of ["put a 1", "backup @/b", "export @/e.csv"]) await run(line);
+  await run("backup @/b --keyspace carts", "--replace", 2);
+  await run("delete a");
+  for (const line of ["backup @/b", "export @/e.csv"]) {
+    await run(line, "--replace", 2);
+    await run(`${line} --replace`);
+    await run(line);
+  }
+});
+
+guardTest("restore: --since writes only what is newer than another backup", async (run, at) => {
+  for (const index of [1, 2, 3]) {
+    await writeBackup(`${at}/${index}`, { ledger: { index, doubt: "is one copy" } }, { a: [`v${index}`] });
+  }
+  await run("restore @/2 --merge", "may be older");
+  await run("restore @/1 --merge --since @/2", "ledger: 0 written");
+  await run("restore @/3 --merge --since @/2", "ledger: 1 written");
+  for (
+    const line of [
+      "put a old",
+      "backup @/last",
+      "put b new",
+      "backup @/rest --allow-doubt",
+      "put a new",
+      "delete b",
+    ]
+  ) await run(line);
+  await run("restore @/rest --merge --since @/last", "main: 1 written");
+  assertEquals([await run("get a"), await run("get b")], ["new", "new"]);
+  await run("restore @/last --merge --since @/rest", "does not record", 2);
+});
+
+guardTest("restore: a move that waits for a member is no obstacle", async (run) => {
+  using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const { port } = silent.addr;
+  void (async () => {
+    for await (const connection of silent) connection.close();
+  })();
+  for (const line of ["put a 1", "backup @/b --keyspace main", "delete a"]) await run(line);
+  await run(`member add r2 127.0.0.1:${port} --yes --timeout 500ms`, "", 6);
+  await run("restore @/b --merge", "main: 1 written");
+  await run("restore @/b --into copy", "copy: 1 written");
+  await run("restore --cancel", "no restore is incomplete");
+});
+
+guardTest("restore: a key with too many siblings does not hold up the others", async (run, at) => {
+  await writeBackup(`${at}/b`, { carts: {} }, { a: ["1", "2", "3"], b: ["4"] });
+  await run("put a kept --keyspace carts");
+  await run("restore @/b --replace", "setting carts.siblings_max 3", 6);
+  assertEquals([await run("get a --keyspace carts"), await run("get b --keyspace carts")], ["kept", "4"]);
+  for (const count of [3, 2]) {
+    await run(`setting carts.siblings_max ${count}`);
+    await run("restore @/b --replace");
+  }
+});
+
+Deno.test("init --from keeps TLS and the number of copies, or says that it does not", async () => {
+  const path = await Deno.makeTempFile();
+  await using _file = { [Symbol.asyncDispose]: () => Deno.remove(path) };
+  await writeBackup(path, {}, {});
+  const init = (...more: string[]) =>
+    runInProcess(["client", "init", "--stdout", "--from", path, ...more], "", {});
+  const { replica, settings, secret } = parse((await init()).stdout);
+  assertEquals([(replica as object[]).length, { ...settings as object }], [5, { tls: "required" }]);
+  assert(secret);
+  assertStringIncludes((await init("--replicas", "3")).stderr, "main gets 3 of its 5 copies");
+});
+
+guardTest("backup: a missing directory is not called a full disk", async (run) => {
+  assert(!(await run("backup @/none/b --json", "create the directory", 74)).includes("disk_full"));
+});
