@@ -128,14 +128,25 @@ async function start(
   };
   const besideBackup: Work = async () => {
     const alone = await run({ op: "mix" });
-    await Deno.remove(backup[1]!).catch(() => {});
-    // Disposing stops the backup.
-    await using _backup = new Deno.Command(launcher, {
-      args: [...client, ...backup],
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
-    return 100 * await run({ op: "mix", durationMs: 3000 }) / alone;
+    const stop = new AbortController();
+    const backups = (async () => {
+      const command = new Deno.Command(launcher, {
+        args: [...client, "backup", "-"],
+        stdout: "null",
+        stderr: "null",
+        signal: stop.signal,
+      });
+      while (!stop.signal.aborted) {
+        if (!(await command.spawn().status).success && !stop.signal.aborted) {
+          throw new Error("a backup has failed");
+        }
+      }
+    })();
+    const [beside] = await Promise.all([
+      run({ op: "mix", durationMs: 3000 }).finally(() => stop.abort()),
+      backups,
+    ]);
+    return 100 * beside / alone;
   };
   const works = {
     "scan at QUORUM": scan("QUORUM"),

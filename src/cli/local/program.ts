@@ -7,13 +7,13 @@ import { attempt } from "./os_process.ts";
 
 /**
  * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to
- * several times the live data, which costs a replica with a million small values an extra 50 MB and saves no
- * CPU time.
+ * several times the live data, which costs a replica with a million small values much memory and saves little
+ * CPU time. Much less than 70 percent makes puts slower.
  *
  * If the memory limit is low, `host/memory_gauge.ts` triggers garbage collection earlier, for which it uses
  * `--expose-gc`.
  */
-export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8,--heap-growing-percent=150,--expose-gc";
+export const V8_FLAGS = "--v8-flags=--max-semi-space-size=8,--heap-growing-percent=70,--expose-gc";
 
 const BUNDLE_FLAGS = ["--no-config", "--no-lock", "--ext=js"];
 
