@@ -186,7 +186,7 @@ export class Calls {
   #attempt(call: Call): void {
     const { request, limits: { signal }, leftMs, unknown } = call;
     const attemptMs = call.limits.attemptMs +
-      (request.op === "put" && request.once ? largeWriteMs(request.value.length) : 0);
+      (request.op === "put" && request.once ? largeWriteMs(request.value?.length ?? 0) : 0);
     if (this.isClosed) return call.resolve(fail(unknown ?? CLOSED));
     if (signal?.aborted) return call.resolve(fail(unknown ?? aborted(signal)));
     // If there is no time for two attempts, one attempt gets all the remaining time. Why: a longer attempt is
