@@ -254,6 +254,7 @@ const UNDERSTOOD: readonly [
   ['key,value\na,12" steel\nb,"""1,2"\n', { quotes: "csv" }, [["a", '12" steel'], ["b", '"1,2']]],
   ["key,value\na\n", { padsRows: true }, [["a", ""]]],
   ['{"keyspace":null,"key":"a","value":1}', {}, [["a", "1"]]],
+  ['{"keyspace":"main","key":"a","value":"1","written_ms":5}', {}, [["a", "1"]]],
   ['{"key":7,"value":{"n":12345678901234567890,"f":1.0}}', {}, [["7", '{"n":12345678901234567890,"f":1.0}']]],
   ['{"key":"a","siblings":[{"value":"1"},{"value":"2","expires_ms":5}]}', {}, [["a", "1", "2"]]],
 ];

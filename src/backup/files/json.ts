@@ -9,7 +9,7 @@ import { HEAD_CHARS, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
 
 /** The fields of an entry, as `export` and `backup` write them. */
-const FIELDS = ["value", "expires_ms", "siblings", "keyspace"];
+const FIELDS = ["value", "expires_ms", "siblings", "keyspace", "written_ms"];
 
 /** Numbers keep their digits as written, which `JSON.parse` alone would round. */
 const { rawJSON, isRawJSON } = JSON as unknown as {
