@@ -126,7 +126,7 @@ Deno.test("tls: no chain that can be made without a key of the cluster gets the 
 
 Deno.test("tls: a damaged authority in the hello fails only that connection", async () => {
   const { authority, own, key } = await materialsOf(OURS);
-  const subject = authority.lastIndexOf(parseCertificate(authority)!.subject, undefined, "hex");
+  const subject = authority.toString("hex").lastIndexOf(parseCertificate(authority)!.subject) / 2;
   for (let at = subject - 2; at < subject + 14; at++) {
     const damaged = Buffer.from(authority).fill(0, at, at + 1);
     assertEquals(await heardBy([own], key, [pemOf(damaged)]), "");
@@ -136,7 +136,8 @@ Deno.test("tls: a damaged authority in the hello fails only that connection", as
 Deno.test("tls: authorities in the hello that name each other as issuer do not hold up a client", async () => {
   const { authority } = await materialsOf(OURS);
   const { subject } = parseCertificate(authority)!;
-  const circle = [authority.indexOf(subject, 0, "hex"), authority.lastIndexOf(subject, undefined, "hex")]
+  const hex = authority.toString("hex");
+  const circle = [hex.indexOf(subject) / 2, hex.lastIndexOf(subject) / 2]
     .map((at) => pemOf(Buffer.from(authority).fill("X", at + 12, at + 13)));
   const { certificate, key } = await replicaCertificate(OURS, { id: "r1", hosts: [], nowMs: Date.now() });
   assertStringIncludes(await heardBy(derOf(certificate), key, circle), RANDOM);
