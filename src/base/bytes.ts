@@ -22,6 +22,14 @@ export function byteString(bytes: Uint8Array): ByteString {
   return Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length) as ByteString;
 }
 
+/** The same for a part of the bytes. A short one is not worth a call into the runtime. */
+export function byteStringAt(bytes: Uint8Array, begin: number, end: number): ByteString {
+  if (end - begin > 4) return byteString(bytes.subarray(begin, end));
+  let text = "";
+  for (let at = begin; at < end; at++) text += String.fromCharCode(bytes[at]!);
+  return text as ByteString;
+}
+
 /** The UTF-8 form of a well-formed string, as a byte string. */
 export function utf8ByteString(text: string): ByteString {
   for (let i = 0; i < text.length; i++) {

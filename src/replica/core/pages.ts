@@ -120,7 +120,8 @@ export function decodePage(found: EntryPage, { isKeysOnly }: ScanRange, { bytesM
   let bytes = 0;
   for (const record of found.entries) {
     const key = keyOfDataKey(record.key);
-    const held = isKeysOnly ? decodeOutline(record.value) : decodeRecord(record.value).map(withoutSession);
+    const held = (isKeysOnly ? decodeOutline : decodeRecord)(record.value);
+    for (let at = 0; at < held.length; at++) held[at] = withoutSession(held[at]!);
     if (isKeysOnly && (bytes += key.length + recordBytesBound(held)) > bytesMax && entries.length > 0) break;
     entries.push({ key, held });
   }

@@ -9,7 +9,7 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import { type ByteString, byteString } from "../../base/bytes.ts";
+import { type ByteString, byteStringAt } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { CorruptionError } from "../corruption.ts";
 import { DELETED } from "../deleted.ts";
@@ -253,7 +253,7 @@ export class BlockCursor {
     const length = view.getUint32(at + 4);
     const begin = at + ENTRY_HEADER_BYTES;
     const end = begin + view.getUint16(at + 2);
-    const rest = byteString(this.#bytes.subarray(begin, end));
+    const rest = byteStringAt(this.#bytes, begin, end);
     this.key = shared === 0 ? rest : (this.key as string).slice(0, shared) + rest as ByteString;
     this.#at = length === DELETED_LENGTH ? end : end + length;
     this.value = length === DELETED_LENGTH ? DELETED : this.#bytes.subarray(end, this.#at);

@@ -15,6 +15,9 @@ import type { Cache } from "../../base/cache.ts";
 import { decodeFooter, type Footer, footerLength, TAIL_BYTES } from "./footer.ts";
 import { decodePlace, tableName } from "./table_writer.ts";
 
+/** The later blocks of a cursor bypass the cache, so that a long scan does not push out what gets need. */
+const CACHED_BLOCKS_MAX = 6;
+
 /** A cache of the blocks of all tables, keyed by table number and offset. */
 export type BlockCache = Pick<Cache<number, Block>, "get" | "set">;
 
@@ -135,7 +138,8 @@ export class Table {
 
   /** A cursor at the first key that is not less than `begin`. With `isOnce`, data blocks bypass the cache. */
   from(begin: ByteString, { isOnce = false } = {}): TableCursor {
-    const read = isOnce ? (place: Place) => this.#read(place) : (place: Place) => this.#cached(place);
+    let left = isOnce ? 0 : CACHED_BLOCKS_MAX;
+    const read = (place: Place): Block => left-- > 0 ? this.#cached(place) : this.#read(place);
     return new TableCursor(this.#cached(this.footer.index), read, begin);
   }
 
