@@ -157,6 +157,7 @@ const UNSERVED = record({
   keyspace: word(),
   levels: list(word()),
   "some_keys?": oneOf([true], "other keys have more live replicas"),
+  "partly?": list(word(), "those of `levels` that work for these other keys"),
   "default_level?": oneOf([true], "requests that name no level fail too"),
   reason: text(),
 });

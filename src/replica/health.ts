@@ -1,4 +1,5 @@
 /** What a replica can tell about the health of the cluster from its own status. @module */
+import { listed } from "../base/counted.ts";
 import type { Settings } from "../config/cluster.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
@@ -56,13 +57,17 @@ function unservedIn(
   if (levels.length === 0) return undefined;
   const named = (ids: readonly string[], what: string): string[] => {
     const holders = ids.filter((each) => keyspace.isCountedOn(each));
-    return holders.length === 0 ? [] : [`${holders.join(" ")} ${what}`];
+    return holders.length === 0 ? [] : [`${listed(holders)} ${what}`];
   };
   const reasons = [...named(down, "cannot be reached"), ...named(lacking, "must still catch up")];
   return {
     keyspace: name,
     levels,
-    ...(counts.length > 1 && { some_keys: true }),
+    ...(counts.length > 1 &&
+      {
+        some_keys: true,
+        partly: levels.filter((level) => requiredCount(level, keyspace.copies) <= Math.max(...counts)),
+      }),
     ...(levels.includes(mode === "strong" ? "LINEARIZABLE" : defaultLevel) && { default_level: true }),
     reason: [...reasons, ...lacksLeader ? ["no leader is known"] : []].join(", and "),
   };

@@ -1,5 +1,5 @@
 /** The one verdict on the health of a cluster, for `status`, `top`, the dashboard and the metrics. @module */
-import { counted } from "../base/counted.ts";
+import { counted, listed } from "../base/counted.ts";
 import { buildText } from "../base/quartet_version.ts";
 import type { Remedy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
@@ -74,11 +74,16 @@ export function healthOf(
     ...mixedVersions(statuses),
   ];
   const ready = statuses.filter((status) => status.ready && !status.recovering);
-  const isFailing = splits.length + forks.length > 0 || !statuses.some((status) => status.ready) ||
-    statuses.some(({ unserved = [], symptoms = [], disk_full }) =>
-      disk_full || unserved.some((each) => each.default_level) ||
-      symptoms.some(({ name }) => name === "clock_ahead")
-    );
+  const failing = statuses.filter(({ unserved = [], symptoms = [], disk_full }) =>
+    disk_full || unserved.some((each) => each.default_level) ||
+    symptoms.some(({ name }) => name === "clock_ahead")
+  ).map(({ id }) => id);
+  const failure = splits.length + forks.length > 0
+    ? "the replicas may contradict each other"
+    : failing.length > 0
+    ? `requests fail through ${listed(failing)}`
+    : undefined;
+  const isFailing = failure !== undefined || !statuses.some((status) => status.ready);
   const isWell = problems.length === 0 &&
     statuses.every((status) => stateOf(status) === "ready" && status.peers.every(({ alive }) => alive));
   const state = isFailing ? "failing" : isWell ? "healthy" : "degraded";
@@ -86,7 +91,7 @@ export function healthOf(
   const more = problems.length === 0 ? "" : `; ${counted(problems.length, "problem")}`;
   return {
     state,
-    summary: `${state}: ${ready.length} of ${asked.length} replicas are ready${more}`,
+    summary: `${state}: ${failure ?? `${ready.length} of ${asked.length} replicas are ready`}${more}`,
     problems,
     ...(remedies.length > 0 && { remedies }),
   };
@@ -95,18 +100,20 @@ export function healthOf(
 /** One line for all keyspaces and replicas that lack the same levels for the same reason. */
 function unservedLevels(statuses: readonly Status[]): string[] {
   const all = statuses.flatMap(({ id, unserved = [] }) => unserved.map((each) => ({ id, ...each })));
-  const causes = Map.groupBy(all, ({ levels, some_keys, reason }) => [levels, some_keys, reason].join());
+  const causes = Map.groupBy(all, ({ levels, partly, reason }) => [levels, partly, reason].join(";"));
   return [...causes.values()].flatMap((same) => {
     const byKeyspace = [...Map.groupBy(same, ({ keyspace }) => keyspace)];
-    const byReplicas = Map.groupBy(byKeyspace, ([, of]) => of.map(({ id }) => id).join(" "));
-    const { levels, some_keys, reason } = same[0]!;
-    return Array.from(
-      byReplicas,
-      ([ids, keyspaces]) =>
-        `${ids} cannot serve ${levels.join(" ")} in ${keyspaces.map(([name]) => name).join(" ")}${
-          some_keys ? ", at least for some keys" : ""
-        }: ${reason}`,
-    );
+    const byReplicas = Map.groupBy(byKeyspace, ([, of]) => listed(of.map(({ id }) => id)));
+    const { levels, some_keys, partly = some_keys ? levels : [], reason } = same[0]!;
+    const never = levels.filter((level) => !partly.includes(level));
+    const some = `can serve ${listed(partly)} only for some keys`;
+    return Array.from(byReplicas, ([ids, keyspaces]) => {
+      const names = listed(keyspaces.map(([name]) => name));
+      if (never.length === 0) return `${ids} ${some} of ${names}: ${reason}`;
+      return `${ids} cannot serve ${listed(never, "or")} in ${names}${
+        partly.length > 0 ? `, and ${some}` : ""
+      }: ${reason}`;
+    });
   });
 }
 
@@ -114,17 +121,20 @@ function unservedLevels(statuses: readonly Status[]): string[] {
 function cutLinks(statuses: readonly Status[]): string[] {
   const isChanged = statuses.some(({ identity }) => identity !== undefined);
   const unreached = ({ peers, digest, warnings = [] }: Status): string =>
-    peers.filter(({ id, alive, reached_by }) =>
-      !alive && reached_by === undefined && !warnings.some(({ name }) => name === `unreachable:${id}`) &&
-      statuses.some((other) =>
-        other.id === id && (isChanged || JSON.stringify(other.digest) === JSON.stringify(digest))
-      )
-    ).map(({ id }) => id).join(" ");
+    listed(
+      peers.filter(({ id, alive, reached_by }) =>
+        !alive && reached_by === undefined && !warnings.some(({ name }) => name === `unreachable:${id}`) &&
+        statuses.some((other) =>
+          other.id === id && (isChanged || JSON.stringify(other.digest) === JSON.stringify(digest))
+        )
+      ).map(({ id }) => id),
+      "or",
+    );
   const advice = statuses.some(({ faults = [] }) => faults.length > 0)
     ? "a fault is active; quartet client fault heal ends it"
     : "check the network, and their logs";
   return [...Map.groupBy(statuses, unreached)].filter(([ids]) => ids !== "").map(([ids, from]) =>
-    `${from.map(({ id }) => id).join(" ")} cannot reach ${ids}, although all of them run: ${advice}`
+    `${listed(from.map(({ id }) => id))} cannot reach ${ids}, although all of them run: ${advice}`
   );
 }
 

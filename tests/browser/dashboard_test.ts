@@ -49,7 +49,8 @@ browserTest("The dashboard shows cuts, a dead replica and the copies of a key wh
     await page.locator("#live", { hasText: "3 of 3 replicas are ready" })
       .waitFor();
     assertMatch(await cell(1, 2).textContent() ?? "", /^up \d+s$/);
-    await page.locator("#groups td", { hasText: /^r[123]$/ }).first().waitFor();
+    await page.locator("svg.raft text", { hasText: /^r[123] leader$/ }).waitFor();
+    await page.click("#links_part summary");
 
     await page.selectOption("#keyspace", "items");
     await page.fill("#key", 'a/b "c" <i>');
@@ -94,11 +95,17 @@ browserTest("The dashboard shows cuts, a dead replica and the copies of a key wh
     ).waitFor();
     assertEquals(await page.locator("#faults tbody tr").count(), 0);
 
+    for (const peer of ["r1", "r2"]) await page.getByLabel(`Cut the link between ${peer} and r3`).click();
+    await page.locator("#picture .replica.apart", { hasText: "r3" }).waitFor();
+    await page.locator("#replicas .down .state", { hasText: "cut off" }).waitFor();
+    for (const peer of ["r1", "r2"]) await page.getByLabel(`Heal the link between ${peer} and r3`).click();
+    await page.locator("#picture .link.up").nth(2).waitFor({ state: "attached" });
+
     await cluster.kill9("r3");
     await page.locator("#replicas > li:nth-child(3).down .state", {
       hasText: "connection refused",
     }).waitFor();
-    await page.locator("#warnings li", { hasText: "r1 r2 cannot serve THREE ALL in main items" }).waitFor();
+    await page.locator("#warnings li", { hasText: "r1 and r2 cannot serve THREE or ALL in main and items" }).waitFor();
     await page.fill("#value", "later");
     await page.selectOption("#level", "TWO");
     await page.click("button[value=PUT]");

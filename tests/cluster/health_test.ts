@@ -30,10 +30,13 @@ clusterTest(
 
     await cluster.client("fault", "isolate", "r3");
     await until(
-      "r1 r2 cannot reach r3, although all of them run: a fault is active; quartet client fault heal",
+      "r1 and r2 cannot reach r3, although all of them run: a fault is active; quartet client fault heal",
       5,
     );
-    assertMatch(await until("r3 cannot serve TWO THREE QUORUM ALL in main", 5), /^failing: 3 of 3/m);
+    assertMatch(
+      await until("r3 cannot serve TWO, THREE, QUORUM or ALL in main", 5),
+      /^failing: requests fail through .*r3/m,
+    );
     assertEquals((await cluster.client("status")).code, 0);
     assertStringIncludes(await metricsOf(0), "\nquartet_health 1\n");
     assertStringIncludes(await metricsOf(2), "\nquartet_health 2\n");

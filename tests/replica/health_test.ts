@@ -24,9 +24,18 @@ Deno.test("health: the levels that the status calls unserved are those that are 
   });
   assertEquals(verdicts, [
     ["degraded", "r1 cannot serve ALL in main: r4 cannot be reached"],
-    ["failing", "r1 cannot serve THREE QUORUM ALL in main: r3 r4 cannot be reached"],
-    ["failing", "r1 cannot serve TWO THREE QUORUM ALL in main: r2 r3 r4 cannot be reached"],
+    ["failing", "r1 cannot serve THREE, QUORUM or ALL in main: r3 and r4 cannot be reached"],
+    ["failing", "r1 cannot serve TWO, THREE, QUORUM or ALL in main: r2, r3 and r4 cannot be reached"],
   ]);
+});
+
+Deno.test("health: on a ring, a replica that is alone still serves ONE for its own keys", () => {
+  const stage = ReplicaStage.whole({ main: { partitioner: "byte-ordered", replication: 2 } });
+  for (const peer of stage.peers()) stage.lose(peer);
+  assertEquals(
+    verdictOf(stage)[1],
+    "r1 cannot serve TWO, QUORUM or ALL in main, and can serve ONE only for some keys: r2, r3 and r4 cannot be reached",
+  );
 });
 
 Deno.test("health: a replica whose clock makes it refuse writes is failing at once", () => {

@@ -1,4 +1,5 @@
 /** Formats operations, versions and values for the messages of all checkers. @module */
+import { listed } from "../../base/counted.ts";
 import type { HistoryVersion, Operation } from "./history.ts";
 
 const VALUE_CHARS_MAX = 20;
@@ -52,11 +53,6 @@ export function nameVersions(versions: readonly HistoryVersion[]): string {
 export function showValue(value: string | null | undefined): string {
   if (value === undefined || value === null) return "nothing";
   return value.length > VALUE_CHARS_MAX ? `${value.slice(0, VALUE_CHARS_MAX)}…` : value;
-}
-
-/** Joins names: `r1, r2 and r3`. */
-function listed(names: readonly string[]): string {
-  return names.length < 2 ? names.join() : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
 function actionOf({ op, key, value, siblings, expected, outcome }: Operation): string {

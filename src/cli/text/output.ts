@@ -87,7 +87,8 @@ export class Output {
 
   /** Escapes the control characters of a stored value, including line breaks, for use within a line. */
   inLine(text: string): string {
-    return text.replaceAll((this.#isTerminal ??= Deno.stdout.isTerminal()) ? UNSAFE : /\p{Cc}/gu, escaped);
+    this.#isTerminal ??= Deno.stdout.isTerminal();
+    return text.replaceAll(this.#isTerminal ? UNSAFE : /\p{Cc}/gu, escaped);
   }
 
   /** Writes the JSON object of the result. */

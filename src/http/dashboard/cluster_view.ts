@@ -3,10 +3,12 @@
  * is cached briefly.
  * @module
  */
+import { listed } from "../../base/counted.ts";
 import { causeOf } from "../../base/problem.ts";
 import { fail, ok } from "../../base/failure.ts";
 import { spanText } from "../../base/span_text.ts";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
+import { type CopyProgress, copyProgress } from "../../placement/copies.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { ActiveFault } from "../../protocol/fault.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -16,11 +18,13 @@ import { groupRows } from "../../view/groups.ts";
 import { healthIn } from "../../view/health.ts";
 import { bytesText, clockLeadMs, clockText } from "../../view/machines.ts";
 import { agreementRows, linkRows, timingRows } from "../../view/pairs.ts";
+import { isCutOff } from "../../view/pictures/cluster.ts";
 import { countText, type Look, rateRows, ratesByKeyspace, requestsPerSecond } from "../../view/rates.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
 import { durationText } from "../../view/time.ts";
 import type { Backend } from "../routes/route.ts";
 import { errorBody, type HttpResponse, jsonResponse } from "../server/exchange.ts";
+import { picturesOf } from "./pictures.ts";
 
 /** A result is reused for this long, counted from the start of its collection. */
 const FRESH_MS = 900;
@@ -90,8 +94,19 @@ export class ClusterView {
         default_level: keyspace.defaultLevel,
       })),
       replicas,
-      shown: this.#shown(replicas),
+      shown: {
+        ...this.#shown(replicas),
+        pictures: picturesOf(config, replicas, await this.#copies(replicas)),
+      },
     });
+  }
+
+  async #copies(members: readonly MemberView[]): Promise<CopyProgress[]> {
+    if (moveText(this.#backend.config) === undefined) return [];
+    const result = await this.#backend.ask({ op: "config" });
+    return result.ok && result.value.kind === "config"
+      ? copyProgress(result.value.config, members.flatMap(({ status }) => status ?? []))
+      : [];
   }
 
   /** The texts of the page, which are those of `client status` and `client top`. */
@@ -153,12 +168,12 @@ function cardOf(
     "hints waiting": hintsText,
   };
   return {
-    state: status === undefined ? silence : stateOf(status),
+    state: status === undefined ? silence : status.ready && isCutOff(status) ? "cut off" : stateOf(status),
     facts: Object.entries(facts).map(([name, textOf]) => [name, status === undefined ? "–" : textOf(status)]),
   };
 }
 
 function moveText({ keyspaces }: ClusterConfig): string | undefined {
   const moving = [...keyspaces.values()].filter(({ also }) => also !== undefined).map(({ name }) => name);
-  return moving.length === 0 ? undefined : `keys of ${moving.join(" ")} are moving to other replicas`;
+  return moving.length === 0 ? undefined : `keys of ${listed(moving)} are moving to other replicas`;
 }

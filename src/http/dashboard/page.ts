@@ -5,6 +5,8 @@
  */
 import type { HttpResponse } from "../server/exchange.ts";
 import { htmlResponse } from "../pages/html.ts";
+import draw from "../../view/pictures/draw.js" with { type: "text" };
+import pictures from "../../view/pictures/pictures.css" with { type: "text" };
 import cluster from "./page/cluster.js" with { type: "text" };
 import elements from "./page/elements.js" with { type: "text" };
 import faults from "./page/faults.js" with { type: "text" };
@@ -17,7 +19,7 @@ import requests from "./page/requests.js" with { type: "text" };
 import start from "./page/start.js" with { type: "text" };
 
 /** The modules of the script. Each module comes after its imports. */
-const MODULES: readonly string[] = [elements, requests, faults, cluster, key, keys, mechanisms, start];
+const MODULES: readonly string[] = [draw, elements, requests, faults, cluster, key, keys, mechanisms, start];
 
 /** Joins modules into one script. Requires: no two modules declare the same name at their top level. */
 function joinModules(modules: readonly string[]): string {
@@ -28,7 +30,7 @@ function joinModules(modules: readonly string[]): string {
 /** The HTTP response that contains the dashboard page. */
 export const DASHBOARD_PAGE: HttpResponse = htmlResponse({
   title: "quartet",
-  style,
+  style: pictures + style,
   script: joinModules(MODULES),
   body,
 });

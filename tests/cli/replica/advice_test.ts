@@ -14,6 +14,7 @@ Deno.test("--check does not take the end of a file's name for advice", async () 
       dataDirectory: () => "",
       log: undefined,
       isInsecure: false,
+      listen: {},
     });
     assertEquals([finding!.text, finding!.mend], [
       `${path}: no such file`,

@@ -1,4 +1,5 @@
 /** Shows the state of all replicas. */
+import { draw } from "../../../view/pictures/draw.js";
 import { at, fill, fillTable, make, set, setText, showCell } from "./elements.js";
 import { ACTIONS, isCut, toggleLink } from "./faults.js";
 
@@ -28,6 +29,8 @@ export function showCluster(view) {
     makeReplica,
     (card, [replica, texts]) => showReplica(card, replica, view, texts),
   );
+  draw(at("picture"), shown.pictures.cluster);
+  draw(at("keyspace_pictures"), shown.pictures.keyspaces);
   showRates(shown);
   set(at("links_part"), "hidden", replicas.length < 2);
   showLinks(view);
@@ -83,7 +86,15 @@ function showReplica(card, replica, { replicas, asked }, texts) {
   setText(heading, id);
   set(heading, "title", address);
   setText(state, texts.state);
-  set(card, "className", status === undefined ? "down" : texts.state === "ready" ? "ready" : "unready");
+  set(
+    card,
+    "className",
+    status === undefined || texts.state === "cut off"
+      ? "down"
+      : texts.state === "ready"
+      ? "ready"
+      : "unready",
+  );
   fill(facts, texts.facts, () => make("div", {}, make("dt"), make("dd")), ({ children }, [name, text]) => {
     setText(children[0], name);
     setText(children[1], text);

@@ -85,6 +85,18 @@ export function toggleLink(source, target) {
   return send(cutRequests(source, target, forMs), `cut ${link} for ${text}`);
 }
 
+/** The same for both directions. */
+export function toggleBothWays(a, b) {
+  const link = `the link between ${a.id} and ${b.id}`;
+  const heals = [...healRequests(a, b.id, ["to", "from"]), ...healRequests(b, a.id, ["to", "from"])];
+  if (heals.length > 0) return send(heals, `healed ${link}`);
+  const { forMs, text } = duration();
+  const cuts = [[a, b], [b, a]].map(([on, { id }]) =>
+    setFault(on.id, { kind: "cut", peers: [id], way: "both" }, forMs)
+  );
+  return send(cuts, `cut ${link} for ${text}`);
+}
+
 /** Actions on one replica, by the text of their button. */
 export const ACTIONS = {
   pause: (replica) => {

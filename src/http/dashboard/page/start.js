@@ -1,7 +1,8 @@
 /** Requests the state of the cluster up to once a second, while the page is visible. */
+import { listenForPicks } from "../../../view/pictures/draw.js";
 import { showCluster } from "./cluster.js";
 import { at, set, setText } from "./elements.js";
-import { healAll } from "./faults.js";
+import { healAll, toggleBothWays } from "./faults.js";
 import { listenForKeys, showKeyspaces } from "./key.js";
 import { listenForListing } from "./keys.js";
 import { listenForMechanisms, refreshMechanism } from "./mechanisms.js";
@@ -51,6 +52,7 @@ function show({ isOk, isLocked, json }) {
 at("heal_all").addEventListener("click", () => healAll(replicas));
 document.addEventListener("visibilitychange", refresh);
 listenForSecret(refresh);
+listenForPicks(at("picture"), (...ids) => toggleBothWays(...replicas.filter(({ id }) => ids.includes(id))));
 listenForKeys();
 listenForListing();
 listenForMechanisms();

@@ -1,0 +1,66 @@
+/** The pictures of the dashboard, from the statuses of the members. @module */
+import { listed } from "../../base/counted.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
+import type { CopyProgress } from "../../placement/copies.ts";
+import { keyspacesOf } from "../../placement/keyspace.ts";
+import type { ActiveFault } from "../../protocol/fault.ts";
+import type { Status } from "../../protocol/status.ts";
+import { clusterPicture } from "../../view/pictures/cluster.ts";
+import { h, type Markup } from "../../view/pictures/markup.ts";
+import { RAFT_NOTE, raftPicture } from "../../view/pictures/raft.ts";
+import { movePicture, ringPicture } from "../../view/pictures/ring.ts";
+
+/** Of each kind. The tables have all keyspaces. */
+const PICTURES_MAX = 3;
+
+export function picturesOf(
+  config: ClusterConfig,
+  members: readonly {
+    readonly id: string;
+    readonly status?: Status;
+    readonly faults?: readonly ActiveFault[];
+  }[],
+  copies: readonly CopyProgress[],
+): { readonly cluster: Markup[]; readonly keyspaces: Markup[] } {
+  const active = new Map(members.map(({ id, status, faults = [] }) => [id, status?.faults ?? faults]));
+  const cuts = (id: string, peer: string): boolean =>
+    active.get(id)!.some((fault) => fault.kind === "cut" && fault.peers.includes(peer));
+  const replicas = members.map(({ id, status }) => ({
+    id,
+    status,
+    faults: active.get(id)!.flatMap(({ kind }) => kind === "cut" ? [] : kind),
+  }));
+  const all = [...keyspacesOf(config).values()];
+  const spread = Map.groupBy(
+    all.filter(({ config }) => config.partitioner !== "all"),
+    ({ countingName }) => countingName,
+  );
+  const rings = [...spread.values()].slice(0, PICTURES_MAX).map((same) =>
+    panel(
+      `The ring of ${listed(same.map(({ name }) => name))}`,
+      ringPicture(same[0]!, members),
+      "Each track shows the ranges that one replica holds.",
+    )
+  );
+  const groups = all.filter(({ config }) => config.mode === "strong").slice(0, PICTURES_MAX).map(
+    (keyspace) => {
+      const logs = members.filter(({ id }) => keyspace.isHeldBy(id)).map(({ id, status }) => ({
+        id,
+        group: status?.groups?.find((each) => each.keyspace === keyspace.name),
+      }));
+      return panel(`The logs of ${keyspace.name}`, raftPicture(keyspace.name, logs), RAFT_NOTE);
+    },
+  );
+  const cluster = clusterPicture(replicas, {
+    isCut: (a, b) => cuts(a, b) || cuts(b, a),
+    mayCut: config.faults,
+  });
+  return {
+    cluster: copies.length > 0 ? [cluster, movePicture(copies)] : [cluster],
+    keyspaces: [...rings, ...groups],
+  };
+}
+
+function panel(title: string, picture: Markup, note: string): Markup {
+  return h("section", {}, h("h2", {}, title), picture, h("p.note", {}, note));
+}

@@ -1,0 +1,171 @@
+/** The picture of a cluster: replicas on a circle, their links, and messages on the way. @module */
+import { counted } from "../../base/counted.ts";
+import type { Status } from "../../protocol/status.ts";
+import { stateOf } from "../statuses.ts";
+import { h, type Markup, picture, shortened, tint } from "./markup.ts";
+
+export interface DrawnReplica {
+  readonly id: string;
+  /** Undefined while the replica is down. */
+  readonly status: Status | undefined;
+  /** Faults that the status does not tell, such as `paused`. */
+  readonly faults?: readonly string[];
+  /** The replica's copy of a key, or a word in its place. */
+  readonly copy?: readonly string[] | string;
+  /** Set if the replica can be chosen. */
+  readonly isChosen?: boolean;
+}
+
+export interface DrawnMessage {
+  readonly from: string;
+  readonly to: string;
+  /** The part of the way that lies behind it. */
+  readonly part: number;
+  readonly kind: string;
+  readonly isAnswer: boolean;
+}
+
+interface Point {
+  readonly x: number;
+  readonly y: number;
+}
+
+/** Larger clusters get a larger picture, with only the broken links. */
+const ROOMY_MAX = 7;
+
+export function clusterPicture(
+  replicas: readonly DrawnReplica[],
+  { isCut, mayCut, messages = [] }: {
+    readonly isCut: (a: string, b: string) => boolean;
+    readonly mayCut: boolean;
+    readonly messages?: readonly DrawnMessage[];
+  },
+): Markup {
+  const { points, size } = layOut(replicas.map(({ id }) => id));
+  const links = replicas.flatMap((a, first) =>
+    replicas.slice(first + 1).map((b, distance) => {
+      const state = isCut(a.id, b.id) ? "cut" : sees(a, b) && sees(b, a) ? "up" : "silent";
+      if (state === "up" && replicas.length > ROOMY_MAX) return undefined;
+      const [from, to] = [points.get(a.id)!, points.get(b.id)!];
+      // The middles of all diagonals are one point.
+      const { x, y } = between(
+        from,
+        to,
+        2 * (distance + 1) === replicas.length && replicas.length > 2 ? 0.37 : 0.5,
+      );
+      const label = `${state === "cut" ? "Heal" : "Cut"} the link between ${a.id} and ${b.id}`;
+      const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
+      return h(
+        `g.link.${state}`,
+        { "data-pick": mayCut && `${a.id} ${b.id}` },
+        h("line.reach", line),
+        h("line", line),
+        (mayCut || state === "cut") &&
+          h(
+            "g.handle",
+            { transform: `translate(${x} ${y})`, ...mayCut && pressable(label) },
+            mayCut && h("title", {}, label),
+            h("circle", { r: 13 }),
+            h("path", { d: state === "cut" ? CROSS : SCISSORS }),
+          ),
+      );
+    })
+  );
+  const dots = messages.filter(({ from, to }) => points.has(from) && points.has(to)).map((message) => {
+    const { x, y } = between(points.get(message.from)!, points.get(message.to)!, 0.12 + 0.76 * message.part);
+    return h(`circle.message.${message.kind}${message.isAnswer ? ".answer" : ""}`, {
+      cx: x,
+      cy: y,
+      r: message.kind === "heartbeat" ? 3 : 6.5,
+    });
+  });
+  const cards = replicas.map((each) => card(each, points.get(each.id)!));
+  return picture("cluster", size, "The cluster", h("g", {}, links), h("g", {}, dots), h("g", {}, cards));
+}
+
+const CROSS = "M-4 -4L4 4M4 -4L-4 4";
+const SCISSORS = "M-4 -6L2 2.5a2 2 0 1 0 .1 -.1M4 -6L-2 2.5a2 2 0 1 1 -.1 -.1";
+
+/** Whether a replica runs, but reaches none of its peers. */
+export function isCutOff({ peers }: Status): boolean {
+  return peers.length > 0 && peers.every(({ alive }) => !alive);
+}
+
+function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
+  return status?.peers.some(({ id, alive }) => id === peer.id && alive) ?? false;
+}
+
+function card({ id, status, faults = [], copy, isChosen }: DrawnReplica, { x, y }: Point): Markup {
+  const troubles = status === undefined
+    ? faults.length > 0 ? faults : ["down"]
+    : [...isCutOff(status) ? ["cut off"] : [], ...faults, stateOf(status)].filter((word) => word !== "ready");
+  const look = status === undefined
+    ? "down"
+    : isCutOff(status)
+    ? "apart"
+    : troubles.length > 0
+    ? "troubled"
+    : "well";
+  const roles = status?.groups?.map(({ role }) => role) ?? [];
+  const hints = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
+  const badge = roles.includes("leader")
+    ? "leader"
+    : roles.some((role) => role.endsWith("candidate"))
+    ? "candidate"
+    : hints > 0 && counted(hints, "hint");
+  const shown = copy ?? troubles[0] ?? "ready";
+  const label = [id, badge, shown, ...troubles].flat().filter(Boolean).join(", ");
+  const button = isChosen !== undefined &&
+    { ...pressable(label), "data-pick": id, "aria-pressed": String(isChosen) };
+  return h(
+    `g.replica.${look}`,
+    { transform: `translate(${x} ${y})`, ...button },
+    h("rect.halo", { x: -58, y: -39, width: 116, height: 78, rx: 19 }),
+    h("rect.box", { x: -53, y: -34, width: 106, height: 68, rx: 14 }),
+    h(id.length > 8 ? "text" : "text.name", { y: -12 }, shortened(id, 12)),
+    typeof shown === "string" ? h("text.faint", { y: 15 }, shown) : h("g", {}, pills(shown)),
+    badge &&
+      h(
+        `g.badge.${roles.includes("leader") ? "tint3" : "tint6"}`,
+        {},
+        h("rect", { x: -38, y: -46, width: 76, height: 20, rx: 10 }),
+        h("text", { y: -36 }, badge),
+      ),
+    h("text.trouble", { y: 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
+  );
+}
+
+function pills(values: readonly string[]): Markup[] {
+  const width = 94 / values.length;
+  return values.map((value, at) =>
+    h(
+      `g.pill.${tint(value)}`,
+      { transform: `translate(${(at + 0.5) * width - 47} 15)` },
+      h("rect", { x: 1 - width / 2, y: -12, width: Math.max(1, width - 2), height: 24, rx: 8 }),
+      h("text", {}, [...value].slice(0, Math.floor(width / 7.8)).join("")),
+    )
+  );
+}
+
+function pressable(label: string): Markup["attributes"] {
+  return { role: "button", tabindex: 0, "aria-label": label };
+}
+
+function layOut(ids: readonly string[]): { points: Map<string, Point>; size: [number, number] } {
+  const scale = Math.max(1, ids.length / 5.5);
+  const angles = ids.map((_, at) => 2 * Math.PI * (at - (ids.length % 2 === 0 ? 0.5 : 0)) / ids.length);
+  const ys = angles.map((angle) => -Math.cos(angle) * scale * (ids.length < 5 ? 165 : 148));
+  const [top, width] = [Math.min(...ys), 370 * scale + 130];
+  const points = ids.map((
+    id,
+    at,
+  ): [string, Point] => [id, {
+    x: Math.round(width / 2 + Math.sin(angles[at]!) * 185 * scale),
+    y: Math.round(ys[at]! - top + 50),
+  }]);
+  return { points: new Map(points), size: [width, Math.max(...ys) - top + 112] };
+}
+
+function between(from: Point, to: Point, part: number): Point {
+  return { x: from.x + (to.x - from.x) * part, y: from.y + (to.y - from.y) * part };
+}

@@ -1,0 +1,50 @@
+/** The picture of a Raft group: the ends of its logs, side by side. @module */
+import type { GroupStatus } from "../../protocol/status.ts";
+import { h, type Markup, picture, shortened, tint } from "./markup.ts";
+
+export interface DrawnLog {
+  readonly id: string;
+  readonly group: GroupStatus | undefined;
+  /** By index. A status does not have them. */
+  readonly entries?: ReadonlyMap<number, { readonly term: number; readonly text: string }>;
+}
+
+const [COUNT, LEFT, WIDTH, HEIGHT] = [7, 112, 46, 42];
+
+export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup {
+  const first = Math.max(1, ...logs.map(({ group }) => (group?.last ?? 0) - COUNT + 1));
+  const indexes = Array.from({ length: COUNT }, (_, at) => first + at);
+  const xOf = (index: number): number => LEFT + (index - first) * WIDTH;
+  const rows = logs.map(({ id, group, entries }, row) => {
+    const { last = 0, commit = 0, role = "down", term } = group ?? {};
+    const cells = indexes.filter((index) => index <= last).map((index) => {
+      const entry = entries?.get(index);
+      return h(
+        `g.entry.${entries && !entry ? "forward" : tint(entry?.term ?? 0)}${index > commit ? ".open" : ""}`,
+        { transform: `translate(${xOf(index) + WIDTH / 2} 0)` },
+        h("rect", { x: 3 - WIDTH / 2, y: -16, width: WIDTH - 6, height: 32, rx: 6 }),
+        entry &&
+          [h("text.small", { y: -7 }, `t${entry.term}`), h("text.small", { y: 7 }, shortened(entry.text, 6))],
+      );
+    });
+    return h(
+      "g",
+      { transform: `translate(0 ${40 + row * HEIGHT})` },
+      h(
+        role === "leader" ? "text.start.strong" : "text.start",
+        { y: -7 },
+        `${shortened(id, 5)} ${role.replace("pre_", "")}`,
+      ),
+      group && h("text.start.faint.small", { y: 9 }, `term ${term}`),
+      group && last < first && h("text.start.faint", { x: LEFT + 4 }, `the log ends at ${last}`),
+      commit >= first && h("line.mark", { x1: xOf(commit + 1), x2: xOf(commit + 1), y1: -19, y2: 19 }),
+      cells,
+    );
+  });
+  const head = indexes.map((index) =>
+    h("text.faint.small", { x: xOf(index) + WIDTH / 2, y: 9 }, shortened(String(index), 6))
+  );
+  return picture("raft", [440, 22 + HEIGHT * logs.length], `The logs of ${keyspace}`, head, rows);
+}
+
+export const RAFT_NOTE = "The bar is the commit index. Dashed entries are not known to be committed.";
