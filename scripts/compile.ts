@@ -8,11 +8,12 @@ import deno from "../deno.json" with { type: "json" };
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { Bundle, CompileError } from "./compile/binary.ts";
 import { binaryName, type Target, targetName, targetOf, TARGETS } from "./compile/target.ts";
+import { writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
 
-const HELP = `Compiles quartet to one binary, which runs without Deno.
+const HELP = `Compiles quartet to one binary, which runs without Deno, and puts playground.html beside it.
 
   deno task compile                     dist/quartet, for this machine
   deno task compile --output FILE       the same, written to FILE
@@ -70,6 +71,7 @@ async function compileHere(kind: "here" | "script", binary: string): Promise<num
     printError(`${binary} --version should print ${deno.version}, but printed:\n${output}`);
     return 1;
   }
+  await writePlayground(dirname(binary));
   const { digest, bytes } = await digestOf(binary);
   print(`${digest}  ${binary}`);
   const madeIn = `made in ${((performance.now() - begin) / 1000).toFixed(1)} s`;
@@ -81,6 +83,7 @@ async function compileSystems(targets: readonly Target[]): Promise<number> {
   const directory = join(ROOT, "dist");
   await Deno.mkdir(directory, { recursive: true });
   await using bundle = await Bundle.make();
+  await writePlayground(directory);
   const sums: string[] = [];
   const missing: string[] = [];
   for (const target of targets) {

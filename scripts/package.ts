@@ -10,6 +10,7 @@ import { bundleProgram, CompileError } from "./compile/binary.ts";
 import { writeDeclarations } from "./package/declarations.ts";
 import { DENO_VERSION } from "./package/find_deno.ts";
 import { bundle, conditionsOf, legacyFields, writeJson, writeModules } from "./package/modules.ts";
+import { writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { answerWords } from "./task.ts";
@@ -54,6 +55,7 @@ export async function makePackage(directory: string): Promise<void> {
       if (problem !== undefined) throw new CompileError(`cannot generate the type declarations:\n${problem}`);
     }),
     writeModules(directory),
+    writePlayground(dirname(directory)),
     bundleProgram(join(directory, "main.js")),
     ...PROGRAMS.map(async ({ path, source, head }) => {
       const output = join(directory, path);

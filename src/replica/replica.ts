@@ -15,6 +15,7 @@ import { CEILING_KEY, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { Status } from "../protocol/status.ts";
+import type { Version } from "../versions/version.ts";
 import type { Taking } from "./configuration/configuration.ts";
 import { type Part, Parts } from "./parts.ts";
 import { countMessage } from "./core/counters.ts";
@@ -329,6 +330,11 @@ export class Replica {
   metrics(): ReplicaMetrics {
     const { meter, waitingBytes } = this.#queue;
     return { ...meter.read(), requestsInFlight: meter.inFlight, storeBytesWaiting: waitingBytes };
+  }
+
+  /** The applied value of a strong key, which reaches the store a little later. */
+  appliedValue(keyspace: string, key: string): Version | undefined {
+    return this.#parts.groups.get(keyspace)?.state.get(key);
   }
 
   /** The answer to a `status` request. */

@@ -60,6 +60,10 @@ export class SimNetwork {
   /** The links, indexed by `from` and then by `to`. */
   readonly #links = new Map<ReplicaId, Map<ReplicaId, Link>>();
   #isCalm = false;
+  /** Called when a line leaves. The function that it returns is called just before the line is delivered, if it is. */
+  onLine:
+    | ((way: Pick<Link, "from" | "to">, messages: readonly Message[], delayMs: number) => () => void)
+    | undefined;
 
   constructor(world: SimWorld, profile: NetworkProfile, { lineBytesMax }: { readonly lineBytesMax: number }) {
     this.#world = world;
@@ -190,8 +194,12 @@ export class SimNetwork {
       const isLate = !this.#isCalm && random.chance(profile.stragglerPerMille);
       const spreadMs = isLate ? STRAGGLER_MS_MAX : way.delayMsMax;
       const delayMs = DELAY_MS_MIN + random.below(1000) / 1000 * spreadMs + way.slowMs;
+      const carried = (): readonly Message[] => carryLine(line, this.#lineBytesMax, encoded.length);
+      const onArrival = this.onLine?.(way, carried(), delayMs);
       this.#world.queue.after(delayMs, () => {
-        if (link.resetCount === resetCount) this.#deliver(way, lives, line, encoded.length);
+        if (link.resetCount !== resetCount || !this.#arrives(way, lives)) return;
+        onArrival?.();
+        this.#endpoints.get(to)!.onMessages(from, carried(), line);
       });
     }
   }
@@ -208,19 +216,13 @@ export class SimNetwork {
     }
   }
 
-  #deliver(
-    way: Link,
-    lives: { readonly source: number; readonly target: number },
-    line: string,
-    count: number,
-  ): void {
+  #arrives(way: Link, lives: { readonly source: number; readonly target: number }): boolean {
     const source = this.#endpoints.get(way.from)!;
     const target = this.#endpoints.get(way.to)!;
     // Messages to a dead process are lost with its connection. About half of the messages from a dead process
     // are lost too.
-    if (!target.isUp || target.life !== lives.target || way.cutCount > 0) return;
-    if (source.life !== lives.source && way.random.chance(500)) return;
-    target.onMessages(way.from, carryLine(line, this.#lineBytesMax, count), line);
+    if (!target.isUp || target.life !== lives.target || way.cutCount > 0) return false;
+    return source.life === lives.source || !way.random.chance(500);
   }
 
   #dial(from: ReplicaId, to: ReplicaId, delayMsMax: number): void {

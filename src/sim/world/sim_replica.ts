@@ -208,6 +208,15 @@ export class SimReplica implements SimEndpoint {
     return this.#machine?.status();
   }
 
+  /** The store of the running process, to look at. */
+  get engine(): Pick<Engine, "reader" | "size" | "counters"> | undefined {
+    return this.#engine;
+  }
+
+  appliedValue(keyspace: string, key: string): ReturnType<Replica["appliedValue"]> {
+    return this.#machine?.appliedValue(keyspace, key);
+  }
+
   /** See `Replica.restMs`. */
   get restMs(): number {
     return this.#machine?.restMs() ?? 0;

@@ -236,7 +236,7 @@ export class GroupStore {
         previousTerm: begin === 0 ? previousTerm : entries[begin - 1]!.term,
         entries: begin === 0 && end === entries.length ? entries : entries.slice(begin, end),
       };
-      writes.push({ key: this.#logKey(first + begin), value: encodeLogRecord(record) });
+      writes.push({ key: logKey(this.#name, first + begin), value: encodeLogRecord(record) });
       this.#records.push({ first: first + begin, last: first + end - 1 });
       begin = end;
       bytes = 0;
@@ -263,9 +263,11 @@ export class GroupStore {
       // The kept entries are written before the old record is deleted. Why: otherwise a power failure between
       // the two writes could lose the kept entries.
       if (isKept) {
-        writes.push({ key: this.#logKey(begin), value: encodeLogRecord(recordOf(log, begin, end)) });
+        writes.push({ key: logKey(this.#name, begin), value: encodeLogRecord(recordOf(log, begin, end)) });
       }
-      if (!isKept || begin !== record.first) writes.push({ key: this.#logKey(record.first), value: NOTHING });
+      if (!isKept || begin !== record.first) {
+        writes.push({ key: logKey(this.#name, record.first), value: NOTHING });
+      }
       if (isKept) this.#records.push({ first: begin, last: end - 1 });
     }
     return writes;
@@ -275,7 +277,7 @@ export class GroupStore {
   compactLog(index: number): void {
     const writes: StoreWrite[] = [];
     while (this.#records.length > 0 && this.#records[0]!.last <= index) {
-      writes.push({ key: this.#logKey(this.#records.shift()!.first), value: NOTHING });
+      writes.push({ key: logKey(this.#name, this.#records.shift()!.first), value: NOTHING });
     }
     // If the deletion fails, the records are found at the next startup and deleted later.
     this.#applyAll(writes, () => {});
@@ -375,10 +377,6 @@ export class GroupStore {
     return groupKey(this.#name, `o${utf8ByteString(client)}\0${sequence}`);
   }
 
-  #logKey(index: number): ByteString {
-    return groupKey(this.#name, `l${indexBytes(index)}`);
-  }
-
   /**
    * Stores writes in order, in as few batches as possible. Passes true to `then` if all writes were stored.
    */
@@ -441,6 +439,11 @@ function indexBytes(index: number): string {
     rest = Math.floor(rest / 256);
   }
   return text;
+}
+
+/** The store key of the log record that begins at this index. */
+export function logKey(keyspace: string, index: number): ByteString {
+  return groupKey(keyspace, `l${indexBytes(index)}`);
 }
 
 /** The index of the first entry in the log record with this key. */

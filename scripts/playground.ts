@@ -1,0 +1,65 @@
+/** `deno task playground`: makes the playground, one web page with the simulator in it. @module */
+import { join } from "@std/path";
+import { htmlResponse } from "../src/http/pages/html.ts";
+import { markdownToHtml } from "../src/http/pages/markdown.ts";
+import { manualPage } from "../src/manual/manual.ts";
+import { CHALLENGES } from "../src/playground/challenges.ts";
+import { CompileError, runDeno } from "./compile/binary.ts";
+import { print } from "./print.ts";
+import { ROOT } from "./repository.ts";
+import { answerWords } from "./task.ts";
+
+const HELP = "Makes dist/playground.html. It opens from disk or from any web server, and needs no network.";
+
+/** Writes `playground.html` into a directory, and returns its path. Throws `CompileError`. */
+export async function writePlayground(directory: string): Promise<string> {
+  const styles = ["view/pictures/pictures.css", "playground/browser/page.css"];
+  const pages = [...new Set(Object.values(CHALLENGES).map(({ manual: [page] }) => page))].map((page) =>
+    `<template id="manual_${page}">${markdownToHtml(manualPage(page)!, () => undefined)}</template>`
+  );
+  const { body } = htmlResponse({
+    title: "quartet playground",
+    style: styles.map((path) => Deno.readTextFileSync(join(ROOT, "src", path))).join(""),
+    script: (await bundled()).replaceAll(/<(?=\/script|!--)/gi, "\\x3c"),
+    body: `<div id="root">The cluster is starting. It needs JavaScript.</div>
+<dialog aria-label="Manual"><form method="dialog"><button>Close</button></form><article></article></dialog>${
+      pages.join("")
+    }`,
+  });
+  const path = join(directory, "playground.html");
+  await Deno.mkdir(directory, { recursive: true });
+  await Deno.writeTextFile(path, String(body));
+  return path;
+}
+
+async function bundled(): Promise<string> {
+  const output = await Deno.makeTempFile({ prefix: "quartet-", suffix: ".js" });
+  try {
+    const flags = [
+      "--quiet",
+      "--no-config",
+      "--import-map",
+      "imports.json",
+      "--platform",
+      "browser",
+      "--format",
+      "iife",
+      "--minify",
+    ];
+    const problem = await runDeno(
+      ["bundle", ...flags, "--output", output, "start.js"],
+      join(ROOT, "src/playground/browser"),
+      Deno.env.toObject(),
+    );
+    if (problem !== undefined) throw new CompileError(`the playground cannot be bundled:\n${problem}`);
+    return await Deno.readTextFile(output);
+  } finally {
+    await Deno.remove(output);
+  }
+}
+
+if (import.meta.main) {
+  const answered = answerWords(Deno.args, HELP);
+  if (answered !== undefined) Deno.exit(answered);
+  print(`made ${await writePlayground(join(ROOT, "dist"))}; open it in a browser`);
+}

@@ -1,0 +1,53 @@
+/** Connects the player to the page. The rest of the playground knows no browser, and also runs on Deno. */
+import "./runtime.ts";
+import { draw, listenForPicks } from "../../view/pictures/draw.js";
+import { Player } from "../player.ts";
+import { screen } from "../screen.ts";
+
+/** Browsers limit how often the address may change. */
+const LINK_MS = 350;
+/** After a longer gap, as in a hidden tab, the run does not catch up. */
+const GAP_MS_MAX = 100;
+
+const [root, manual] = [document.getElementById("root"), document.querySelector("dialog")];
+const stillness = matchMedia("(prefers-reduced-motion: reduce)");
+let [link, linkedMs, drawnMs] = [location.hash.slice(1), 0, 0];
+
+const player = new Player({
+  get prefersStill() {
+    return stillness.matches;
+  },
+  nowMs: () => performance.now(),
+  setLink(next) {
+    if (next === link || location.hash.slice(1) !== link || performance.now() - linkedMs < LINK_MS) return;
+    history.replaceState(null, "", `#${next}`);
+    [link, linkedMs] = [location.hash.slice(1), performance.now()];
+  },
+  openManual(page, heading) {
+    manual.lastElementChild.replaceChildren(
+      document.getElementById(`manual_${page}`).content.cloneNode("deep"),
+    );
+    manual.showModal();
+    manual.querySelector(`#${heading}`).scrollIntoView();
+  },
+}, link);
+
+async function frame(nowMs) {
+  try {
+    if (location.hash.slice(1) !== link) player.open(link = location.hash.slice(1));
+    await player.frame(Math.min(GAP_MS_MAX, nowMs - drawnMs));
+    draw(root, screen(player));
+    root.ariaBusy = player.isSeeking;
+  } catch (error) {
+    reportError(error);
+    root.textContent =
+      `The run has stopped: ${error}. Remove the part after # from the address, and load the page again.`;
+    return;
+  }
+  drawnMs = nowMs;
+  requestAnimationFrame(frame);
+}
+
+for (const type of ["click", "change", "keydown"]) root.addEventListener(type, () => root.ariaBusy = true);
+listenForPicks(root, (id, peer) => peer === undefined ? player.through = id : player.act(["cut", id, peer]));
+requestAnimationFrame(frame);

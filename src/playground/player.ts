@@ -1,0 +1,163 @@
+/** The state of the page: a run, the passing of its time, and what the person has chosen. @module */
+import type { Level } from "../protocol/level.ts";
+import { COLORS } from "../view/pictures/markup.ts";
+import { CHALLENGES } from "./challenges.ts";
+import { type Action, ACTIONS_MAX, encodeLink, parseLink, type Plan, RUN_MS_MAX } from "./plan.ts";
+import { FIRST_KEY, Run, STEP_MS } from "./run.ts";
+import type { Flight } from "./traffic.ts";
+
+const FIRST: Omit<Plan, "actions"> = { seed: 1, replicas: 3, kind: "quorum", challenge: "stale" };
+
+/** The real time that one frame may spend on simulation. */
+const FRAME_MS = 25;
+/** The wait for the next message ends after this time. */
+const QUIET_MS = 5000;
+
+export interface Browser {
+  readonly prefersStill: boolean;
+  nowMs(): number;
+  setLink(link: string): void;
+  openManual(page: string, heading: string): void;
+}
+
+export class Player {
+  run!: Run;
+  readonly solved = new Set<string>();
+  /** Whether this run has met its challenge. */
+  isMet = false;
+  notice = "";
+  isPlaying = true;
+  speed = 0.25;
+  showsHeartbeats = false;
+  showsHint = true;
+  through = "r1";
+  level: Level = "QUORUM";
+  key = FIRST_KEY;
+  value = "";
+  /** The index of the request whose diagram is open; by default the last one. */
+  opened: number | undefined;
+  /** The time that the picture shows or hurries to. The run is at most one step ahead. */
+  shownMs = 0;
+  furthestMs = 0;
+  readonly browser: Browser;
+  /** A plan that the next frame starts. Only frames touch the run, because a step waits for promises. */
+  #next: Plan | undefined;
+  readonly #actions: Action[] = [];
+  #awaitsMessage = false;
+  #putCount = 0;
+
+  constructor(browser: Browser, link: string) {
+    this.browser = browser;
+    this.open(link);
+  }
+
+  get isSeeking(): boolean {
+    return this.#next !== undefined || this.#actions.length > 0 ||
+      !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
+  }
+
+  open(link: string): void {
+    const parsed = parseLink(link, Object.keys(CHALLENGES));
+    this.#begin(parsed.ok ? parsed.value.plan : { ...FIRST, actions: [] });
+    if (parsed.ok) [this.shownMs, this.isPlaying] = [parsed.value.atMs, parsed.value.atMs === 0];
+    else if (link !== "") {
+      this.notice = `This link cannot be read at “${parsed.failure.slice(0, 60)}”, so here is a new cluster.`;
+    }
+  }
+
+  /** Starts a new cluster. */
+  reset(changes: Partial<Plan>): void {
+    this.#begin({ ...this.#next ?? this.run.plan, ...changes, actions: [] });
+  }
+
+  #begin(plan: Plan): void {
+    this.#next = plan;
+    this.shownMs =
+      this.furthestMs =
+      this.#putCount =
+      this.#actions.length =
+        0;
+    [this.notice, this.key, this.through, this.isPlaying] = ["", FIRST_KEY, "r1", true];
+    this.level = plan.kind === "strong" ? "LINEARIZABLE" : "QUORUM";
+    this.showsHint = plan.challenge === FIRST.challenge;
+    this.#suggestValue();
+  }
+
+  #suggestValue(): void {
+    const count = ++this.#putCount;
+    this.value = COLORS[count % COLORS.length]! + (Math.floor(count / COLORS.length) || "");
+  }
+
+  act(action: Action): void {
+    this.#actions.push(action);
+    if (action[0] === "put") this.#suggestValue();
+    if (action.length > 3) this.opened = undefined;
+  }
+
+  /** Goes to a time, and pauses. Later actions happen again, unless a new one replaces them. */
+  seek(ms: number): void {
+    [this.shownMs, this.isPlaying] = [Math.max(0, Math.min(ms, RUN_MS_MAX)), false];
+    this.#awaitsMessage = false;
+  }
+
+  /** Goes back to just before the last action. */
+  back(): void {
+    this.seek(this.run.plan.actions[this.run.doneCount - 1]?.atMs ?? 0);
+  }
+
+  toNextMessage(): void {
+    this.seek(this.run.nowMs + QUIET_MS);
+    this.#awaitsMessage = true;
+  }
+
+  /** Lets this much real time pass. Requires: the last call has ended. */
+  async frame(realMs: number): Promise<void> {
+    if (this.#next === undefined && this.shownMs <= this.run.nowMs - STEP_MS) this.#next = this.run.plan;
+    for (let plan; (plan = this.#next) !== undefined;) {
+      this.#next = undefined;
+      this.run = await Run.start(plan);
+      [this.isMet, this.opened] = [false, undefined];
+    }
+    const { run, browser } = this;
+    if (run.nowMs >= this.shownMs) {
+      if (this.isPlaying) this.shownMs = Math.min(RUN_MS_MAX, this.shownMs + realMs * this.speed);
+      this.#planActions();
+    }
+    const endMs = browser.nowMs() + FRAME_MS * (this.isPlaying ? 1 : 8);
+    while (run.nowMs < this.shownMs && browser.nowMs() < endMs) await this.#step();
+    if (this.#next !== undefined) return;
+    if (!run.replica(this.through).isMember) this.through = "r1";
+    this.furthestMs = Math.max(this.furthestMs, this.shownMs);
+    if (run.nowMs < this.shownMs) return;
+    this.#awaitsMessage = false;
+    if (run.nowMs >= RUN_MS_MAX) [this.isPlaying, this.notice] = [false, FULL];
+    browser.setLink(encodeLink(run.plan, run.nowMs));
+  }
+
+  #planActions(): void {
+    const { plan: { actions }, nowMs: atMs, doneCount } = this.run;
+    const added = this.#actions.splice(0).map((action) => ({ atMs, action }));
+    if (added.length === 0) return;
+    this.notice = doneCount + added.length > ACTIONS_MAX || atMs >= RUN_MS_MAX ? FULL : "";
+    if (this.notice !== "") return;
+    actions.splice(doneCount, Infinity, ...added);
+    this.shownMs = this.furthestMs = atMs + STEP_MS;
+  }
+
+  async #step(): Promise<void> {
+    const { run } = this;
+    const sinceMs = run.sim.world.queue.nowMs;
+    await run.step();
+    const challenge = CHALLENGES[run.plan.challenge];
+    this.isMet ||= run.nowMs % 100 === 0 && challenge?.kind === run.plan.kind && challenge.isMet(run);
+    if (this.isMet) this.solved.add(run.plan.challenge);
+    const isNews = ({ kind, sentMs, dueMs }: Flight): boolean => {
+      const middleMs = (sentMs + dueMs) / 2;
+      return (this.showsHeartbeats || kind !== "heartbeat") && middleMs > sinceMs &&
+        middleMs <= sinceMs + STEP_MS;
+    };
+    if (this.#awaitsMessage && run.traffic.flights.some(isNews)) this.shownMs = run.nowMs;
+  }
+}
+
+const FULL = "This run has reached its greatest length. Go back, or start over.";

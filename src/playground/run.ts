@@ -1,0 +1,325 @@
+/**
+ * Carries out a plan on a simulated cluster, and records what happens.
+ *
+ * Time passes in fixed steps, after each of which promises settle. So the run does not depend on how the frames of a
+ * browser divide it, and a link repeats it exactly.
+ * @module
+ */
+import { assert } from "../base/assert.ts";
+import { utf8ByteString } from "../base/bytes.ts";
+import { causeOf } from "../base/problem.ts";
+import type { Random } from "../base/random.ts";
+import { compareVersions, type HistoryVersion, type Operation } from "../checker/history/history.ts";
+import type { Message } from "../messages/envelope.ts";
+import { dataKey } from "../placement/store_keys.ts";
+import type { Level } from "../protocol/level.ts";
+import { beginOperation, type KeyRequest } from "../sim/clients/record.ts";
+import { parseScenario } from "../sim/scenario/document.ts";
+import { NO_FAULT, replicaName, type Scenario } from "../sim/scenario/scenario.ts";
+import { SimRun } from "../sim/sim_run.ts";
+import { settle } from "../sim/world/settle.ts";
+import type { SimReplica } from "../sim/world/sim_replica.ts";
+import { decodeRecord } from "../versions/record.ts";
+import type { Version } from "../versions/version.ts";
+import { type Action, KINDS, type Plan, REPLICAS_MAX } from "./plan.ts";
+import { type Flight, type MessageKind, offeredBy, serves, Traffic } from "./traffic.ts";
+import { Verdicts } from "./verdicts.ts";
+
+export const KEYSPACE = "main";
+export const FIRST_KEY = "color";
+export const STEP_MS = 10;
+
+/** The links are slow enough for the eye. */
+const LINK_MS = 60;
+const SLOW_MS = 300;
+const LOAD_MS = 50;
+const LOAD_KEYS = 40;
+/** Read repair follows the answer within this time. */
+const AFTERMATH_MS = 400;
+
+/** A request that a person has made. */
+export interface Asked {
+  readonly level: Level;
+  readonly flights: Flight[];
+  /** Whether the coordinator was the leader, and did not know of a later one. */
+  readonly isDeposed: boolean;
+  operation: Operation;
+  /** Set with the answer. */
+  endedMs?: number;
+  problem?: string | undefined;
+}
+
+export class Run {
+  readonly plan: Plan;
+  readonly sim: SimRun;
+  readonly traffic = new Traffic();
+  readonly verdicts: Verdicts;
+  readonly asked: Asked[] = [];
+  readonly slowed = new Set<string>();
+  readonly clocksS = new Map<string, number>();
+  /** The kinds of message that have brought a replica a version that it lacked, and then stored. */
+  readonly repairedBy = new Set<MessageKind>();
+  hasLoad = false;
+  addedCount = 0;
+  /** The number of actions of the plan that have happened. */
+  doneCount = 0;
+  /** The simulator's time when the cluster was ready. */
+  originMs = 0;
+  readonly #random: Random;
+  /** By replica: the last term in which it has sent appends. */
+  readonly #led = new Map<string, number>();
+  #offers: { readonly flight: Flight; readonly key: string; readonly version: Version }[] = [];
+  readonly #busy = new Set<number>();
+
+  private constructor(plan: Plan) {
+    this.plan = plan;
+    this.sim = new SimRun(scenarioOf(plan));
+    this.verdicts = new Verdicts({ hasSiblings: plan.kind === "siblings" });
+    this.#random = this.sim.world.draw("load");
+    for (const { id } of this.sim.replicas) this.#slow(id, LINK_MS / 2);
+  }
+
+  /** Starts the replicas, and writes the first keys. */
+  static async start(plan: Plan): Promise<Run> {
+    const run = new Run(plan);
+    const { sim } = run;
+    const until = async (isOver: () => boolean): Promise<void> => {
+      while (!isOver()) {
+        assert(run.nowMs < 30_000, "the cluster does not start");
+        await run.#pass(100);
+      }
+    };
+    for (const replica of run.members) replica.start();
+    await until(() => run.members.every((each) => each.isReady && !each.isRecovering && each.seesAll));
+    await until(() => plan.kind !== "strong" || sim.leader !== undefined);
+    sim.network.onLine = (way, messages, delayMs) => run.#onLine(way, messages, delayMs);
+    const level = plan.kind === "strong" ? "LINEARIZABLE" : "ALL";
+    run.#act(["put", "r1", level, FIRST_KEY, "blue"]);
+    for (let at = 0; plan.kind === "ring" && at < LOAD_KEYS; at++) {
+      run.#send("r1", { op: "put", keyspace: KEYSPACE, level, key: `k${at}`, value: "v" });
+    }
+    await until(() =>
+      run.#busy.size === 0 &&
+      run.members.filter(({ id }) => run.versionsOn(id, FIRST_KEY).length > 0).length ===
+        sim.placedIn(KEYSPACE).copies
+    );
+    run.originMs = sim.world.queue.nowMs;
+    return run;
+  }
+
+  get nowMs(): number {
+    return this.sim.world.queue.nowMs - this.originMs;
+  }
+
+  get members(): SimReplica[] {
+    return this.sim.replicas.filter(({ isMember }) => isMember);
+  }
+
+  replica(id: string): SimReplica {
+    return this.sim.replicas.find((each) => each.id === id)!;
+  }
+
+  versionsOn(id: string, key: string): Version[] {
+    if (this.plan.kind === "strong") return [this.replica(id).appliedValue(KEYSPACE, key) ?? []].flat();
+    const record = this.replica(id).engine?.reader.get(dataKey(KEYSPACE, utf8ByteString(key)));
+    return record === undefined ? [] : decodeRecord(record);
+  }
+
+  has(id: string, key: string, version: HistoryVersion): boolean {
+    return this.versionsOn(id, key).some((each) => compareVersions(each, version) === 0);
+  }
+
+  isIsolated(id: string): boolean {
+    return this.members.every((peer) => peer.id === id || this.sim.network.isBlocked(id, peer.id));
+  }
+
+  async step(): Promise<void> {
+    const { actions } = this.plan;
+    // Drawing reads the disks, which must not change when promises settle.
+    this.sim.world.queue.needsSettling = false;
+    while ((actions[this.doneCount]?.atMs ?? Infinity) <= this.nowMs) {
+      this.#act(actions[this.doneCount++]!.action);
+    }
+    if (this.hasLoad && this.nowMs % LOAD_MS === 0) this.#addLoad();
+    await this.#pass(STEP_MS);
+    const { nowMs } = this.sim.world.queue;
+    this.traffic.forget(nowMs - STEP_MS);
+    this.#offers = this.#offers.filter(({ flight }) => nowMs < flight.dueMs + AFTERMATH_MS);
+    for (const { flight, key, version } of this.#offers) {
+      if (this.has(flight.to, key, version)) this.repairedBy.add(flight.kind);
+    }
+  }
+
+  async #pass(ms: number): Promise<void> {
+    await this.sim.world.runUntil(this.sim.world.queue.nowMs + ms);
+    await settle();
+  }
+
+  #act(action: Action): void {
+    const { network, nemesis, world } = this.sim;
+    const id = action[1] ?? "r1";
+    const replica = this.replica(id);
+    switch (action[0]) {
+      case "put":
+        return this.#ask(id, {
+          op: "put",
+          keyspace: KEYSPACE,
+          level: action[2],
+          key: action[3],
+          value: action[4],
+        });
+      case "get":
+      case "delete":
+        return this.#ask(id, { op: action[0], keyspace: KEYSPACE, level: action[2], key: action[3] });
+      case "cut":
+        return this.#link(id, [action[2]], network.isBlocked(id, action[2]) ? "unblock" : "block");
+      case "isolate":
+        return this.#link(id, this.members.map((peer) => peer.id), this.isIsolated(id) ? "unblock" : "block");
+      case "kill":
+        return replica.isDown ? replica.start() : replica.crash("kill");
+      case "pause":
+        return replica.isPaused ? replica.resume() : replica.pause();
+      case "wipe":
+        replica.crash("wipe");
+        return replica.start();
+      case "slow":
+        if (!this.slowed.delete(id)) this.slowed.add(id);
+        return this.#slow(id, this.slowed.has(id) ? SLOW_MS : -SLOW_MS);
+      case "clock":
+        this.clocksS.set(id, Number(action[2]));
+        return replica.clock.set(world.queue.nowMs, 1000 * Number(action[2]));
+      case "load":
+        return void (this.hasLoad = !this.hasLoad);
+      case "add":
+        return nemesis.strike({ ...NO_FAULT, kind: "move", change: ++this.addedCount });
+      case "heal":
+        nemesis.heal();
+        this.slowed.clear();
+        for (const each of this.sim.replicas) this.#slow(each.id, LINK_MS / 2);
+        for (const each of this.clocksS.keys()) this.#act(["clock", each, "0"]);
+    }
+  }
+
+  #link(id: string, peers: readonly string[], change: "block" | "unblock"): void {
+    const { network } = this.sim;
+    for (const peer of peers) {
+      if (peer === id || network.isBlocked(id, peer) === (change === "block")) continue;
+      network[change](id, peer);
+      network[change](peer, id);
+    }
+  }
+
+  #slow(id: string, byMs: number): void {
+    for (const peer of this.sim.replicas.filter((each) => each.id !== id)) {
+      this.sim.network.slow(id, peer.id, byMs);
+      this.sim.network.slow(peer.id, id, byMs);
+    }
+  }
+
+  #addLoad(): void {
+    const random = this.#random;
+    const common = {
+      keyspace: KEYSPACE,
+      key: `k${random.below(LOAD_KEYS)}`,
+      level: this.sim.placedIn(KEYSPACE).config.defaultLevel,
+    };
+    const request: KeyRequest = random.chance(500)
+      ? { op: "get", ...common }
+      : { op: "put", ...common, value: `v${this.nowMs / LOAD_MS}` };
+    this.#send(random.pick(this.members).id, request);
+  }
+
+  #ask(id: string, request: KeyRequest): void {
+    const term = Math.max(0, ...this.#led.values());
+    const { groups: [group], isPaused } = this.replica(id);
+    const asked: Asked = {
+      level: request.level!,
+      flights: [],
+      isDeposed: !isPaused && group !== undefined && group.term === this.#led.get(id) && group.term < term,
+      operation: this.#send(
+        id,
+        request,
+        (operation, problem) =>
+          Object.assign(asked, { operation, problem, endedMs: this.sim.world.queue.nowMs }),
+      ),
+    };
+    this.asked.push(asked);
+  }
+
+  /** Each replica has its own clients. The first one is the person's, and remembers the siblings that it has seen. */
+  #send(
+    id: string,
+    request: KeyRequest,
+    done?: (operation: Operation, problem: string | undefined) => void,
+  ): Operation {
+    const { workload, world } = this.sim;
+    let client = Number(id.slice(1)) + (done ? 0 : REPLICAS_MAX);
+    while (this.#busy.has(client)) client += REPLICAS_MAX;
+    this.#busy.add(client);
+    const begun = beginOperation({
+      client,
+      coordinator: id,
+      request,
+      invokedMs: world.queue.nowMs,
+      copies: this.sim.placedIn(KEYSPACE).copies,
+    });
+    const open: Operation = { ...begun, endedMs: Infinity, outcome: "info", acked: [] };
+    const end = this.verdicts.begin(open);
+    workload.turnTo(client, id, { stays: true });
+    workload.ask(client, request, (operation, result) => {
+      this.#busy.delete(client);
+      end(operation);
+      done?.(operation, result.ok || operation.outcome === "ok" ? undefined : causeOf(result.failure));
+    }, { isBlind: this.plan.kind !== "siblings" });
+    return open;
+  }
+
+  #onLine(
+    { from, to }: Pick<Flight, "from" | "to">,
+    messages: readonly Message[],
+    delayMs: number,
+  ): () => void {
+    const { nowMs: sentMs } = this.sim.world.queue;
+    const recent = this.asked.filter(({ endedMs = sentMs }) => sentMs <= endedMs + AFTERMATH_MS);
+    const flights = messages.map((message) => {
+      const append = message.type === "group" && message.body.kind === "append" ? message.body : undefined;
+      if (append !== undefined) this.#led.set(from, append.term);
+      // A linearizable get waits for the answers to any append.
+      const asked = recent.findLast(({ operation, level, endedMs }) =>
+        serves(message, operation) ||
+        append && operation.op === "get" && level === "LINEARIZABLE" && endedMs === undefined &&
+          this.replica(operation.coordinator).groups[0]?.leader === from
+      );
+      return this.traffic.add({ from, to, sentMs, dueMs: sentMs + delayMs }, message, asked?.flights);
+    });
+    return () =>
+      flights.forEach((flight, at) => {
+        flight.hasArrived = true;
+        if (flight.kind === "write" || this.repairedBy.has(flight.kind)) return;
+        for (const { key, versions: [version] } of offeredBy(messages[at]!)) {
+          if (version && !this.has(to, String(key), version)) {
+            this.#offers.push({ flight, key: String(key), version });
+          }
+        }
+      });
+  }
+}
+
+function scenarioOf({ seed, replicas, kind }: Plan): Scenario {
+  const spares = REPLICAS_MAX - replicas;
+  // The memtable is tiny, so that a little load makes SSTables.
+  const settings = { value_bytes_max: 1024, segment_bytes: 65_536, store_memory_bytes: 131_072 };
+  const keyspace = { [KEYSPACE]: { keys: "text", ...KINDS[kind].table } };
+  const scenario = parseScenario({
+    name: "playground",
+    seed,
+    cluster: { replicas, spares, keyspace, settings },
+    network: { near_ms: 20 },
+  });
+  assert(scenario.ok, () => JSON.stringify(scenario));
+  const changes = Array.from(
+    { length: spares },
+    (_, added) => ({ members: Array.from({ length: replicas + added + 1 }, (_, at) => replicaName(at)) }),
+  );
+  return { ...scenario.value, changes };
+}

@@ -1,0 +1,125 @@
+/** Watches the simulated network: the messages on their way, and the requests to which they belong. @module */
+import type { Entry } from "../messages/entry.ts";
+import { isAnswer, type Message } from "../messages/envelope.ts";
+
+export const MESSAGE_KINDS = {
+  write: "write",
+  read: "read",
+  forward: "forward",
+  hint: "hint",
+  repair: "read repair",
+  merkle: "Merkle",
+  raft: "append",
+  vote: "vote",
+  move: "copy",
+  heartbeat: "heartbeat",
+};
+
+export type MessageKind = keyof typeof MESSAGE_KINDS;
+
+export interface Flight {
+  readonly from: string;
+  readonly to: string;
+  readonly kind: MessageKind;
+  readonly isAnswer: boolean;
+  readonly sentMs: number;
+  readonly dueMs: number;
+  hasArrived?: true;
+}
+
+/** No answer takes longer, unless its replica was paused. */
+const QUESTIONS_MAX = 2000;
+
+export class Traffic {
+  flights: Flight[] = [];
+  /** The kinds that the run has had. */
+  readonly kinds = new Set<MessageKind>();
+  readonly #questions = new Map<
+    string,
+    { readonly kind: MessageKind; readonly diagram: Flight[] | undefined }
+  >();
+
+  /** Notes a message. A question goes into `diagram`, and an answer into that of its question. */
+  add(
+    way: Pick<Flight, "from" | "to" | "sentMs" | "dueMs">,
+    message: Message,
+    diagram: Flight[] | undefined,
+  ): Flight {
+    const answers = isAnswer(message);
+    const name = `${answers ? [way.to, way.from] : [way.from, way.to]} ${exchangeOf(message)}`;
+    const question = answers && this.#questions.get(name) || { kind: kindOf(message, diagram), diagram };
+    if (answers) this.#questions.delete(name);
+    else if (question.kind !== "heartbeat") this.#questions.set(name, question);
+    if (this.#questions.size > QUESTIONS_MAX) this.#questions.delete(this.#questions.keys().next().value!);
+    const flight = { ...way, kind: question.kind, isAnswer: answers };
+    question.diagram?.push(flight);
+    this.flights.push(flight);
+    this.kinds.add(flight.kind);
+    return flight;
+  }
+
+  forget(beforeMs: number): void {
+    this.flights = this.flights.filter(({ dueMs }) => dueMs >= beforeMs);
+  }
+}
+
+/** What a question and its answer have in common. */
+function exchangeOf(message: Message): string {
+  if (message.type !== "group") {
+    return "round" in message ? `${message.type.startsWith("forward")} ${message.round}` : "";
+  }
+  const { body } = message;
+  if (body.kind === "append") return `${body.round} ${body.previous_index + body.entries.length}`;
+  return body.kind === "appended" ? `${body.round} ${body.match}` : body.kind;
+}
+
+/** Routine that carries no data counts as a heartbeat, such as the comparison of equal trees. */
+function kindOf(message: Message, diagram: Flight[] | undefined): MessageKind {
+  switch (message.type) {
+    case "write":
+      return message.cause === "put" ? "write" : message.cause;
+    case "read":
+    case "forward":
+    case "vote":
+      return message.type;
+    case "list":
+    case "give":
+      return "merkle";
+    case "fill":
+      return "move";
+    case "group": {
+      const { body } = message;
+      if (body.kind === "append") return body.entries.length > 0 || diagram ? "raft" : "heartbeat";
+      return body.kind.endsWith("vote") ? "vote" : body.kind.startsWith("snapshot") ? "move" : "heartbeat";
+    }
+    default:
+      return "heartbeat";
+  }
+}
+
+/** Whether a message does the work of a request, judged by its key and value. */
+export function serves(
+  message: Message,
+  { op, key, value }: { readonly op: string; readonly key: string; readonly value?: string },
+): boolean {
+  const isOwn = (write: object): boolean =>
+    "key" in write && write.key === key && ("value" in write ? write.value : undefined) === value;
+  if (message.type === "read") return op === "get" && message.key === key;
+  if (message.type === "forward") return message.request.op === op && isOwn(message.request);
+  if (message.type === "write") {
+    const versions = message.entries.find((entry) => entry.key === key)?.versions ?? [];
+    return op === "get"
+      ? message.cause === "repair" && versions.length > 0
+      : message.cause === "put" && versions.some((each) => each.value === value);
+  }
+  return op !== "get" && message.type === "group" && message.body.kind === "append" &&
+    message.body.entries.some(({ command }) => command && isOwn(command));
+}
+
+/** The versions that a message offers to its receiver. */
+export function offeredBy(message: Message): readonly Entry[] {
+  return message.type === "write" || message.type === "listed" || message.type === "give" ||
+      message.type === "given"
+    ? message.entries
+    : [];
+}

@@ -1,0 +1,111 @@
+/** Tests of the playground in a real browser, from a file and without a network. @module */
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import type { Page } from "playwright-core";
+import { writePlayground } from "../../scripts/playground.ts";
+import { CHALLENGES } from "../../src/playground/challenges.ts";
+import { parseLink } from "../../src/playground/plan.ts";
+import { Run } from "../../src/playground/run.ts";
+import { browserTest, launch } from "./chromium.ts";
+
+/** For each challenge, the clicks of a near miss, and those that then solve it. `old` and `new` are the leaders. */
+const CLICKS: Readonly<Record<string, readonly [string, string]>> = {
+  stale: ["r1 r3, r2 r3, Put, +3 s, r3, Get, +3 s, r2, ONE, Get", "r3, Get"],
+  back: ["Isolate, ONE, Put, +3 s, r1 r2, +3 s, QUORUM, Get, +3 s, r3, ONE, Get", "QUORUM, Get"],
+  lose: ["Isolate, ONE, Put, +3 s, Kill, +3 s, Start", "Wipe disk"],
+  siblings: ["Put, +3 s, r2, Get, +3 s, Put, +3 s, Get", "r3, Put, +3 s, Get"],
+  hint: ["r3, Kill, r1, Put", "r3, Start"],
+  read: ["r3, Kill, r1, Put, +3 s, Get, +3 s, Heal all, +3 s", "ALL, Get"],
+  merkle: ["Put, +3 s, r3, Kill, r1, Put", "Heal all, +3 s"],
+  deposed: ["old, Isolate, +3 s, Get, +3 s, new, Put, +3 s, old, ONE, Get", "LINEARIZABLE, Get"],
+};
+
+/** Waits until the page has drawn the effect of a click. */
+async function settled(page: Page): Promise<void> {
+  await page.locator("#root:not([aria-busy=true]) main").waitFor();
+}
+
+async function click(page: Page, clicks: string, leaders = new Map<string, string>()): Promise<void> {
+  for (const word of clicks.split(", ")) {
+    if (/^(old|new)$/.test(word) && !leaders.has(word)) {
+      leaders.set(word, (await page.locator(".replica.well", { hasText: "leader" }).getAttribute("data-pick"))!);
+    }
+    const name = leaders.get(word) ?? word;
+    if (/^r\d/.test(name)) await page.locator(`[data-pick="${name}"] :is(.handle, .name)`).click();
+    else await page.getByRole("button", { name, exact: true }).click();
+    await settled(page);
+  }
+}
+
+async function solveAll(page: Page): Promise<void> {
+  for (const [at, name] of Object.keys(CHALLENGES).entries()) {
+    const leaders = new Map<string, string>();
+    // Back returns to the start and pauses, so the speed of this machine does not matter.
+    await click(page, `Challenge ${at + 1}, Back`);
+    for (const [count, clicks] of CLICKS[name]!.entries()) {
+      await click(page, `${clicks}, +3 s`, leaders);
+      assertEquals(await page.locator("#solved").count(), count, `${name}: ${clicks}`);
+    }
+    if (name === "stale") assertMatch(await page.innerText(".verdict"), /Not linearizable.*r3 got blue.*orange/);
+    await click(page, "Read the manual");
+    await page.locator(`dialog #${CHALLENGES[name]!.manual[1]}`).waitFor();
+    await page.keyboard.press("Escape");
+  }
+}
+
+async function repeatLink(page: Page, url: string): Promise<void> {
+  await page.getByLabel("Kind of keyspace").selectOption("ring");
+  await settled(page);
+  await click(page, "Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message");
+  const [hash, time] = [await page.innerText("#trace"), await page.innerText("time")];
+  await page.waitForURL(new RegExp(`at=${Math.round(1000 * parseFloat(time))}&`));
+  const link = new URL(page.url()).hash.slice(1);
+  await page.goto("about:blank");
+  await page.goto(`${url}#${link}`);
+  await settled(page);
+  assertEquals(await page.innerText("#trace"), hash);
+  const parsed = parseLink(link, []);
+  assert(parsed.ok);
+  const run = await Run.start(parsed.value.plan);
+  while (run.nowMs < parsed.value.atMs) await run.step();
+  assertEquals(run.sim.world.traceHash, hash);
+}
+
+async function refuseMarkup(page: Page, url: string): Promise<void> {
+  await page.goto(`${url}#<img src=x onerror=alert(1)>`);
+  await page.getByRole("alert").filter({ hasText: "cannot be read" }).waitFor();
+  await page.goto(`${url}#seed=1&replicas=3&kind=quorum&challenge=&at=500&do=0,put,r1,ALL,color,%3Cimg%20src=x%3E`);
+  await page.locator(".versions .chip", { hasText: "<img src=x>" }).nth(2).waitFor();
+  assertEquals(await page.locator("img").count(), 0);
+}
+
+async function useKeyboard(page: Page): Promise<void> {
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  await page.getByRole("button", { name: "Start over" }).press("Tab");
+  await page.keyboard.press("Enter");
+  await settled(page);
+  assertStringIncludes(await page.locator(":focus").getAttribute("aria-label") ?? "", "Heal the link between r1 and r2");
+  // Each action takes a step of time, in which a message would move.
+  const place = (): Promise<string | null> => page.locator("circle.message.write").last().getAttribute("cx");
+  await click(page, "Put, Heal all");
+  const before = await place();
+  await click(page, "Heal all");
+  assertEquals(await place(), before);
+}
+
+browserTest("The playground judges its challenges, repeats a link, keeps text as text, and takes keys", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
+  const browser = await launch();
+  try {
+    const url = `file://${await writePlayground(directory)}`;
+    const page = await browser.newPage({ offline: true, viewport: { width: 1300, height: 900 } });
+    const troubles: string[] = [];
+    page.on("pageerror", (error) => void troubles.push(error.message));
+    page.on("request", (request) => void (request.url().startsWith(url) || troubles.push(request.url())));
+    await page.goto(url);
+    for (const part of [solveAll, repeatLink, refuseMarkup, useKeyboard]) await part(page, url);
+    assertEquals(troubles, []);
+  } finally {
+    await browser.close();
+    await Deno.remove(directory, { recursive: true });
+  }
+});
