@@ -1,7 +1,7 @@
 /** `deno task playground`: makes the playground, one web page with the simulator in it. @module */
 import { join } from "@std/path";
 import { htmlResponse } from "../src/http/pages/html.ts";
-import { markdownToHtml } from "../src/http/pages/markdown.ts";
+import { MARKDOWN_STYLE, markdownToHtml } from "../src/http/pages/markdown.ts";
 import { manualPage } from "../src/manual/manual.ts";
 import { CHALLENGES } from "../src/playground/challenges.ts";
 import { CompileError, runDeno } from "./compile/binary.ts";
@@ -19,7 +19,7 @@ export async function writePlayground(directory: string): Promise<string> {
   );
   const { body } = htmlResponse({
     title: "quartet playground",
-    style: styles.map((path) => Deno.readTextFileSync(join(ROOT, "src", path))).join(""),
+    style: MARKDOWN_STYLE + styles.map((path) => Deno.readTextFileSync(join(ROOT, "src", path))).join(""),
     script: (await bundled()).replaceAll(/<(?=\/script|!--)/gi, "\\x3c"),
     body: `<div id="root">The cluster is starting. It needs JavaScript.</div>
 <dialog aria-label="Manual"><form method="dialog"><button>Close</button></form><article></article></dialog>${

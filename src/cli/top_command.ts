@@ -5,7 +5,7 @@
  */
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
-import { manualPage, manualTopics } from "../manual/manual.ts";
+import { manualPage, manualSections, manualTopics } from "../manual/manual.ts";
 import { clientPage } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
@@ -20,6 +20,11 @@ import { findVerb, VERBS } from "./verb_table.ts";
 function topPage(): string {
   const names = (verbs: readonly { readonly name: string }[]): string =>
     verbs.map(({ name }) => name).join(", ");
+  const sections = manualSections().map(([section, topics]) =>
+    [`${section.toUpperCase()} TOPICS`, ...rowLines(topics.map(({ name, title }) => [name, title]))].join(
+      "\n",
+    )
+  );
   return `quartet – a replicated key-value store
 
 USAGE
@@ -38,8 +43,7 @@ ${
     ]).join("\n")
   }
 
-TOPICS
-${rowLines(manualTopics().map(({ name, title }) => [name, title])).join("\n")}
+${sections.join("\n\n")}
 
 DESCRIPTION
 Each key is stored on several replicas. A request can set how many of them must answer, from ONE to ALL.

@@ -6,6 +6,7 @@
 import applications from "./applications.md" with { type: "text" };
 import backup from "./backup.md" with { type: "text" };
 import client from "./client.md" with { type: "text" };
+import concepts from "./concepts.md" with { type: "text" };
 import configuration from "./configuration.md" with { type: "text" };
 import experiments from "./experiments.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
@@ -25,33 +26,31 @@ export interface Topic {
   readonly name: string;
   /** The page heading without the topic name, such as `five minutes` for `# Tour: five minutes`. */
   readonly title: string;
+  readonly section: string;
 }
 
-/** The pages as Markdown by topic, in reading order. */
-const PAGES: ReadonlyMap<string, string> = new Map(Object.entries({
-  tour,
-  experiments,
-  guarantees,
-  configuration,
-  operation,
-  security,
-  backup,
-  client,
-  applications,
-  http,
-  faults,
-  troubleshooting,
-  limits,
-  proving,
-  glossary,
-}));
+/** The pages as Markdown, by section and topic, in reading order. */
+const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  Start: { tour, experiments },
+  Concepts: { concepts, guarantees },
+  Build: { applications, http, proving },
+  Operate: { operation, security, backup, troubleshooting },
+  Reference: { client, configuration, faults, limits, glossary },
+};
+
+const PAGES: ReadonlyMap<string, string> = new Map(Object.values(SECTIONS).flatMap(Object.entries));
 
 /** All topics, in reading order. */
 export function manualTopics(): Topic[] {
-  return [...PAGES].map(([name, text]) => {
-    const heading = text.slice(0, text.indexOf("\n"));
-    return { name, title: heading.slice(heading.indexOf(": ") + ": ".length) };
-  });
+  return Object.entries(SECTIONS).flatMap(([section, pages]) =>
+    Object.entries(pages).map(([name, text]) => ({ name, section, title: /: (.*)/.exec(text)![1]! }))
+  );
+}
+
+export function manualSections(): [section: string, topics: Topic[]][] {
+  return Object.keys(SECTIONS).map((
+    name,
+  ) => [name, manualTopics().filter(({ section }) => section === name)]);
 }
 
 /**

@@ -32,7 +32,7 @@ Deno.test("text and tables of the manual fit a terminal", () => {
 Deno.test("the manual uses only the Markdown that reads well as text, and that /manual shows", () => {
   for (const name of names) {
     const text = manualPage(name)!.replaceAll(/^```[^]*?^```$/gm, "").replaceAll(/`[^`]+`/g, "");
-    assertEquals(text.match(/\*\*|<http|^\d+\. |^ *> /gm), null, name);
+    assertEquals(text.match(/<http|^ *> /gm), null, name);
     assertEquals(text.match(/[^\n|]\n\|/g), null, `${name}: a table follows text without an empty line`);
   }
 });

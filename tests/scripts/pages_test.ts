@@ -1,6 +1,7 @@
 /** Checks the links, settings, exit codes and paths in the Markdown pages. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dirname, join, relative } from "@std/path";
+import { parseHazards } from "../../scripts/report/hazard.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { manualTopics } from "../../src/manual/manual.ts";
@@ -96,6 +97,15 @@ Deno.test("src/README.md has a row for every folder of src, and names only files
     const isThere = sources.some((source) => source.endsWith(`/${path}`)) || path === "scripts/tidy.ts";
     assert(isThere, `src/README.md names ${path}, and there is no such file`);
   }
+});
+
+Deno.test("The table of hazards has exactly the numbers that tests carry in their names", async () => {
+  const carried = new Set<string>();
+  for await (const path of filesIn(join(ROOT, "tests"))) {
+    if (!path.endsWith("_test.ts") || path.includes("/tests/scripts/")) continue;
+    for (const [number] of Deno.readTextFileSync(path).matchAll(/\bH\d+(?=[:,)])/g)) carried.add(number);
+  }
+  assertEquals(parseHazards(await pageOf("src/README.md")).sort(), [...carried].sort());
 });
 
 /** The paths of all files in a folder and its subfolders, with `/`. */

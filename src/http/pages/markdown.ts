@@ -5,23 +5,36 @@
  */
 import { escapeHtml } from "./html.ts";
 
+/** Code, a link, bold text, or a character that HTML escapes. */
+const INLINE = /`([^`]+)`|\[([^\]]+)\]\(([^)]+)\)|\*\*([^*]+)\*\*|[&<>"]/g;
+
+/** The style of converted pages. Diagrams must not wrap. */
+export const MARKDOWN_STYLE = `
+pre { white-space: pre; line-height: 1.2; }
+table { display: block; overflow-x: auto; border-collapse: collapse; }
+th, td { padding: .3rem .8rem .3rem 0; border-bottom: 1px solid #8885; text-align: left; vertical-align: top; }
+`;
+
 /**
  * Converts a page to HTML. `hrefOf` returns the address for the target of a link, or undefined if the link
  * should become plain text.
  */
 export function markdownToHtml(markdown: string, hrefOf: (target: string) => string | undefined): string {
   const inline = (text: string): string =>
-    text.split(/`([^`]+)`/).map((part, index) => {
-      if (index % 2 === 1) return `<code>${escapeHtml(part)}</code>`;
-      return part.split(/(\[[^\]]+\]\([^)]+\))/).map((piece) => {
-        const [, label, target] = /^\[([^\]]+)\]\(([^)]+)\)$/.exec(piece) ?? [];
-        if (label === undefined || target === undefined) return escapeHtml(piece);
-        const href = hrefOf(target);
-        return href === undefined
-          ? escapeHtml(label)
-          : `<a href="${escapeHtml(href)}">${escapeHtml(label)}</a>`;
-      }).join("");
-    }).join("");
+    text.replaceAll(INLINE, (all, code, label, target, bold) => {
+      if (code !== undefined) return `<code>${escapeHtml(code)}</code>`;
+      if (bold !== undefined) return `<b>${inline(bold)}</b>`;
+      if (label === undefined) return escapeHtml(all);
+      const href = hrefOf(target);
+      return href === undefined ? inline(label) : `<a href="${escapeHtml(href)}">${inline(label)}</a>`;
+    });
+  const row = (line: string, index: number): string => {
+    const tag = index === 0 ? "th" : "td";
+    const cells = line.split(/(?<!\\)\|/).slice(1, -1).map((cell) =>
+      inline(cell.trim().replaceAll("\\|", "|"))
+    );
+    return `<tr>${cells.map((cell) => `<${tag}>${cell}</${tag}>`).join("")}</tr>`;
+  };
   const block = (text: string): string => {
     const [, marks, heading] = /^(#{1,6}) (.*)$/.exec(text) ?? [];
     if (marks !== undefined) {
@@ -29,10 +42,11 @@ export function markdownToHtml(markdown: string, hrefOf: (target: string) => str
       const id = heading!.toLowerCase().replaceAll(/[^\w -]/g, "").replaceAll(" ", "-");
       return `<h${marks.length} id="${id}">${inline(heading!)}</h${marks.length}>`;
     }
-    if (text.startsWith("|")) return `<pre>${escapeHtml(text)}</pre>`;
-    if (!text.startsWith("- ")) return `<p>${inline(text)}</p>`;
-    const items = text.slice(2).split(/\n- /).map((item) => `<li>${inline(item)}</li>`);
-    return `<ul>${items.join("\n")}</ul>`;
+    if (text.startsWith("|")) return `<table>${text.split("\n").toSpliced(1, 1).map(row).join("\n")}</table>`;
+    const [before, ...items] = text.split(/(?:^|\n)(?:-|\d+\.) /);
+    if (before !== "") return `<p>${inline(text)}</p>`;
+    const list = items.map((item) => `<li>${inline(item)}</li>`).join("\n");
+    return text.startsWith("-") ? `<ul>${list}</ul>` : `<ol start="${parseInt(text)}">${list}</ol>`;
   };
   // Every second part is a code block.
   return markdown.split(/^```.*\n([^]*?)^```$/m).map((part, index) => {

@@ -1,7 +1,7 @@
 /** `/manual`: the manual for users, as web pages for browsers and as text for other clients. @module */
-import { manualPage, manualTopics } from "../../manual/manual.ts";
-import { escapeHtml, htmlResponse } from "../pages/html.ts";
-import { markdownToHtml } from "../pages/markdown.ts";
+import { manualPage, manualSections, manualTopics } from "../../manual/manual.ts";
+import { htmlResponse } from "../pages/html.ts";
+import { MARKDOWN_STYLE, markdownToHtml } from "../pages/markdown.ts";
 import { responsesOf, textResponse } from "../pages/openapi_responses.ts";
 import { type HttpRequest, type HttpResponse, malformed } from "../server/exchange.ts";
 import type { Route } from "./route.ts";
@@ -21,13 +21,15 @@ export function manualRoutes(): Route[] {
       described: { summary: "List the topics of the manual", responses },
       answer: (request) => {
         const topics = manualTopics();
-        const links = topics.map(({ name, title }) =>
-          `<li><a href="/manual/${name}">${name}</a>: ${escapeHtml(title)}</li>`
+        const sections = manualSections().map(([section, own]) =>
+          `## ${section}\n\n${own.map(({ name, title }) => `- [${name}](${name}.md): ${title}\n`).join("")}`
         );
         return pageFor(request, {
           title: "quartet: the manual",
           text: topics.map(({ name, title }) => `/manual/${name}  ${title}\n`).join(""),
-          html: `<h1>The manual</h1>\n<ul>${links.join("\n")}</ul>\n<p><a href="/docs">The HTTP API</a></p>`,
+          html: `<h1>The manual</h1>\n${
+            markdownToHtml(sections.join("\n"), hrefOf)
+          }\n<p><a href="/docs">The HTTP API</a></p>`,
         });
       },
     },
@@ -64,6 +66,7 @@ export function manualRoutes(): Route[] {
 /** The URL for a link to another topic, such as `tour.md`; undefined for any other link. */
 function hrefOf(target: string): string | undefined {
   const [page = "", section] = target.split("#");
+  if (page === "") return target;
   if (manualPage(page) === undefined) return undefined;
   return `/manual/${page.replace(/\.md$/, "")}${section === undefined ? "" : `#${section}`}`;
 }
@@ -74,7 +77,7 @@ function pageFor(
 ): HttpResponse {
   const isBrowser = headers.get("accept")?.includes("text/html") ?? false;
   const response = isBrowser
-    ? htmlResponse({ title, body: html })
+    ? htmlResponse({ title, body: html, style: MARKDOWN_STYLE })
     : { status: 200, type: "text/plain; charset=utf-8", body: text };
   return { ...response, headers: { ...response.headers, Vary: "Accept" } };
 }

@@ -159,7 +159,7 @@ Deno.test("A change that does not fit the directory is neither proposed nor take
   assert(startKeysProblem(r1.disk.reader, configOf({ file: misfit }), undefined));
 });
 
-Deno.test("A single edited file does not remove all other members", () => {
+Deno.test("H33: a single edited file does not remove all other members", () => {
   const proposes = ["r1 r2", "r1 r2 r3"].map((ids) => {
     const r1 = founder(table(ids));
     r1.file = table("r1");

@@ -128,7 +128,7 @@ Deno.test("A removed replica serves nobody, and stays until a member knows of th
   assert(["r1", "r2"].some((id) => changing.status(id).number > 0));
 });
 
-Deno.test("A replica that was removed while it was down learns of it from the members that it knows", () => {
+Deno.test("H27: a replica that was removed while it was down learns of it from the members that it knows", () => {
   const changing = new ChangingCluster(table());
   const { cluster } = changing;
   assertEquals(changing.begin(table(5000, 2), ["r3"], ["r3"]), undefined);
