@@ -8,7 +8,12 @@ import { findProcess, isRunning } from "../../src/cli/local/os_process.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 import { type Place, writeClusterToml } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
-import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
+import {
+  binaryUnderTest,
+  type CommandResult,
+  runCommand,
+  runQuartet,
+} from "../harness/processes.ts";
 
 /** The secret of every cluster here: no command may print it. */
 const SECRET = "f1e2d3c4 correct horse battery";
@@ -292,6 +297,18 @@ Deno.test("The control port requires the token, and only its owner can read clus
   }
 });
 
+Deno.test("Both names of the launcher control one cluster, and clean removes only a stopped replica", async () => {
+  await using bench = new Bench();
+  const local = (...words: string[]): Promise<CommandResult> =>
+    runQuartet(["replica", "--local", "--config", bench.config, "--data", bench.data, ...words]);
+  await bench.expect("2", "-d");
+  assertEquals((await local("stop", "r2")).stdout, "r2 stopped\n");
+  const refused = await local("clean", "r1", "r2");
+  assertEquals(refused.code, 5);
+  assertStringIncludes(refused.stderr, "nothing was removed");
+  assertEquals(await bench.expect("clean", "r2"), `removed ${join(bench.data, "r2")}\n`);
+});
+
 Deno.test("An unknown verb or replica is refused with the known ones", async () => {
   await using bench = new Bench();
   const wrong = await bench.task("stauts");
@@ -302,9 +319,6 @@ Deno.test("An unknown verb or replica is refused with the known ones", async () 
   const nobody = await bench.task("kill", "r9");
   assertEquals([nobody.code, nobody.stderr], [2, 'no replica "r9"; there are r1, r2\n']);
   assertStringIncludes((await bench.task("kill")).stderr, "kill needs one or more of r1, r2: ");
-  const named = await bench.task("clean", "r2");
-  assertEquals(named.code, 2);
-  assertStringIncludes(named.stderr, "clean takes no names");
   const file = await bench.task("-d", "--data", join(bench.config, "below"));
   assertEquals(file.code, 1);
   assertStringIncludes(file.stderr, `cannot start: cannot create the directory ${bench.config}/below: `);

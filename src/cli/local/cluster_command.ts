@@ -2,7 +2,6 @@
 import { join } from "@std/path";
 import { placeText } from "../../config/cluster.ts";
 import { UsageError } from "../text/arguments.ts";
-import { nearestOf } from "../../base/nearest.ts";
 import { writeAll, writeNote } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { askSupervisor } from "./control.ts";
@@ -23,7 +22,7 @@ export const CLUSTER_VERBS: Readonly<Record<string, readonly [names: string, hel
   kill: ["r2", "send SIGKILL to simulate a crash"],
   pause: ["r2", "stop the process with SIGSTOP: the other replicas see a dead replica"],
   resume: ["r2", "continue a paused replica (SIGCONT)"],
-  clean: ["", "remove the data and logs of all replicas, which must be stopped"],
+  clean: ["[r2]", "remove the data of the named replicas, or else all data and logs; stop them first"],
 };
 
 /** A parsed command line, without the flags that select the cluster. */
@@ -49,7 +48,7 @@ export async function clusterCommand(
   const ids = [...new Set(names)];
   checkWords(setup, verb, ids);
   if (verb === "logs") return await showLogs(setup, ids, { isFollowing });
-  if (verb === "clean") return print(await clean(setup));
+  if (verb === "clean") return print(await clean(setup, ids));
   await control(setup, verb, ids);
 }
 
@@ -59,17 +58,8 @@ function print(text: string): void {
 
 function checkWords({ config, clusterCommand }: ClusterSetup, verb: string, ids: readonly string[]): void {
   const known = config.members.map(({ id }) => id);
-  const verbs = Object.keys(CLUSTER_VERBS);
-  if (!verbs.includes(verb)) {
-    const near = nearestOf(verb, verbs);
-    const hint = near ? `did you mean ${near}?` : `known: ${verbs.join(" ")}`;
-    throw new UsageError(`unknown verb "${verb}"; ${hint} (--help shows all)`);
-  }
   const unknown = ids.find((id) => !known.includes(id));
   if (unknown !== undefined) throw new UsageError(`no replica "${unknown}"; there are ${known.join(", ")}`);
-  if (verb === "clean" && ids.length > 0) {
-    throw new UsageError(`clean takes no names; to clean ${ids[0]} alone, stop it and remove its directory`);
-  }
   const needsNames = /^\w/.test(CLUSTER_VERBS[verb]![0]);
   if (needsNames && ids.length === 0) {
     throw new UsageError(
@@ -83,7 +73,7 @@ function checkWords({ config, clusterCommand }: ClusterSetup, verb: string, ids:
  * of the whole cluster can succeed.
  */
 async function control(setup: ClusterSetup, verb: string, ids: readonly string[]): Promise<void> {
-  const { dataDirectory, configFile, config, startCommand } = setup;
+  const { dataDirectory, configFile, config, clusterCommand } = setup;
   const cluster = findCluster(dataDirectory);
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
@@ -105,7 +95,7 @@ async function control(setup: ClusterSetup, verb: string, ids: readonly string[]
   } else {
     const stale = file ? ` (the last supervisor, process ${file.supervisor.pid}, has exited)` : "";
     throw new Error(
-      `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${startCommand} -d`,
+      `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${clusterCommand} -d`,
     );
   }
 }

@@ -17,8 +17,6 @@ export interface ClusterSetup extends Launch {
   readonly config: ClusterConfig;
   /** The command that controls this cluster, without a verb, such as `deno task cluster --config x.toml`. */
   readonly clusterCommand: string;
-  /** The command that starts this cluster. */
-  readonly startCommand: string;
   readonly clientCommand: string;
   /** The program that runs the supervisor of this cluster in the background. */
   readonly supervisor: Program;
@@ -163,16 +161,20 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
 }
 
 /**
- * Removes the data and logs of all replicas, and returns a report for the user. Throws if the data is in use.
+ * Removes the data directories of the `named` replicas, or else the data and logs of all. Returns a report for the
+ * user. Throws if the data is in use.
  */
-export async function clean({ dataDirectory, config, clusterCommand }: ClusterSetup): Promise<string> {
-  const cluster = findCluster(dataDirectory);
-  if (cluster.supervisor || cluster.replicas.length > 0) {
-    throw new Error(
-      `nothing was removed: replicas are running here; stop them first: ${clusterCommand} stop`,
-    );
+export async function clean(
+  { dataDirectory, config, clusterCommand }: ClusterSetup,
+  named: readonly string[],
+): Promise<string> {
+  const { supervisor, replicas } = findCluster(dataDirectory);
+  const isAll = named.length === 0;
+  if (isAll ? supervisor || replicas.length > 0 : replicas.some(({ id }) => named.includes(id))) {
+    const stop = [clusterCommand, "stop", ...named].join(" ");
+    throw new Error(`nothing was removed: replicas are running here; stop them first: ${stop}`);
   }
-  const ids = config.members.map(({ id }) => id);
+  const ids = isAll ? config.members.map(({ id }) => id) : named;
   for (const directory of ids.map((id) => join(dataDirectory, id))) {
     if (!await isInUse(directory)) continue;
     throw new Error(`nothing was removed: another process uses ${shortPath(directory)}`);
@@ -182,7 +184,9 @@ export async function clean({ dataDirectory, config, clusterCommand }: ClusterSe
     ["supervisor.log", "cluster.json"].includes(name) || ids.some((id) => `${name}.`.startsWith(`${id}.`));
   let names: string[] = [];
   ignoreMissing(() => names = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name).sort());
-  const paths = names.filter(isOurs).map((name) => join(dataDirectory, name));
+  const paths = names.filter((name) => isAll ? isOurs(name) : named.includes(name)).map((name) =>
+    join(dataDirectory, name)
+  );
   for (const path of paths) await Deno.remove(path, { recursive: true });
   if (paths.length === names.length) ignoreMissing(() => Deno.removeSync(dataDirectory));
   return paths.map((path) => `removed ${shortPath(path)}`).join("\n") ||

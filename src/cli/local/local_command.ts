@@ -5,6 +5,7 @@
  */
 import { dirname, join, resolve } from "@std/path";
 import { counted } from "../../base/counted.ts";
+import { nearestOf } from "../../base/nearest.ts";
 import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
@@ -13,29 +14,51 @@ import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
 import { readStored } from "../replica/find_cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
-import { writeNote } from "../text/output.ts";
+import { showHelp } from "../text/help_text.ts";
+import { Output, writeNote } from "../text/output.ts";
 import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
 import { type ClusterSetup, createDirectory, findCluster, isInUse } from "./data_directory.ts";
-import { runningProgram, typedPath, typedProgram } from "./program.ts";
+import { LOCAL_FLAGS, localPage, REPLICAS_DEFAULT } from "./help.ts";
+import { attempt } from "./os_process.ts";
+import { type Program, typedPath } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
 import { siteAt } from "../replica/site.ts";
 
-/** The flags that may be used with `--local`. */
-const LOCAL_FLAGS: readonly string[] = ["local", "config", "detach", "follow", "from"];
+/** What differs between `quartet replica --local` and its other name, `deno task cluster`. */
+export interface Entrance {
+  /** What users type for this command, and for the client. */
+  readonly typed: string;
+  readonly typedClient: string;
+  /** Runs this command again. */
+  readonly self: Program;
+  /** Runs `quartet`. */
+  readonly program: Program;
+  /** The exit codes of failures, for the help page. */
+  readonly exits: string;
+}
+
+/** The cluster file is missing or invalid. */
+export class ClusterFileError extends UsageError {}
 
 /**
- * Runs `--local N` or `--local VERB [ID…]`. Resolves when the verb has finished or the cluster has stopped.
+ * Runs `[N]` or `VERB [ID…]`. Resolves when the verb has finished or the cluster has stopped.
  * With `--detach`, resolves as soon as the cluster has started.
  *
  * Throws `UsageError`, or an error with a message for the user.
  */
-export async function localCommand({ words, flags }: Arguments): Promise<void> {
-  const foreign = [...flags.keys()].find((flag) => !LOCAL_FLAGS.includes(flag));
-  if (foreign !== undefined) {
-    throw new UsageError(`--local controls a whole cluster and cannot be used with --${foreign}`);
+export async function localCommand(
+  { words: [word, ...words], flags }: Arguments,
+  entrance: Entrance,
+): Promise<void> {
+  if (flags.has("help") || word === "help") {
+    return showHelp(localPage(entrance.typed, entrance.exits), new Output({ isJson: false }), {
+      isAsked: true,
+    });
   }
-  const word = flags.get("local")!;
+  checkFlags(flags);
   const count = countOf(word, words);
+  const verb = count === undefined ? word : undefined;
+  const isStart = verb === undefined || verb === "start" && words.length === 0;
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isOwn = path === LOCAL_FILE && given === undefined;
@@ -46,10 +69,8 @@ export async function localCommand({ words, flags }: Arguments): Promise<void> {
     );
   }
   if (isOwn && !await exists(path)) {
-    if (count === undefined) {
-      throw new UsageError(`there is no cluster here; start one: ${typedProgram()} replica --local 3`);
-    }
-    const made = [count, { hasFaults: true }] as const;
+    if (!isStart) throw new UsageError(`there is no cluster here; start one: ${entrance.typed} -d`);
+    const made = [count ?? REPLICAS_DEFAULT, { hasFaults: true }] as const;
     const text = from === undefined
       ? newClusterFile(...made)
       : fileFromBackup(await backupFrom(from), ...made);
@@ -58,25 +79,41 @@ export async function localCommand({ words, flags }: Arguments): Promise<void> {
   }
   const config = await configIn(path);
   if (count !== undefined && count !== config.members.length) {
-    throw wrongCount(count, config, { path, isOwn });
+    throw wrongCount(count, config, { path, isOwn, typed: entrance.typed });
   }
-  const isStart = count !== undefined || word === "start" && words.length === 0;
-  const setup = setupOf(path, given, config);
+  const setup = setupOf(path, config, flags, entrance);
   const isMoved = isStart && isOwn && await movePorts(setup);
-  await clusterCommand(isMoved ? setupOf(path, given, await configIn(path)) : setup, {
-    verb: count === undefined ? word : undefined,
+  await clusterCommand(isMoved ? { ...setup, config: await configIn(path) } : setup, {
+    verb,
     names: words,
     isDetached: flags.has("detach"),
     isFollowing: flags.has("follow"),
   });
 }
 
-/** The number in `--local N`; undefined for a verb. */
-function countOf(word: string, words: readonly string[]): number | undefined {
-  if (word === SUPERVISE_VERB || Object.hasOwn(CLUSTER_VERBS, word)) return undefined;
+function checkFlags(flags: Arguments["flags"]): void {
+  const isFile = (path: string): boolean => attempt(() => Deno.statSync(path).isFile) ?? false;
+  for (const [flag, value] of flags) {
+    if (!Object.hasOwn(LOCAL_FLAGS, flag)) {
+      throw new UsageError(`--local controls a whole cluster and cannot be used with --${flag}`);
+    }
+    if (flag === "data" && isFile(value)) {
+      throw new UsageError(`--data ${value}: this is a file, not a directory`);
+    }
+    if (flag === "binary" && !isFile(value)) {
+      throw new UsageError(`--binary ${value}: no such file; make it with deno task compile`);
+    }
+  }
+}
+
+/** The number in `--local N`; undefined for a verb or no word. */
+function countOf(word: string | undefined, words: readonly string[]): number | undefined {
+  if (word === undefined || word === SUPERVISE_VERB || Object.hasOwn(CLUSTER_VERBS, word)) return undefined;
   if (!/^[-+.\d]/.test(word)) {
-    const verbs = Object.keys(CLUSTER_VERBS).join(" ");
-    throw new UsageError(`--local ${word}: neither a number of replicas nor a verb; verbs: ${verbs}`);
+    const verbs = Object.keys(CLUSTER_VERBS);
+    const near = nearestOf(word, verbs);
+    const hint = near ? `did you mean ${near}?` : `known: ${verbs.join(" ")}`;
+    throw new UsageError(`unknown verb "${word}"; ${hint} (--help shows all)`);
   }
   const count = parseReplicaCount(word, "local");
   if (words.length === 0) return count;
@@ -88,16 +125,16 @@ function countOf(word: string, words: readonly string[]): number | undefined {
 async function configIn(path: string): Promise<ClusterConfig> {
   const config = await readConfigFile(path);
   if (config.ok) return config.value;
-  throw new UsageError(config.failure.join("\n       "));
+  throw new ClusterFileError(config.failure.join("\n       "));
 }
 
 function wrongCount(
   count: number,
   { members }: ClusterConfig,
-  { path, isOwn }: { readonly path: string; readonly isOwn: boolean },
+  { path, isOwn, typed }: { readonly typed: string; readonly path: string; readonly isOwn: boolean },
 ): UsageError {
   const directory = dirname(path);
-  const start = `${typedProgram()} replica --local ${members.length}`;
+  const start = `${typed} ${members.length}`;
   return new UsageError(
     isOwn
       ? `--local ${count}: the cluster in ${directory} has ${
@@ -110,21 +147,22 @@ function wrongCount(
   );
 }
 
-function setupOf(path: string, given: string | undefined, config: ClusterConfig): ClusterSetup {
-  const configFile = resolve(path);
-  const forConfig = given === undefined ? "" : ` --config ${typedPath(configFile)}`;
-  const typed = typedProgram();
-  const program = runningProgram();
-  const files = given === undefined ? [] : ["--config", configFile];
+function setupOf(
+  path: string,
+  config: ClusterConfig,
+  flags: Arguments["flags"],
+  entrance: Entrance,
+): ClusterSetup {
+  const paths = (names: readonly string[], format = (path: string): string => path): string[] =>
+    names.flatMap((name) => flags.has(name) ? [`--${name}`, format(resolve(flags.get(name)!))] : []);
   return {
     config,
-    configFile,
-    dataDirectory: join(dirname(configFile), "data"),
-    program,
-    supervisor: [...program, "replica", ...files, "--local", SUPERVISE_VERB],
-    clusterCommand: `${typed} replica${forConfig} --local`,
-    startCommand: `${typed} replica${forConfig} --local ${config.members.length}`,
-    clientCommand: `${typed} client${forConfig}`,
+    configFile: resolve(path),
+    dataDirectory: resolve(flags.get("data") ?? join(dirname(path), "data")),
+    program: flags.has("binary") ? [resolve(flags.get("binary")!)] : entrance.program,
+    supervisor: [...entrance.self, SUPERVISE_VERB, ...paths(["config", "data", "binary"])],
+    clusterCommand: [entrance.typed, ...paths(["config", "data"], typedPath)].join(" "),
+    clientCommand: [entrance.typedClient, ...paths(["config"], typedPath)].join(" "),
   };
 }
 

@@ -23,6 +23,8 @@ import { isNoFile, readConfigFile } from "../../config/file/config_file.ts";
 import { defaultFile } from "../cluster/default_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { findSecret, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
+import { LOCAL_FLAGS } from "../local/help.ts";
+import { runningProgram, typedProgram } from "../local/program.ts";
 import { localCommand } from "../local/local_command.ts";
 import { type Arguments, parseArguments, parseCommand, UsageError } from "../text/arguments.ts";
 import { nearestOf } from "../../base/nearest.ts";
@@ -59,13 +61,19 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
   const inspector = INSPECTORS.find(({ name }) => name === args[0]);
   if (inspector !== undefined) return await inspect(inspector, args.slice(1));
   try {
-    const given = parseArguments(args, REPLICA_FLAGS);
+    // The value of --local is optional.
+    const isBare = args.some((word, index) => word === "--local" && /^(-\D|$)/.test(args[index + 1] ?? ""));
+    const given = parseArguments(args, {
+      ...LOCAL_FLAGS,
+      ...REPLICA_FLAGS,
+      ...isBare && { local: { help: "" } },
+    });
+    if (given.flags.has("local")) return await local(given);
     if (given.flags.has("help")) {
       showHelp(replicaPage(), new Output({ isJson: false }), { isAsked: true });
       return 0;
     }
-    if (given.flags.has("local")) return await local(given);
-    const flag = ["detach", "follow", "from"].find((name) => given.flags.has(name));
+    const flag = [...given.flags.keys()].find((name) => !Object.hasOwn(REPLICA_FLAGS, name));
     if (flag !== undefined) throw new UsageError(`--${flag} needs --local`);
     if (given.words.length > 0) {
       throw new UsageError(wordProblem(given.words[0]!));
@@ -82,8 +90,18 @@ export async function replicaCommand(args: readonly string[]): Promise<number> {
 
 /** Runs `--local`. */
 async function local(given: Arguments): Promise<number> {
+  const flags = new Map(given.flags);
+  const word = flags.get("local");
+  flags.delete("local");
   try {
-    await localCommand(given);
+    await localCommand({ words: word ? [word, ...given.words] : given.words, flags }, {
+      typed: `${typedProgram()} replica --local`,
+      typedClient: `${typedProgram()} client`,
+      self: [...runningProgram(), "replica", "--local"],
+      program: runningProgram(),
+      exits:
+        `${EXIT_UNAVAILABLE} if the command fails, and ${EXIT_MISUSE} if the command line or the cluster file is wrong`,
+    });
     return 0;
   } catch (cause) {
     if (cause instanceof UsageError || !(cause instanceof Error)) throw cause;

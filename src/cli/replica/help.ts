@@ -1,6 +1,5 @@
 /** The help page that `quartet replica --help` prints. @module */
 import { LOCAL_FILE } from "../cluster/default_file.ts";
-import { CLUSTER_VERBS } from "../local/cluster_command.ts";
 import type { Flags } from "../text/arguments.ts";
 import { exitRows, REPLICA_EXITS } from "../text/exit_codes.ts";
 import { flagLines, rowLines } from "../text/help_text.ts";
@@ -23,12 +22,6 @@ export const REPLICA_FLAGS: Flags = {
   log: { value: "FILE", help: "append the log to this file (default: stderr)" },
   "log-format": { value: "FORMAT", help: "text (the default), or json for one object on each line" },
   local: { value: "N", help: "start N replicas on this machine, or control them with a verb; see above" },
-  detach: { help: "with --local: run in the background", short: "d" },
-  from: {
-    value: "FILE",
-    help: "with --local N: make a new cluster with the keyspaces and settings of this backup",
-  },
-  follow: { help: "with --local logs: also show new lines", short: "f" },
   insecure: { help: "allow addresses that other machines can reach without a secret" },
   check: { help: "check whether the replica can start, without starting it" },
   json: { help: "with --check: print one JSON object" },
@@ -59,7 +52,7 @@ USAGE
   quartet replica --config FILE --id ID [FLAG…]
   VIEW=IP:PORT,… IPPORT=IP:PORT K=N quartet replica
   PORT=PORT quartet replica
-  quartet replica --local N|VERB
+  quartet replica --local [N|VERB]
 ${INSPECTORS.map(({ name }) => `  quartet replica ${name} --data DIR`).join("\n")}
 
 DESCRIPTION
@@ -103,15 +96,7 @@ with --restore. The cluster then has every key of the copies; keys that were del
 --rebuild acts once. It refuses to set data aside unless another replica is up that has the same keys, or --accept-loss names
 the keyspace.
 
---local N starts N replicas on this machine and shows their logs. Ctrl-C stops them. If there is no cluster.toml in the
-current directory, their cluster file and data are in quartet-local, and the next start uses them again. "quartet client"
-in the same directory finds the cluster. From another terminal, --local VERB controls it:
-
-${
-    rowLines(
-      Object.entries(CLUSTER_VERBS).map(([verb, [ids, help]]) => [`--local ${verb} ${ids}`.trimEnd(), help]),
-    ).join("\n")
-  }
+--local starts and controls a whole cluster on this machine. For its verbs and flags: quartet replica --local --help
 
 COMMANDS FOR A STOPPED REPLICA
 ${rowLines(INSPECTORS.map(({ name, summary }) => [`${name} --help`, summary])).join("\n")}

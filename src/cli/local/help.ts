@@ -1,0 +1,47 @@
+/** The flags and the help page of `quartet replica --local`. @module */
+import type { Flags } from "../text/arguments.ts";
+import { flagLines, rowLines } from "../text/help_text.ts";
+import { CLUSTER_VERBS } from "./cluster_command.ts";
+
+/** The size of a new cluster if the command names none. */
+export const REPLICAS_DEFAULT = 4;
+
+export const LOCAL_FLAGS: Flags = {
+  config: { value: "FILE", help: "cluster file (default: cluster.toml, else quartet-local/cluster.toml)" },
+  data: { value: "DIR", help: "directory for all replicas (default: data beside the cluster file)" },
+  binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
+  from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
+  detach: { help: "start in the background", short: "d" },
+  follow: { help: "with logs: also show new lines", short: "f" },
+  help: { help: "show this text", short: "h" },
+};
+
+export function localPage(typed: string, exits: string): string {
+  const verbs = Object.entries(CLUSTER_VERBS).map(([verb, [ids, help]]) =>
+    [`${verb} ${ids}`.trimEnd(), help] as const
+  );
+  return `${typed} – runs a cluster on this machine
+
+USAGE
+  ${typed} [N|VERB] [FLAG…]
+
+DESCRIPTION
+Without a verb, starts the replicas of the cluster file and shows their logs. Ctrl-C stops them. If there is no cluster
+file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in the same directory finds the cluster.
+A cluster that was started with --config or --data needs the same flags in later commands.
+
+VERBS
+${rowLines(verbs).join("\n")}
+
+FLAGS
+${flagLines(LOCAL_FLAGS).join("\n")}
+
+EXIT CODES
+0 on success, ${exits}.
+
+EXAMPLES
+  ${typed} -d
+  ${typed} kill r3 r4
+  ${typed} stop
+`;
+}
