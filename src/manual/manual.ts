@@ -16,7 +16,9 @@ import http from "./http.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
+import reference from "./reference.md" with { type: "text" };
 import security from "./security.md" with { type: "text" };
+import teaching from "./teaching.md" with { type: "text" };
 import tour from "./tour.md" with { type: "text" };
 import troubleshooting from "./troubleshooting.md" with { type: "text" };
 
@@ -33,9 +35,9 @@ export interface Topic {
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Start: { tour, experiments },
   Concepts: { concepts, guarantees },
-  Build: { applications, http, proving },
+  Build: { applications, http, proving, teaching },
   Operate: { operation, security, backup, troubleshooting },
-  Reference: { client, configuration, faults, limits, glossary },
+  Reference: { client, reference, configuration, faults, limits, glossary },
 };
 
 const PAGES: ReadonlyMap<string, string> = new Map(Object.values(SECTIONS).flatMap(Object.entries));

@@ -40,7 +40,7 @@ export interface Receipt {
   readonly trace?: readonly TraceStep[];
   /** The context for the client's next put or delete of the key. */
   readonly context?: string;
-  /** The next session token, if the request had a session. */
+  /** The session for the next request, if this request had one. */
   readonly session?: string;
   /** The answer may lack writes that the session has seen. */
   readonly maybe_stale?: true;
@@ -97,7 +97,7 @@ export interface Change {
   readonly value?: string;
   /** All concurrent versions, greatest first, if there are several. */
   readonly siblings?: readonly Sibling[];
-  /** Why there is no value. Absent if the replica no longer knows, or runs version 0.1.0. */
+  /** Why there is no value. Absent if the replica no longer knows, or does not report it. */
   readonly removed?: "deleted" | "expired";
   /** The new version; absent if the replica has already removed the tombstone. */
   readonly version?: VersionName;

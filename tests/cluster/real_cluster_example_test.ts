@@ -1,6 +1,6 @@
 /** The example with real processes in src/manual/proving.md. @module */
-import { assertEquals } from "@std/assert";
-import { RealCluster } from "../harness/real_cluster.ts";
+import assert from "node:assert/strict";
+import { RealCluster } from "quartet-kv/testing";
 
 Deno.test("A replica that was killed and missed a write has it when it is back", async () => {
   await using cluster = await RealCluster.start({ replicas: 3 });
@@ -9,5 +9,5 @@ Deno.test("A replica that was killed and missed a write has it when it is back",
   await cluster.restart("r3");
   await cluster.until(async () => (await cluster.held("r3")).get("7")?.value === "hello");
   await cluster.assertConverged();
-  assertEquals(await cluster.get(7, { level: "ONE", through: "r3" }), "hello");
+  assert.equal(await cluster.get(7, { level: "ONE", through: "r3" }), "hello");
 });

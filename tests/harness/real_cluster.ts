@@ -56,7 +56,11 @@ const WITHIN_MS = 30_000;
 /** `QUARTET_KEEP=1` keeps the directories of all clusters. */
 const KEEPS_ALWAYS = (Deno.env.get("QUARTET_KEEP") ?? "") !== "";
 
-/** A cluster under test, with its own ports and directory. It has four replicas by default. */
+/**
+ * A cluster under test, with its own ports and directory. It has four replicas by default. End it with `await
+ * using` or `stop`; if a test exits without either, a watchdog process kills the replicas. With
+ * `QUARTET_BINARY=dist/quartet`, the replicas run that binary.
+ */
 export class RealCluster implements AsyncDisposable {
   readonly #processes: ReplicaSet;
   readonly #watchdog: Watchdog;

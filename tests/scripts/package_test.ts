@@ -193,7 +193,7 @@ Deno.test(
           replicas: 1,
           keyspace: { ledger: { keys: "text", mode: "strong" } },
         });
-        const page = await Deno.readTextFile(join(ROOT, "src/manual/applications.md"));
+        const page = await Deno.readTextFile(join(ROOT, "src/manual/http.md"));
         const program = /^# report\.py[^]*?(?=^```$)/m.exec(page)![0].replace(
           "http://127.0.0.1:8411",
           strong.url("r1"),

@@ -35,7 +35,13 @@ export interface ConnectOptions {
   readonly config?: string;
   /** The secret of the cluster, if any. White space around it does not count. */
   readonly secret?: string;
-  /** A token from `quartet client token create`, instead of the secret. It also identifies the cluster's authority. */
+  /**
+   * A token from `quartet client token create`, instead of the secret. It also identifies the cluster's
+   * authority. With a token or a secret, the client uses TLS where the cluster offers it. It skips a replica
+   * that refuses them, which may not know a new token yet. Calls and watches fail with `unauthorized` as soon
+   * as most replicas refuse. If a few refuse and the others are down, a call fails that way shortly before
+   * its timeout, and a watch keeps trying.
+   */
   readonly token?: string;
   /** Never connect without TLS. A token or a cluster file that was made under `required` says the same. */
   readonly tls?: "required";
@@ -64,7 +70,13 @@ interface Cluster {
   readonly attemptMs: number;
 }
 
-/** Connects to a cluster. Throws `QuartetError` if connecting fails, and `TypeError` for invalid options. */
+/**
+ * Connects to a cluster. Throws `QuartetError` if connecting fails, and `TypeError` for invalid options. The
+ * client stays with the first cluster that it meets: it skips addresses at which another cluster answers, and
+ * fails with `wrong_cluster` if none is left. It recognizes a cluster by its name and, after the first change
+ * of the configuration, by a random identity. So give each cluster its own name, and connect again after you
+ * have replaced a cluster.
+ */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
   const problem = optionsProblem(options);
   if (problem !== undefined) throw new TypeError(`connect: ${problem}`);

@@ -60,7 +60,10 @@ export interface PutOptions extends WriteOptions {
 /** Options of an increment. The time to live is that of a new counter; an existing one keeps its own. */
 export type IncrementOptions = CallOptions & Pick<PutOptions, "ttl" | "ttl_ms">;
 
-/** An operation of a transaction or a batch. */
+/**
+ * An operation of a transaction or a batch. It has a `key` and an `op`: "get", "delete", "put" with `value`,
+ * or "increment" with `by`.
+ */
 export type Operation = WireOperation | Extract<WireOperation, { op: "put" }> & Pick<PutOptions, "ttl">;
 
 /** Options that select the keys of a scan. */
@@ -143,7 +146,11 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * A client for one keyspace of a cluster. Most methods throw a `QuartetError` if their request fails; `batch`
- * returns errors in its results instead.
+ * returns errors in its results instead. An unknown option is an error. The client keeps up to 2,048 calls of
+ * a keyspace in flight, fewer if they are slow, and queues the rest. A queued call times out only if the
+ * whole queue stalls. Up to 64 puts or gets of text keys share a request. Such puts are answered together, so
+ * a key whose replicas are silent delays the others. Calls with a session or a `signal` are sent alone, as
+ * are `entry` and `read` in eventual keyspaces.
  */
 export class KvClient implements AsyncDisposable {
   readonly #parts: Parts;
@@ -336,8 +343,10 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Waits for a lock, and keeps it until `release`, or until it is lost; see `Lock`. Contenders get the lock in the
-   * order of their calls. Needs a strong keyspace with text keys, in which it uses keys that start with `lock/`.
+   * Waits for a lock, and keeps it until `release`, or until it is lost; see `Lock`. Contenders get the lock
+   * in the order of their calls. Needs a strong keyspace with text keys, in which it uses keys that start
+   * with `lock/`. The client renews its key after each third of the time to live. A new leader whose clock is
+   * ahead lets the key expire early.
    */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return this.#acquire(name, options, { isTry: false });
@@ -353,14 +362,18 @@ export class KvClient implements AsyncDisposable {
   }
 
   /**
-   * Writes a key that expires, and renews it until `release`. The lease is lost if anyone else writes the key, even
-   * with the same value. Needs a strong keyspace. The time to live is 10 s by default.
+   * Writes a key that expires, and renews it until `release`. The lease is lost if anyone else writes the
+   * key, even with the same value. Needs a strong keyspace. The time to live is 10 s by default. A call of
+   * `expire` counts as a write by someone else.
    */
   keepAlive(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Lease> {
     return this.#lease(key, value, options);
   }
 
-  /** Like `keepAlive`, but writes the key again whenever it is missing, as a service does that registers itself. */
+  /**
+   * Like `keepAlive`, but writes the key again whenever it is missing, as a service does that registers
+   * itself. Watch a registry with `renewals: false` to see only arrivals, new values and departures.
+   */
   async register(key: WireKey, value: string, options: IncrementOptions = NO_OPTIONS): Promise<Registration> {
     return new ReturningKey(this.#leasePlace, await this.#lease(key, value, options));
   }
@@ -434,16 +447,14 @@ export class KvClient implements AsyncDisposable {
   /**
    * Returns a client for the same keyspace with a session. Each call sees everything that earlier successful
    * calls of the session have written or read. This guarantee holds through any replica, provided that a
-   * reachable replica has the data. Scans and watches ignore the session. `token` continues the session of
+   * reachable replica has the data. Scans and watches ignore the session. `saved` continues the session of
    * another process.
    */
-  session(token = ""): KvClient {
-    return new KvClient(this.#parts, this.#defaults, new SessionToken(token));
+  session(saved = ""): KvClient {
+    return new KvClient(this.#parts, this.#defaults, new SessionToken(saved));
   }
 
-  /**
-   * The session token, which another process can use to continue the session; undefined without a session.
-   */
+  /** The session as text, which another process can pass to `session`; undefined without a session. */
   get sessionToken(): string | undefined {
     return this.#session?.token;
   }
