@@ -394,7 +394,7 @@ export class Replica {
     };
     return {
       ...status,
-      ...healthOf(status, topology.keyspaces.values(), config.settings, peers.leadMs()),
+      ...healthOf(status, topology.keyspaces.values(), config.settings, peers.computeLeadMs()),
     };
   }
 }

@@ -381,7 +381,7 @@ export class Peers {
    * value.
    */
   leadMs(): number {
-    return this.#leadMs ??= this.#computeLeadMs();
+    return this.#leadMs ??= this.computeLeadMs();
   }
 
   /**
@@ -425,7 +425,8 @@ export class Peers {
     return this.#clocks.count > 1 || this.#peers.size === 0 || this.#queue.now.monotonicMs >= CLOCK_SET_MS;
   }
 
-  #computeLeadMs(): number {
+  /** `leadMs` without its cache, for a status, which must not change what the next put sees. */
+  computeLeadMs(): number {
     const offsets = [...this.#liveOffsets().values()];
     if (offsets.length === 0) return 0;
     offsets.sort((a, b) => a - b);
