@@ -36,7 +36,7 @@ import { UPGRADE } from "./verbs/upgrade.ts";
 import { WAIT } from "./verbs/wait.ts";
 import { WORKLOAD } from "./workload/verb.ts";
 
-/** The verbs that send requests to a cluster, in the order of the help page. */
+/** The verbs that send requests to a cluster. */
 export const VERBS: readonly Verb[] = [
   GET,
   PUT,

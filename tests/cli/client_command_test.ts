@@ -34,11 +34,11 @@ Deno.test("an invalid command line exits with 2 and a message with the fix, befo
     ],
     [
       ["get", "7", "--require-fresh"],
-      "--require-fresh needs a session: add --session with the TOKEN of an earlier answer",
+      "--require-fresh needs a session: add --session with the session of an earlier answer",
     ],
     [
       ["get", "7", "--session", "bad"],
-      "--session bad: not a session token; allowed: the TOKEN of an answer, or new",
+      "--session bad: not a session; allowed: the session of an answer, or new",
     ],
     [["put", "7", "x", "--require-fresh"], "put takes no --require-fresh; it belongs to get"],
     [["get", "7", "--differs"], "get takes no --differs; it belongs to inspect"],

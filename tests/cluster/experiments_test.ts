@@ -1,27 +1,40 @@
-/** Runs the commands of `src/manual/experiments.md`, and compares their output with the page. @module */
+/** Runs the experiments, the faults and the beginning of the tour in an empty directory. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
 import { manualPage } from "../../src/manual/manual.ts";
 import { unless } from "../harness/abilities.ts";
-import { consoleExamplesOf, patternOf, spaced } from "../harness/examples.ts";
+import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
 
+async function follow(examples: readonly Example[]): Promise<void> {
+  await using machine = await LoneMachine.make();
+  let here = machine.folder("here");
+  const program = quartetCommand(binaryUnderTest(), []).flat().map((word) => `'${word}'`).join(" ");
+  for (const { line, command, expected } of examples) {
+    const script =
+      `export TMPDIR='${machine.directory}'; quartet() { ${program} "$@"; }; { ${command}\n} 2>&1 && pwd >&2`;
+    const { code, stdout, stderr } = await machine.run(here, "sh", "-c", script);
+    const where = `line ${line}: $ ${command} prints\n${stdout}`;
+    assertMatch(spaced(stdout), patternOf(expected!), where);
+    assertEquals(code, 0, where);
+    here = stderr.trim();
+  }
+}
+
+const WHY_NOT = await whyNoNamespaces();
+
+Deno.test(unless(WHY_NOT, "Every experiment of the manual prints what the page shows"), async () => {
+  const examples = consoleExamplesOf(manualPage("experiments")!);
+  assert(examples.length > 50, `${examples.length} commands`);
+  await follow(examples);
+});
+
 Deno.test(
-  unless(await whyNoNamespaces(), "Every experiment of the manual prints what the page shows"),
+  unless(WHY_NOT, "The beginning of the tour, and the faults, work in an empty directory"),
   async () => {
-    await using machine = await LoneMachine.make();
-    const here = machine.folder("here");
-    const program = quartetCommand(binaryUnderTest(), []).flat().map((word) => `'${word}'`).join(" ");
-    const examples = consoleExamplesOf(manualPage("experiments")!);
-    assert(examples.length > 50, `${examples.length} commands`);
-    for (const { line, command, expected } of examples) {
-      const script = `quartet() { ${program} "$@"; }; { ${command}\n} 2>&1`;
-      const { code, stdout } = await machine.run(here, "sh", "-c", script);
-      const where = `experiments.md:${line}: $ ${command} prints\n${stdout}`;
-      assertMatch(spaced(stdout), patternOf(expected!), where);
-      assertEquals(code, 0, where);
-    }
+    const beginning = manualPage("tour")!.split("\n## Lose the hint")[0]!;
+    await follow([beginning, manualPage("faults")!].flatMap(consoleExamplesOf));
   },
 );

@@ -18,7 +18,7 @@ clusterTest(
     assertEquals(whole.code, 0, whole.stderr);
     assertMatch(
       whole.stdout,
-      /^keyspace items: consistent-hash, 3 copies\nkey user:1: token [0-9a-f]{16}, in cell \d+ of 65536\n/,
+      /^keyspace items: consistent-hash, 3 copies\nkey user:1: position [0-9a-f]{16}, in cell \d+ of 65536\n/,
     );
     assertEquals(whole.stdout.match(/^r\d +(primary|copy \d) +up +"v" \d{16} r1$/gm)?.length, 3);
     assertEquals(whole.stderr, "3 of 3 replicas are up: enough for ONE TWO THREE QUORUM ALL\n");

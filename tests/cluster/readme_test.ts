@@ -79,7 +79,7 @@ class Clone implements AsyncDisposable {
   /** Runs a command. Returns its exit code, and its output on both streams in the form of the page. */
   async run(command: string): Promise<{ readonly code: number; readonly printed: string }> {
     const { code, stdout } = await new Deno.Command("sh", {
-      args: ["-c", `{ ${command.replaceAll("127.0.0.1", this.#host)}\n} 2>&1`],
+      args: ["-c", `exec 2>&1\n${command.replaceAll("127.0.0.1", this.#host)}`],
       cwd: this.#directory,
       clearEnv: true,
       env: { ...this.#env, HOME: join(this.#parent, "home") },
@@ -142,8 +142,12 @@ Deno.test({
   async fn(): Promise<void> {
     await using clone = await Clone.make();
     const path = "src/manual/tour.md";
-    const examples = consoleExamplesOf(await clone.page(path));
+    const page = await clone.page(path);
+    const examples = consoleExamplesOf(page);
+    const alias = blocksOf(page, "sh")[0]![0]!.command;
     assert(examples.length > 40, `${examples.length} commands`);
-    for (const example of examples) await check(clone, path, example);
+    for (const example of examples) {
+      await check(clone, path, { ...example, command: `${alias}\n${example.command}` });
+    }
   },
 });

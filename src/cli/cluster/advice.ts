@@ -16,6 +16,17 @@ export function noteAdvice(call: Call, failure: Failure, question: Question): vo
   if (advice !== undefined) call.output.note(advice);
 }
 
+/** Without a cluster file, asks the cluster for its keyspaces if a byte keyspace has refused a word. */
+export async function withKeyspaces(call: Call, { message }: Failure): Promise<Call> {
+  if (call.config !== undefined || !message.includes("is not a byte key")) return call;
+  // Imported late, so that a successful get or put does not load them.
+  const { newestConfiguration } = await import("./newest.ts");
+  const { configOf } = await import("../../config/agreed.ts");
+  const agreed = await newestConfiguration(call);
+  const config = agreed.ok ? configOf(agreed.value) : agreed;
+  return config.ok ? { ...call, config: config.value } : call;
+}
+
 /** The advice in one sentence; undefined if there is none. */
 function adviceOn(
   { code }: Failure,

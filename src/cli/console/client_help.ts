@@ -30,6 +30,25 @@ const CLIENT_FILES: readonly (readonly [path: string, meaning: string])[] = [
   ["~/.quartet_history", "the last lines typed in the console"],
 ];
 
+/** The overview of the verbs. It leaves out `watch-leader` in favour of `show events`. */
+const TASKS: Readonly<Record<string, string>> = {
+  "READ AND WRITE": "get put delete expire resolve keys scan count watch",
+  "COORDINATE CLIENTS": "cas increment txn lock",
+  "BACK UP AND MOVE DATA": "backup restore export import",
+  "OBSERVE THE CLUSTER": "status top inspect locate show wait",
+  "SET UP AND CONFIGURE": "init config setting keyspace member apply completion",
+  "MAINTAIN": "repair compact transfer-leader upgrade",
+  "CONTROL ACCESS": "token secret certificate",
+  "BREAK AND TEST": "fault workload check sim",
+};
+
+function verbSections(verbs: readonly CommandShape[]): string {
+  return Object.entries(TASKS).map(([task, names]) => {
+    const own = names.split(" ").flatMap((name) => verbs.filter((verb) => verb.name === name));
+    return [task, ...rowLines(own.map(verbRow))].join("\n");
+  }).join("\n\n");
+}
+
 /** The page of `quartet client --help`. `localVerbs` are the verbs that need no cluster. */
 export function clientPage(localVerbs: readonly CommandShape[]): string {
   return `quartet client – reads and writes a replicated key-value store
@@ -37,7 +56,7 @@ export function clientPage(localVerbs: readonly CommandShape[]): string {
 USAGE
   quartet client [FLAG…] VERB [ARGUMENT…]
   quartet client [FLAG…]
-  quartet client help VERB
+  quartet client help VERB    the help of a verb, with examples
   quartet help                the manual: topics such as client, faults, http
 
 DESCRIPTION
@@ -55,13 +74,7 @@ Without a verb, quartet client is a console with line editing, history, completi
 not a terminal, it runs the commands on stdin, one on each line, and stops at the first failure with its
 exit code.
 
-VERBS
-${
-    rowLines([...VERBS.map(verbRow), ...localVerbs.map(verbRow), [
-      "help VERB",
-      "shows the help of a verb, with examples",
-    ]]).join("\n")
-  }
+${verbSections([...VERBS, ...localVerbs])}
 
 FLAGS
 ${flagLines(CLIENT_FLAGS).join("\n")}

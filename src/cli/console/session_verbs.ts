@@ -262,7 +262,7 @@ function allVerbsPage(): string {
     "The quartet console: each line is a verb with its arguments",
     "",
     "VERBS",
-    ...rows(LINE_VERBS),
+    ...rows(LINE_VERBS.filter(({ name }) => name !== "watch-leader")),
     "",
     "VERBS OF THE CONSOLE",
     ...rows(SESSION_VERBS),

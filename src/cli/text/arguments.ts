@@ -31,6 +31,8 @@ export interface Flag {
   readonly value?: string;
   /** Description of the flag for `--help`, in one line. */
   readonly help: string;
+  /** Left out of help pages, because another flag does the same. */
+  readonly isHidden?: boolean;
   /** One-letter form. */
   readonly short?: string;
 }

@@ -98,7 +98,7 @@ export function rowLines(rows: readonly (readonly [term: string, meaning: string
 /** Formats flags as lines of a help page. */
 export function flagLines(flags: Flags): string[] {
   return rowLines(
-    Object.entries(flags).map(([name, { value, short, help }]) => [
+    Object.entries(flags).filter(([, { isHidden }]) => !isHidden).map(([name, { value, short, help }]) => [
       `${short === undefined ? "" : `-${short}, `}--${name}${value === undefined ? "" : ` ${value}`}`,
       help,
     ]),

@@ -1,4 +1,4 @@
-/** `locate`: shows the token of a key, its replicas, and the copy on each replica. @module */
+/** `locate`: shows a key's position on the ring, its replicas, and the copy on each replica. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -24,15 +24,15 @@ import { versionsText } from "./inspect.ts";
 export const LOCATE: Verb = defineVerb({
   name: "locate",
   words: "KEY",
-  summary: "shows the token of a key, its replicas, and their copies",
+  summary: "shows a key's position on the ring, its replicas, and their copies",
   details:
     `Lists the replicas of the key in order of preference: the first is its primary. They are computed from the configuration, so
 replicas that are down are listed too. Copies are shown as in inspect: "-" means that the replica does not have the key, "?"
 that it did not answer. The last line names the levels that can be met now.
 
-With partitioner = "consistent-hash" the token is a 64-bit hash of the key, and its upper 16 bits are the cell on the ring.
-With "byte-ordered" the token is the key itself, and the range of keys with the same replicas is shown. With "all" there is
-no token: every key has the same replicas. In a strong keyspace the leader and the followers are shown.
+With partitioner = "consistent-hash" the position is a 64-bit hash of the key, and its upper 16 bits are the cell on the ring.
+With "byte-ordered" the position is the key itself, and the range of keys with the same replicas is shown. With "all" there is
+no ring: every key has the same replicas. In a strong keyspace the leader and the followers are shown.
 
 EXAMPLES
   quartet client locate user:1 --keyspace items
@@ -164,11 +164,11 @@ export function locationLines(
 function tokenText(token: Token): string {
   switch (token.kind) {
     case "none":
-      return "no token, every key has the same replicas";
+      return "no ring, every key has the same replicas";
     case "byte":
-      return `token ${token.token}, in the range ${token.first} to ${token.last}`;
+      return `position ${token.token}, in the range ${token.first} to ${token.last}`;
     case "hash":
-      return `token ${token.token}, in cell ${token.cell} of ${token.cellCount}`;
+      return `position ${token.token}, in cell ${token.cell} of ${token.cellCount}`;
   }
 }
 

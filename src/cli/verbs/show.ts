@@ -19,7 +19,7 @@ const ROWS_MAX = 30;
 
 export const SHOW: Verb = defineVerb({
   name: "show",
-  words: `${MECHANISMS.join("|")} [KEY]`,
+  words: `${MECHANISMS.filter((name) => name !== "config").join("|")} [KEY]`,
   summary: "shows a mechanism at work: the ring, gossip, vector clocks and more",
   details: `Changes nothing. ring, clocks and merkle are about one keyspace.
 
@@ -29,7 +29,6 @@ export const SHOW: Verb = defineVerb({
   merkle      the buckets of the Merkle trees in which two replicas differ
   storage     the write-ahead log, the memtable, and the SSTables by level
   events      the last elections, deaths and changes of the configuration
-  config      replicas, keyspaces and settings
 
 get --trace shows the bloom filters at work. quartet help experiments has an experiment for each mechanism.
 

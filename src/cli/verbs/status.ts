@@ -44,12 +44,11 @@ the problems, such as levels that cannot be served, and the progress of any key 
 from the agreed configuration. With a token that lacks the right monitor, the verdict is unknown instead of healthy, and --check
 then exits with 8.
 
---watch refreshes the tables every second until q or Ctrl-C. With --json it prints one object for each refresh.
+For a live view, use top. For scripts, --watch --json prints one object every second.
 
 EXAMPLES
   quartet client status
   quartet client status --check
-  quartet client status --watch
   quartet client --connect 127.0.0.1:7411 status
   quartet client --json status`,
   countError: strayWordError,

@@ -72,7 +72,7 @@ const RECEIPT: SchemasOf<Receipt> = {
     ...text,
     description: "send this context with a write to replace the versions of this response",
   },
-  "session?": { ...text, description: "send this token with the next request of the session" },
+  "session?": { ...text, description: "send this with the next request of the session" },
   "trace?": STEPS,
   "maybe_stale?": {
     const: true,

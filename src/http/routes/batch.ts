@@ -39,7 +39,7 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
       description:
         "Requests for the same key run in order, others in any order. The response has one entry for each " +
         "request, in the same order: the body that the request alone would get, or its `error`. With a session " +
-        "the header `X-Quartet-Session` contains the next token.",
+        "the header `X-Quartet-Session` continues the session.",
       parameters: parametersOf(...COMMON),
       requestBody: { required: true, ...jsonBody("Batch") },
       responses: responsesWith("BatchAnswers", [400, 413, 415]),
@@ -54,7 +54,7 @@ export function batchRoutes({ ask, config }: Pick<Backend, "ask" | "config">): R
       const { keyspace = config.defaultKeyspace, level, session, as } = Object.fromEntries(fields.value);
       if (session !== undefined && !isSession(session)) {
         return errorResponse(
-          wrongField("session", session, 'the token of an answer, or "" to start a session'),
+          wrongField("session", session, 'the session of an answer, or "" to start a session'),
         );
       }
       const respond = as === "json" ? jsonReply : replyResponse;

@@ -50,7 +50,7 @@ export function parseTokens(
 ): Result<Causal, Failure> {
   const session = tokens.session === undefined ? undefined : parseSession(tokens.session);
   if (tokens.session !== undefined && session === undefined) {
-    return fail(strange("session", "a session token", 'or "" to start a session'));
+    return fail(strange("session", "a session", 'or "" to start a session'));
   }
   const context = tokens.context === undefined
     ? undefined

@@ -192,6 +192,8 @@ clusterTest(
       "no keys that start with 'user:*'; PREFIX is not a pattern: write user: without the *\n",
     );
     const { host, port, httpPort } = cluster.places[0]!;
+    const direct = await runQuartet(["client", "--connect", placeText({ host, port }), "put", "ann", "x"]);
+    assertStringIncludes(direct.stderr, "for text keys: --keyspace items\n");
     const http = await runQuartet(["client", "--connect", placeText({ host, port: httpPort }), "get", "7"]);
     assertEquals(http.code, 8, http.stderr);
     assertMatch(http.stderr, /speaks HTTP; use the replica's address/);

@@ -91,9 +91,15 @@ Deno.test("the first page names every verb, and `quartet help VERB` names the co
 Deno.test("the pages name every flag, every verb and every exit code", () => {
   for (const name of Object.keys(CLIENT_FLAGS)) assertStringIncludes(clientPage(LOCAL_VERBS), `--${name}`);
   for (const name of Object.keys(REPLICA_FLAGS)) assertStringIncludes(replicaPage(), `--${name}`);
-  for (const verb of VERBS) {
-    assertStringIncludes(clientPage(LOCAL_VERBS), `\n  ${verb.name} `);
-    for (const name of Object.keys(verb.flags)) assertStringIncludes(verbPage(verb), `--${name}`);
+  for (const verb of [...VERBS, ...LOCAL_VERBS]) {
+    assertEquals(
+      clientPage(LOCAL_VERBS).includes(`\n  ${verb.name} `),
+      verb.name !== "watch-leader",
+      verb.name,
+    );
+    for (const [name, { isHidden }] of Object.entries(verb.flags)) {
+      assertEquals(verbPage(verb).includes(`--${name}`), !isHidden, name);
+    }
   }
 });
 

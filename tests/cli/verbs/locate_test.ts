@@ -44,7 +44,7 @@ Deno.test("locate shows token, range and replicas of a key, in order of preferen
   );
   assertEquals(locationLines(view, PLAIN), [
     "keyspace ks: byte-ordered, 3 copies",
-    "key 200: token 200, in the range 192 to 255",
+    "key 200: position 200, in the range 192 to 255",
     "replica  role     state       holds",
     'r4       primary  up          "hello" 3584000000000000 r4',
     "r1       copy 2   recovering  -",
@@ -53,7 +53,7 @@ Deno.test("locate shows token, range and replicas of a key, in order of preferen
   assertEquals(levelsText(view), "1 of 3 replicas are up: enough for ONE");
 });
 
-Deno.test("locate shows the hash and the cell of a key on a ring, and no token if all replicas hold all keys", () => {
+Deno.test("locate shows the hash and the cell of a key on a ring, and no ring if all replicas hold all keys", () => {
   const ring = viewOf({ keys: "text", partitioner: "consistent-hash", replication: 2 }, "user:1");
   const { token, preference, holders } = ring.place;
   assert(token.kind === "hash");
@@ -65,7 +65,7 @@ Deno.test("locate shows the hash and the cell of a key on a ring, and no token i
   assertEquals([token.token.length, [...preference].sort()], [16, [...holders]]);
   assertEquals(
     locationLines(ring, PLAIN)[1],
-    `key user:1: token ${token.token}, in cell ${token.cell} of 65536`,
+    `key user:1: position ${token.token}, in cell ${token.cell} of 65536`,
   );
   const all = viewOf(
     { keys: "text", partitioner: "all", replication: 1 },
@@ -74,7 +74,7 @@ Deno.test("locate shows the hash and the cell of a key on a ring, and no token i
   );
   assertEquals(locationLines(all, PLAIN).slice(0, 2), [
     "keyspace ks: all, 1 copy",
-    "key a\\u000ab: no token, every key has the same replicas",
+    "key a\\u000ab: no ring, every key has the same replicas",
   ]);
   assertEquals(levelsText(all), "0 of 1 replica is up: too few for any level");
 });
@@ -105,7 +105,7 @@ Deno.test("locate shows the leader of a strong keyspace, and its levels", () => 
   );
   assertEquals(locationLines(view, PLAIN), [
     "keyspace ks: strong, all, 3 copies",
-    "key a: no token, every key has the same replicas",
+    "key a: no ring, every key has the same replicas",
     "replica  role      state  holds",
     "r1       follower  up     -",
     "r2       leader    up     -",

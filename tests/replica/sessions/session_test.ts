@@ -96,8 +96,8 @@ Deno.test("Tokens that are invalid, of another key or from the far future are re
   const { context } = tokens(stage, { op: "put", key: 7, value: "x", context: "" });
   for (
     const [wrong, sentence] of [
-      [{ session: "abc" }, /"session" is not a session token/],
-      [{ session: "0000000000000001-r1.e1:zz" }, /"session" is not a session token/],
+      [{ session: "abc" }, /"session" is not a session/],
+      [{ session: "0000000000000001-r1.e1:zz" }, /"session" is not a session/],
       [{ context: "r1" }, /"context" is not a context of this key; .* unchanged, or leave it out/],
       [{ session: "8000000000000000" }, /has stamp 8000000000000000; at most \d+ is allowed now/],
     ] as const

@@ -9,7 +9,7 @@ import type { Receipt, Reply } from "../../../protocol/reply.ts";
 import type { IncrementRequest, KeyRequest } from "../../../protocol/request.ts";
 import { parseSession } from "../../../protocol/tokens.ts";
 import type { TraceStep } from "../../../protocol/trace.ts";
-import { noteAdvice } from "../../cluster/advice.ts";
+import { noteAdvice, withKeyspaces } from "../../cluster/advice.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { EXIT_STALE } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";
@@ -75,8 +75,8 @@ export const SCAN_LEVEL_FLAG: TypedFlag<Level> = levelFlag(
 export const KEY_FLAGS = {
   trace: { help: "show each step of the request and its time; the answer waits for the last step" },
   session: {
-    value: "TOKEN",
-    help: "continue a session with the TOKEN of its last answer, on any replica; --session new starts one",
+    value: "SESSION",
+    help: "continue the session of an earlier answer, on any replica; --session new starts one",
     parse: parseSessionFlag,
   },
 } satisfies FlagRules;
@@ -84,8 +84,8 @@ export const KEY_FLAGS = {
 /** The `--context` flag, for writes to a keyspace with siblings. */
 export const CONTEXT_FLAG = {
   context: {
-    value: "TOKEN",
-    help: "with siblings = true: replace only the versions that were returned with this TOKEN",
+    value: "CONTEXT",
+    help: "with siblings = true: replace only the versions that were returned with this context",
   },
 } satisfies FlagRules;
 
@@ -139,7 +139,7 @@ EXAMPLES
   quartet client get 7
   quartet client get 7 TWO
   quartet client --json get 7 one
-  quartet client get 7 --session "$TOKEN" --require-fresh
+  quartet client get 7 --session "$SESSION" --require-fresh
   quartet client get logo --binary --output logo.png
   quartet client get cart --siblings`,
   operands: { key: WORD, level: LEVEL },
@@ -148,7 +148,7 @@ EXAMPLES
     const { "require-fresh": mustBeFresh, siblings: isListed } = flags;
     if (mustBeFresh && flags.session === undefined) {
       throw new UsageError(
-        "--require-fresh needs a session: add --session with the TOKEN of an earlier answer",
+        "--require-fresh needs a session: add --session with the session of an earlier answer",
       );
     }
     const form = { path: flags.output, isBinary: flags.binary };
@@ -296,12 +296,12 @@ export function levelFlag(help: string): TypedFlag<Level> {
   return { value: "LEVEL", help, parse };
 }
 
-/** A request starts a session with the empty token. */
+/** A request starts a session with the empty string. */
 function parseSessionFlag(text: string): string {
   if (text === "new") return "";
   if (parseSession(text) !== undefined) return text;
   throw new UsageError(
-    `--session ${shown(text)}: not a session token; allowed: the TOKEN of an answer, or new`,
+    `--session ${shown(text)}: not a session; allowed: the session of an answer, or new`,
   );
 }
 
@@ -402,7 +402,10 @@ export async function perform(
   if (!result.ok) {
     if (output.isJson) output.json(failureObject(result.failure));
     else output.note(failureText(result.failure, options));
-    noteAdvice(call, result.failure, { key: request.key, isConditional });
+    noteAdvice(await withKeyspaces(call, result.failure), result.failure, {
+      key: request.key,
+      isConditional,
+    });
     if (isListed) listSiblings(output, result, options.nowMs);
     if (result.failure.code === "conflict" && isConditional) await noteHeld(call, request);
     noteTrace(output, result.failure.trace);
@@ -453,7 +456,7 @@ function listSiblings(output: Output, result: Result<Reply, Failure>, nowMs: num
   if (found.value.context !== undefined) output.note(`context ${printable(found.value.context)}`);
 }
 
-/** Prints the session token and any staleness warning. The `--json` output already contains both. */
+/** Prints the session and any staleness warning. The `--json` output already contains both. */
 export function noteSession(
   output: Output,
   { session, maybe_stale }: Pick<Receipt, "session" | "maybe_stale">,

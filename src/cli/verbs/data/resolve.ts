@@ -31,7 +31,7 @@ export const RESOLVE: Verb = defineVerb({
 on stderr, and replaces them with VALUE, or with the sibling given by --pick. A value written meanwhile stays as a
 sibling. Picking a deleted version deletes the key.
 
-With --context, the token shown by get --siblings, only the versions listed there are replaced. --pick always refers to
+With --context, as shown by get --siblings, only the versions listed there are replaced. --pick always refers to
 the siblings that resolve lists.
 
 ${LEVEL_HELP}

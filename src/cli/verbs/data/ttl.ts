@@ -15,7 +15,7 @@ export const TTL_FLAG = {
     help: "the value expires after TIME, such as 500ms, 60s, 1h30m or 7d; default: never",
     parse: (text) => parseTtlMs(text, "--ttl"),
   },
-  "ttl-ms": { value: "N", help: "the same as --ttl, in milliseconds", parse: parseTtlDigits },
+  "ttl-ms": { value: "N", help: "the same as --ttl, in milliseconds", parse: parseTtlDigits, isHidden: true },
 } satisfies FlagRules;
 
 /** Converts `--ttl` or `--ttl-ms`, if given, to the request field `ttl_ms`. Throws `UsageError`. */
