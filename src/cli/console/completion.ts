@@ -6,6 +6,7 @@ import { defaultFile } from "../cluster/default_file.ts";
 import { INIT } from "../cluster/init.ts";
 import { CHECK } from "../judge/check.ts";
 import { SIM } from "../judge/sim.ts";
+import { LOCAL_FLAGS } from "../local/help.ts";
 import { REPLICA_FLAGS } from "../replica/help.ts";
 import { INSPECTORS } from "../replica/inspect/inspectors.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
@@ -96,7 +97,7 @@ export function completeShell(typed: readonly string[], knowledge: Knowledge): C
     case "replica": {
       const inspector = INSPECTORS.find(({ name }) => name === words[1]);
       const [given, flags] = inspector === undefined
-        ? [words.slice(1), REPLICA_FLAGS]
+        ? [words.slice(1), { ...LOCAL_FLAGS, ...REPLICA_FLAGS }]
         : [words.slice(2), inspector.flags];
       const completion = complete(given, partial, { ...grammar, commands: [], flags });
       if (words.length > 1 || completion === "files") return completion;
