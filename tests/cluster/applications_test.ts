@@ -112,7 +112,8 @@ Deno.test("manual: the short examples print what their comments say", async () =
 });
 
 Deno.test("manual: the first program, the requests with curl, and the homework", async (t) => {
-  const keyspace = { main: {}, items: { keys: "text" }, ...LEDGER };
+  const ring = { keys: "text", partitioner: "consistent-hash", replication: 3 };
+  const keyspace = { main: ring, items: ring, ...LEDGER };
   await using cluster = await RealCluster.start({ keyspace, settings: PATIENT });
   const save = (name: string, text: string): void =>
     Deno.writeTextFileSync(join(cluster.directory, name), text);
