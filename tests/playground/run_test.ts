@@ -4,11 +4,15 @@ import { Run } from "../../src/playground/run.ts";
 import { screen } from "../../src/playground/screen.ts";
 
 Deno.test("Drawing a run does not change it, even right before a clock jumps", async () => {
-  const actions = ["r1", "r2", "r3"].map((id, at) =>
-    `&do=${310 * at + 100},clock,${id},60&do=${310 * at + 100},put,${id},ONE,k,v`
-  );
+  const actions = Array.from(
+    { length: 30 },
+    (_, at) => [`${30 * at},clock,r1,60`, `${30 * at},put,r1,ONE,k,v`, `${30 * at + 20},clock,r1,0`],
+  ).flat().map((action) => `&do=${action}`);
   const browser = { prefersStill: false, nowMs: () => 0, setLink: () => {}, openManual: () => {} };
-  const player = new Player(browser, `seed=1&replicas=5&kind=ring&challenge=&at=0${actions.join("")}`);
+  const player = new Player(
+    browser,
+    `seed=1&replicas=3&kind=quorum&challenge=&at=0&do=0,load${actions.join("")}`,
+  );
   do {
     await player.frame(40);
     screen(player);
