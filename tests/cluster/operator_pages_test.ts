@@ -1,0 +1,243 @@
+/**
+ * Runs the code blocks of the manual's pages for operators. One network namespace has the addresses of all
+ * machines, and a temporary directory stands for `/`. The test acts as systemd, with the commands of the units.
+ * @module
+ */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { join } from "@std/path";
+import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { ROOT } from "../../scripts/repository.ts";
+import { manualPage } from "../../src/manual/manual.ts";
+import { unless, whyNoProgram } from "../harness/abilities.ts";
+import { AUTHORITY, Openssl } from "../harness/certificate_sets.ts";
+import { eventually } from "../harness/eventually.ts";
+import { LoneMachine, type RunningCommand } from "../harness/lone_machine.ts";
+import { whyNoNamespaces } from "../harness/namespaces.ts";
+import { binaryUnderTest } from "../harness/processes.ts";
+
+const NOT_RUN = {
+  "useradd": "it would change the users of this machine",
+  "docker build": "it needs a container engine",
+  "docker run": "it needs a container engine",
+};
+
+const IDS = ["r1", "r2", "r3"];
+const UNIT = join(ROOT, "scripts/lab/quartet@.service");
+
+/** Each line of the shell blocks, and each other block as a whole. */
+const EXAMPLES = ["operation", "troubleshooting", "security", "backup", "configuration"]
+  .flatMap((name) => [...manualPage(name)!.matchAll(/^```(\w*)\n([^]*?)\n```$/gm)])
+  .flatMap(([, kind, code]) => kind === "sh" ? code!.replaceAll(/ +# .*/g, "").split("\n") : [code!]);
+
+const unused = new Set(EXAMPLES);
+
+/** The first example that contains this text. */
+function example(text: string): string {
+  const found = EXAMPLES.find((each) => each.includes(text));
+  assert(found !== undefined, `the pages have no example with "${text}"`);
+  unused.delete(found);
+  return found;
+}
+
+function commandOf(unit: string): string {
+  return unit.match(/^ExecStart=(.*)$/m)![1]!.replaceAll("$$", "$").replaceAll("%%", "%");
+}
+
+/** The machines of the pages. */
+class Site {
+  readonly #machine: LoneMachine;
+  readonly #replicas = new Map<string, RunningCommand>();
+
+  constructor(machine: LoneMachine) {
+    this.#machine = machine;
+  }
+
+  /** Runs a line that must succeed, and returns its output. */
+  async shell(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.#machine.run(this.#machine.directory, ...this.#words(line));
+    assertEquals(code, 0, `${line}\n${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Runs the examples that contain these texts, and returns their output. */
+  async run(...texts: string[]): Promise<string> {
+    return await this.shell(texts.map(example).join("\n"));
+  }
+
+  /** Repeats a line that a busy machine can make fail for a moment. */
+  async retry(line: string): Promise<string> {
+    return await eventually(() => this.shell(line), { withinMs: 60_000, what: line });
+  }
+
+  write(name: string, text: string, mode = 0o600): void {
+    Deno.writeTextFileSync(join(this.#machine.directory, name), text, { mode });
+  }
+
+  /** Starts or restarts a replica, by default as its service does. */
+  async start(id: string, line = commandOf(Deno.readTextFileSync(UNIT)).replaceAll("%i", id)): Promise<void> {
+    const words = this.#words(`exec env ${line} 2>&1`);
+    const limit = { withinMs: 60_000, what: line };
+    // Like the unit, start it again if it fails: a new member gives its peers only a second to answer.
+    await eventually(async () => {
+      await this.stop(id);
+      const replica = await this.#machine.startCommand(this.#machine.directory, words, "");
+      this.#replicas.set(id, replica);
+      await eventually(() => /^(ready|error:) /m.test(replica.output()), limit);
+      assert(/^ready /m.test(replica.output()), replica.output());
+      return true;
+    }, limit);
+  }
+
+  async systemctl(text: string): Promise<void> {
+    await this.start(example(text).match(/^systemctl (?:enable --now|restart) quartet@(\w+)$/)![1]!);
+  }
+
+  async stop(...ids: string[]): Promise<void> {
+    for (const id of ids) {
+      // A removed replica has stopped by itself.
+      await this.#replicas.get(id)?.end("SIGTERM").catch(() => {});
+      this.#replicas.delete(id);
+    }
+  }
+
+  async loseDisks(...ids: string[]): Promise<void> {
+    await this.stop(...ids);
+    for (const id of ids) await this.shell(`rm -r /var/lib/quartet/${id}`);
+  }
+
+  /** Moves the system's paths into the temporary directory. */
+  rooted(text: string): string {
+    return text.replaceAll(/(?<=[ ="])\/(?=etc\/|var\/|usr\/local\/)/g, `${this.#machine.directory}/`);
+  }
+
+  #words(line: string): string[] {
+    const root = this.#machine.directory;
+    // There is no user quartet, and nobody to confirm a change.
+    const script = this.rooted(line).replaceAll(" -o quartet", "").replaceAll(
+      /client (member|apply).*/g,
+      "$& --yes",
+    );
+    return ["env", `PATH=${root}:${Deno.env.get("PATH")}`, "no_proxy=*", "sh", "-ec", script];
+  }
+}
+
+async function install(site: Site): Promise<void> {
+  const program = quartetProgram(binaryUnderTest()).map((word) => `'${word}'`).join(" ");
+  // On a busy machine a client may give up during its TLS handshake. Exit code 5 says that nothing was done.
+  const script = `#!/bin/sh
+[ "$1" = client ] || exec ${program} "$@"
+for _ in $(seq 10); do ${program} "$@"; code=$?; [ $code = 5 ] || break; done
+exit $code`;
+  site.write("quartet", script, 0o755);
+  site.write("quartet@.service", Deno.readTextFileSync(UNIT));
+  await site.shell("for n in 1 2 3 4 5; do ip address add 10.0.0.$n/32 dev lo; done");
+  await site.shell("mkdir -p /usr/local/bin /etc/systemd/system /var/backups");
+  await site.run("init 10.", "install -m 755", "install -d", "install -m 600", "install -m 644");
+  await Promise.all([
+    site.systemctl("enable --now"),
+    site.start("r2"),
+    site.start("r3", example("--id r1").replaceAll("r1", "r3")),
+  ]);
+  await site.run("wait up");
+  await site.retry(example("put greeting"));
+  assertStringIncludes(await site.retry(example("get greeting")), "hello");
+}
+
+async function operate(site: Site): Promise<void> {
+  await site.shell(`${example("client top")} --for 100ms`);
+  await site.run("client status", "show events", "safe-to-stop");
+  await site.systemctl("restart quartet@r2");
+  await site.run("wait up", "setting failure", "keyspace create");
+  for (const removal of ["member remove", "--gone"]) {
+    await Promise.all([site.run("member add"), site.start("r4")]);
+    if (removal === "--gone") await site.stop("r4");
+    await site.run(removal);
+    await site.loseDisks("r4");
+  }
+  assertStringIncludes(await site.run("client config"), "[keyspace.carts]");
+}
+
+async function secure(site: Site): Promise<void> {
+  await site.run("tls preferred", "tls required");
+  assertStringIncludes(await site.run("TOKEN=", "client certificate", "--cacert"), '"r1"');
+  site.write("shop.js", example("await connect("));
+  site.write("token", await site.run("token create shop"));
+  await site.retry(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
+  assertStringIncludes(await site.run("token list", "token revoke"), "shop");
+}
+
+async function backUp(site: Site): Promise<void> {
+  await site.retry("quartet client put user:7 Ada && quartet client put cash 100 --keyspace ledger");
+  await site.run("backup lab", "backup verify", "zcat", "gz --dry-run", "gz --merge", "user: --merge");
+  await site.shell(commandOf(example("[Timer]")));
+  site.write("people.csv", "email,name\nada@example.com,Ada\n");
+  await site.run("client export", "client import", "restore --cancel", "client repair");
+}
+
+async function recover(site: Site): Promise<void> {
+  await site.stop("r3");
+  await site.retry(example("--check"));
+  await site.start("r3", example("--rebuild"));
+  await site.run("wait up");
+  await site.loseDisks("r2", "r3");
+  await Promise.all([site.start("r2"), site.systemctl("restart quartet@r3")]);
+  await site.start("r1", example("--accept-loss"));
+  await site.run("wait up");
+  await site.stop(...IDS);
+  await Promise.all(IDS.map((id) => site.start(id, example("--restore").replaceAll("r1", id))));
+  await site.run("wait up");
+  await site.systemctl("restart quartet@r1");
+  await site.run("wait up");
+  await site.loseDisks("r3");
+  await site.retry(example("member replace"));
+  await site.shell("sed -i s/10.0.0.3:/10.0.0.5:/ cluster.toml /etc/quartet/cluster.toml");
+  await site.start("r3");
+  await site.run("wait up", "client apply");
+  assertStringIncludes(await site.retry("quartet client get cash --keyspace ledger"), "100");
+  await site.stop(...IDS);
+}
+
+async function startFromBackup(site: Site): Promise<void> {
+  await site.shell(`mkdir new; cd new; ${example("init --from")}; grep carts cluster.toml`);
+  await site.shell(`mkdir practice; cd practice; ${example("--local 3")}; ${example("restore ../")}`);
+  await site.shell("cd practice; quartet replica --local stop");
+}
+
+async function useOwnAuthority(site: Site, openssl: Openssl): Promise<void> {
+  const root = await openssl.issue("root", { extensions: AUTHORITY });
+  const own = await openssl.issue("r1", { by: root, extensions: ["subjectAltName=IP:10.0.0.1"] });
+  site.write("etc/quartet/ca.pem", root.pem);
+  site.write("etc/quartet/r1.pem", own.pem);
+  site.write("etc/quartet/r1.key", own.key);
+  site.write("secret", "at least sixteen characters");
+  const file = [site.rooted(example("tls_key")), example("[[replica]]"), "[settings]", 'tls = "required"'];
+  site.write("own.toml", file.join("\n"));
+  await site.start("r1", "quartet replica --config own.toml --id r1");
+  await site.shell("curl --fail --cacert /etc/quartet/ca.pem https://10.0.0.1:8411/healthz");
+  await site.stop("r1");
+}
+
+async function startWithoutFile(site: Site): Promise<void> {
+  await site.shell("rm cluster.toml");
+  await Promise.all([
+    ...[1, 2, 3].map((n) => site.start(`r${n}`, example("VIEW=").replace(/(?<=IPPORT=10.0.0.)1/, `${n}`))),
+    site.start("r4", "IPPORT=10.0.0.4:8080 quartet replica"),
+  ]);
+  for (const text of ["/peers", "type=remove"]) await site.retry(`${example(text)} --fail-with-body`);
+}
+
+Deno.test(
+  unless(
+    await whyNoNamespaces() ?? await whyNoProgram("curl", "openssl"),
+    "Every command of the pages for operators works on three machines with TLS",
+  ),
+  async () => {
+    await using machine = await LoneMachine.make();
+    const site = new Site(machine);
+    for (const part of [install, operate, secure, backUp, recover, startFromBackup]) await part(site);
+    await useOwnAuthority(site, new Openssl(machine.directory));
+    await startWithoutFile(site);
+    Object.keys(NOT_RUN).forEach(example);
+    assertEquals([...unused], [], "no test runs these examples");
+  },
+);
