@@ -6,7 +6,7 @@
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
 import { manualPage, manualSections, manualTopics } from "../manual/manual.ts";
-import { clientPage } from "./console/client_help.ts";
+import { clientPage, TASKS } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
 import { replicaPage } from "./replica/help.ts";
 import { nearestOf } from "../base/nearest.ts";
@@ -15,11 +15,9 @@ import { EXIT_MISUSE } from "./text/exit_codes.ts";
 import { rowLines, showHelp } from "./text/help_text.ts";
 import { Output, writeAll } from "./text/output.ts";
 import { printable } from "../base/printable.ts";
-import { findVerb, VERBS } from "./verb_table.ts";
+import { findVerb } from "./verb_table.ts";
 
 function topPage(): string {
-  const names = (verbs: readonly { readonly name: string }[]): string =>
-    verbs.map(({ name }) => name).join(", ");
   const sections = manualSections().map(([section, topics]) =>
     [`${section.toUpperCase()} TOPICS`, ...rowLines(topics.map(({ name, title }) => [name, title]))].join(
       "\n",
@@ -34,7 +32,7 @@ ${
       ["quartet replica --config FILE --id ID", "run one replica"],
       [
         "quartet client VERB …",
-        `run a verb on a cluster: ${names(VERBS)}; without a cluster: ${names(LOCAL_VERBS)}`,
+        "run a verb",
       ],
       ["quartet client", "open a console, or run the commands on stdin"],
       ["quartet help replica|client", "flags, environment and exit codes"],
@@ -42,6 +40,9 @@ ${
       ["quartet --version", "the version and its commit"],
     ]).join("\n")
   }
+
+VERBS
+${rowLines(Object.entries(TASKS).map(([task, names]) => [task.toLowerCase(), names])).join("\n")}
 
 ${sections.join("\n\n")}
 

@@ -220,7 +220,7 @@ export class DenoDisk implements Disk {
     const { directory } = this;
     const found = await inodeAt(directory);
     if (found === undefined) {
-      return `the data directory ${directory} no longer exists (removed, renamed or unmounted); restore it if possible and ` +
+      return `the data directory ${directory} no longer exists (removed, renamed or unmounted); put it back if possible and ` +
         "restart the replica; otherwise it starts empty and is rebuilt from the other replicas";
     }
     if (found === this.#inode) return missingFileText(directory, lockName);
@@ -372,6 +372,6 @@ function isNotFound(cause: unknown): boolean {
 }
 
 function missingFileText(directory: string, name: string): string {
-  return `the file ${name} is missing from the data directory ${directory}; restore it if possible and restart the ` +
+  return `the file ${name} is missing from the data directory ${directory}; put it back if possible and restart the ` +
     "replica; if it then reports damaged data, start it with --rebuild to copy the data from the other replicas";
 }

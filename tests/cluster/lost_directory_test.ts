@@ -54,7 +54,7 @@ Deno.test({
       const [, id] = /^unavailable: (r[12]) has stopped serving: /.exec(said) ?? [];
       assertStringIncludes(
         said,
-        `the data directory ${data}/${id} no longer exists (removed, renamed or unmounted); restore it if possible and restart`,
+        `the data directory ${data}/${id} no longer exists (removed, renamed or unmounted); put it back if possible and restart`,
       );
       const status = await cluster("status");
       assertEquals(status.code, 1);

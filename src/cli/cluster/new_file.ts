@@ -45,8 +45,9 @@ ${secret === undefined ? '# secret = "at least sixteen characters"' : `secret = 
 # Lets clients cut links and pause replicas, to test failures (quartet help faults). Not for production.
 ${hasFaults ? "" : "# "}faults = true
 
-# For several machines, run quartet client init with their addresses.
-${replicas.join("\n")}
+${places ? "" : "# For several machines, run quartet client init with their addresses.\n"}${
+    replicas.join("\n")
+  }
 [keyspace.main]
 keys = "text"                     # or "byte": the integers 0 to 255
 partitioner = "consistent-hash"   # spreads the keys over the replicas

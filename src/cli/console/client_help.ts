@@ -31,7 +31,7 @@ const CLIENT_FILES: readonly (readonly [path: string, meaning: string])[] = [
 ];
 
 /** The overview of the verbs. It leaves out `watch-leader` in favour of `show events`. */
-const TASKS: Readonly<Record<string, string>> = {
+export const TASKS: Readonly<Record<string, string>> = {
   "READ AND WRITE": "get put delete expire resolve keys scan count watch",
   "COORDINATE CLIENTS": "cas increment txn lock",
   "BACK UP AND MOVE DATA": "backup restore export import",

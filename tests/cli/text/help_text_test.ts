@@ -81,7 +81,7 @@ Deno.test("one long term does not squeeze the descriptions of a page into a narr
 
 Deno.test("the first page names every verb, and `quartet help VERB` names the command for its page", async () => {
   const { stdout } = await runQuartet(["help"]);
-  for (const { name } of [...VERBS, ...LOCAL_VERBS]) {
+  for (const { name } of [...VERBS, ...LOCAL_VERBS].filter(({ name }) => name !== "watch-leader")) {
     assertStringIncludes(stdout.replaceAll(/\s+/g, " "), ` ${name}`);
   }
   const { stderr } = await runQuartet(["help", "check"]);
