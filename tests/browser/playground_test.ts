@@ -55,7 +55,7 @@ async function solveAll(page: Page): Promise<void> {
 async function repeatLink(page: Page, url: string): Promise<void> {
   await page.getByLabel("Kind of keyspace").selectOption("ring");
   await settled(page);
-  await click(page, "Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message");
+  await click(page, "Back, Steady load, r2, Slow, Put, +3 s, Add replica, +3 s, Wipe disk, +3 s, Kill, Back, Next message");
   const [hash, time] = [await page.innerText("#trace"), await page.innerText("time")];
   await page.waitForURL(new RegExp(`at=${Math.round(1000 * parseFloat(time))}&`));
   const link = new URL(page.url()).hash.slice(1);

@@ -8,12 +8,7 @@ import { findProcess, isRunning } from "../../src/cli/local/os_process.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 import { type Place, writeClusterToml } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
-import {
-  binaryUnderTest,
-  type CommandResult,
-  runCommand,
-  runQuartet,
-} from "../harness/processes.ts";
+import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 /** The secret of every cluster here: no command may print it. */
 const SECRET = "f1e2d3c4 correct horse battery";

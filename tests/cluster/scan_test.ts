@@ -111,7 +111,7 @@ clusterTest(
     assertEquals(rest.stdout, "user:598\ta\\u0009b\\u000a\nuser:599\ta\\u0009b\\u000a\n");
     const none = await cluster.client("keys", "nothing");
     assertEquals([none.code, none.stdout, none.stderr], [0, "", "no keys\n"]);
-    const json = await cluster.client("--json", "scan", "user:");
+    const json = await cluster.client("--json", "scan", "user:", "--limit", "1000");
     const pages = json.stdout.trimEnd().split("\n").map((line) => JSON.parse(line) as Page);
     assertEquals([keysOf(pages), pages.at(-1)!.more, json.stderr], [keys, false, ""]);
     assert(pages.length >= 3 && pages[0]!.entries[0]!.value === "a\tb\n");

@@ -105,7 +105,9 @@ export class ClusterView {
     if (moveText(this.#backend.config) === undefined) return [];
     const result = await this.#backend.ask({ op: "config" });
     return result.ok && result.value.kind === "config"
-      ? copyProgress(result.value.config, members.flatMap(({ status }) => status ?? []))
+      ? copyProgress(result.value.config, members.flatMap(({ status }) => status ?? [])).filter(({ keys }) =>
+        keys > 0
+      )
       : [];
   }
 
