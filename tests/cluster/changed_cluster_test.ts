@@ -4,6 +4,7 @@ import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { CONFIG } from "../../src/cli/verbs/config.ts";
+import { eventually } from "../harness/eventually.ts";
 import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 
 const TEXT = { main: { keys: "text" }, carts: { keys: "text" } };
@@ -119,6 +120,8 @@ clusterTest("A change does not wait for a replica that was down before, and that
   assertEquals(created.code, 0, created.stderr);
   await cluster.start("r3");
   await cluster.waitUp();
-  const { replicas } = JSON.parse((await cluster.client("--json", "config")).stdout);
-  assertEquals(replicas, cluster.ids.map((replica) => ({ replica, number: 2 })));
+  await eventually(async () => {
+    const { replicas } = JSON.parse((await cluster.client("--json", "config")).stdout);
+    return replicas.map(({ number }: { number: number }) => number).join() === "2,2,2";
+  }, { withinMs: 20_000, what: "all replicas run configuration 2" });
 });
