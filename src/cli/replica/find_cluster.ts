@@ -31,6 +31,9 @@ const ASK_INTERVAL_MS = 500;
 /** Timeout for a configuration request to another member before the replica starts. */
 const JOIN_MS = 1000;
 
+/** Timeout for the second try of a replica that cannot start without an answer. The members may be far away or busy. */
+const SLOW_JOIN_MS = 10_000;
+
 /** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
 const ADDED_WITHIN_MS = 10_000;
 
@@ -115,13 +118,8 @@ async function findCluster(
   const endMs = members.clock.nowMs() + ADDED_WITHIN_MS;
   try {
     for (let isFirst = true;; isFirst = false) {
-      const replies = await Promise.all(
-        others.map((other) => members.ask(other, { op: "config", whole: true }, JOIN_MS)),
-      );
-      const known = replies.flatMap(({ result }) => configIn(result) ?? []).map(knownIn).sort((a, b) =>
-        b.number - a.number
-      );
-      const [newest] = known;
+      const newest = await askNewest(members, others, JOIN_MS) ??
+        (isListed ? undefined : await askNewest(members, others, SLOW_JOIN_MS));
       if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) {
         return ok({ joined: newest, isReaddressed: await isReaddressed(id, file, newest, members) });
       }
@@ -147,6 +145,20 @@ async function findCluster(
   } finally {
     members.close();
   }
+}
+
+/** The newest configuration that these members report; undefined if none answers in time. */
+async function askNewest(
+  members: Caller,
+  ids: readonly ReplicaId[],
+  timeoutMs: number,
+): Promise<Known | undefined> {
+  const replies = await Promise.all(
+    ids.map((id) => members.ask(id, { op: "config", whole: true }, timeoutMs)),
+  );
+  return replies.flatMap(({ result }) => configIn(result) ?? []).map(knownIn).sort((a, b) =>
+    b.number - a.number
+  )[0];
 }
 
 /** Whether the file has another address for this replica than the configuration, and the files of members have it too. */

@@ -1,6 +1,8 @@
 /** Verbs work over a slow link if `--timeout` allows for it. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Lab } from "../../../scripts/operator/lab.ts";
+import { findStart } from "../../../src/cli/replica/find_cluster.ts";
+import { siteAt } from "../../../src/cli/replica/site.ts";
 import { parseArguments } from "../../../src/cli/text/arguments.ts";
 import { Output } from "../../../src/cli/text/output.ts";
 import { COUNT } from "../../../src/cli/verbs/backup/count.ts";
@@ -11,6 +13,7 @@ import { TOKEN } from "../../../src/cli/verbs/token.ts";
 import { WAIT } from "../../../src/cli/verbs/wait.ts";
 import { Caller, type CallerLink } from "../../../src/client/caller.ts";
 import { pause } from "../../../src/client/clock.ts";
+import type { ReplicaId } from "../../../src/membership/replica_id.ts";
 import { inLab } from "../../harness/lab.ts";
 
 const PLAN = { founderCount: 3, keyspaces: { items: 3 } };
@@ -38,6 +41,12 @@ function slowLink(near: Caller, lost: string | undefined): CallerLink {
   };
 }
 
+function slowCaller(lab: Lab, timeoutMs: number, lost?: string): Caller {
+  const near = lab.callerOf(lab.file);
+  const link = slowLink(near, lost);
+  return new Caller({ link, clock: near.clock, replicas: lab.file.members, areAllMembers: true, timeoutMs });
+}
+
 async function exitOf(
   lab: Lab,
   line: string,
@@ -46,15 +55,7 @@ async function exitOf(
   const [name, ...words] = line.split(" ");
   const verb = [CONFIG, COUNT, SETTING, SHOW, TOKEN, WAIT].find((each) => each.name === name)!;
   const { file: config } = lab;
-  const near = lab.callerOf(config);
-  const link = slowLink(near, lost);
-  const caller = new Caller({
-    link,
-    clock: near.clock,
-    replicas: config.members,
-    areAllMembers: true,
-    timeoutMs,
-  });
+  const caller = slowCaller(lab, timeoutMs, lost);
   const output = new Output({ isJson: true });
   output.silence();
   const action = verb.parse(parseArguments(words, verb.flags));
@@ -81,4 +82,17 @@ Deno.test("A verb does not spend a long --timeout on a replica that is lost", ()
     const beginMs = lab.world.queue.nowMs;
     assertEquals(await exitOf(lab, "config", { timeoutMs: 600_000, lost: "r3" }), 0);
     assert(lab.world.queue.nowMs - beginMs < 30_000);
+  }));
+
+Deno.test("With a round trip of 600 ms, a new replica finds the cluster, and waits to be added", () =>
+  inLab(PLAN, async (lab) => {
+    const start = await findStart({
+      id: "r4" as ReplicaId,
+      file: lab.file,
+      site: { ...siteAt("unused"), callerOf: () => slowCaller(lab, 1000) },
+      isRebuilt: true,
+      onWait: () => {},
+    });
+    assert(!start.ok);
+    assertStringIncludes(start.failure.message, "the cluster has no replica r4");
   }));
