@@ -253,7 +253,7 @@ async function planChange(
   const notice = isForced
     ? "without a majority, changes and writes that only the other replicas know are lost"
     : isRaising
-    ? "after this change, no replica can go back to quartet 0.1.0"
+    ? "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final"
     : undefined;
   const facts = statusesIn(views).map(({ id, storage, security }) => ({
     id,
@@ -356,7 +356,9 @@ async function awaitEffect(call: Call, { number, edits, beganMs, wereDown }: {
     );
     waiting = newest && (waitsIn(newest, known) ?? await missingAfter(call, newest, down));
     if (newest !== undefined && waiting === undefined) return ok({ ...newest, down });
-    if (waiting !== undefined && waiting !== shown && !output.isJson) output.note(shown = waiting);
+    // A short wait is normal, such as that for the first leader of a new keyspace.
+    const isLong = newest?.step !== undefined || clock.nowMs() > beganMs + PROGRESS_INTERVAL_MS;
+    if (isLong && waiting !== undefined && waiting !== shown && !output.isJson) output.note(shown = waiting);
     if (newest?.step === "copy" && !output.isJson && clock.nowMs() > progressMs) {
       progressMs = clock.nowMs() + PROGRESS_INTERVAL_MS;
       for (const line of copyLines((await findMove(call))?.copies ?? [])) output.note(line);
