@@ -31,7 +31,11 @@ for (const bug of partOf(TESTED_BUGS)) {
     const { test, testName = "" } = bugOf(bug);
     const flags = ["-A", "--no-check", "--fail-fast", "--config", join(copy.root, "deno.json")];
     const args = ["test", ...flags, "--filter", testName, join(copy.root, test!)];
-    const { stdout } = await runCommand(Deno.execPath(), args);
+    // A program that was built beforehand does not have the bug.
+    const { stdout } = await runCommand(Deno.execPath(), args, "", {
+      QUARTET_BINARY: "",
+      QUARTET_BUNDLE: "",
+    });
     assertMatch(stdout, /^FAILED \| \d+ passed \| [1-9]\d* failed/m);
     assertEquals(CRASH.exec(stdout)?.[0], undefined, `the bug only crashes its copy:\n${stdout}`);
   });
