@@ -1,36 +1,30 @@
-/** Runs the examples of the manual's pages `applications`, `http` and `teaching`. @module */
+/**
+ * Runs the programs of the README and the manual, and the commands in their sentences, on the cluster of
+ * `quartet replica --local 4`.
+ * @module
+ */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { dirname, join } from "@std/path";
+import { quartetProgram } from "../../scripts/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { connect } from "../../src/client/library/connect.ts";
-import { manualPage } from "../../src/manual/manual.ts";
+import { manualPage, manualTopics } from "../../src/manual/manual.ts";
 import { ROLES } from "../../src/sim/faults/roles.ts";
 import { FAULT_KINDS } from "../../src/sim/scenario/scenario.ts";
-import { SimCluster } from "../../src/sim/sim_cluster.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
 import { consoleExamplesOf, patternOf, spaced } from "../harness/examples.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
+import { LoneMachine } from "../harness/lone_machine.ts";
+import { whyNoNamespaces } from "../harness/namespaces.ts";
+import { binaryUnderTest } from "../harness/processes.ts";
 
 const LINES_MAX = 64;
-
+const README = Deno.readTextFileSync(join(ROOT, "README.md"));
 const PAGES = ["applications", "http", "teaching"].map((name) => manualPage(name)!).join("");
+const RUN = `deno run -A --config '${join(ROOT, "deno.json")}'`;
+const START = "quartet replica --local 4";
 
 /** The code blocks in the languages that match this pattern. */
-function blocksIn(language: string): string[] {
-  return [...PAGES.matchAll(new RegExp("^```" + language + "\n([^]*?)^```$", "gm"))].map(([, code]) => code!);
-}
-
-/** The lines that a program prints according to its comments. */
-function promisedBy(program: string): string[] {
-  return [...program.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, comment]) => comment!);
-}
-
-/** Replaces the default addresses with those of the cluster. */
-function aimedAt(cluster: RealCluster, code: string): string {
-  return code.replaceAll(/127\.0\.0\.1:741(\d)/g, (_, number) => cluster.addresses[number - 1]!)
-    .replaceAll(/http:\/\/127\.0\.0\.1:841(\d)/g, (_, number) => cluster.url(`r${number}`));
+function blocksIn(language: string, page = PAGES): string[] {
+  return [...page.matchAll(new RegExp("^```" + language + "\n([^]*?)^```$", "gm"))].map(([, code]) => code!);
 }
 
 /** The block that contains this text. */
@@ -41,118 +35,147 @@ function programWith(text: string): string {
   return program;
 }
 
-/** Runs a program in the directory of the cluster, and returns its output. Throws if the program fails. */
-async function run(cluster: RealCluster, command: string, ...args: readonly string[]): Promise<string> {
-  const options = { args: [...args], cwd: cluster.directory, env: { NO_COLOR: "1" } };
-  const { success, stdout, stderr } = await new Deno.Command(command, options).output();
-  const decoder = new TextDecoder();
-  if (success) return decoder.decode(stdout);
-  throw new Error(`${args.join(" ")} failed: ${decoder.decode(stdout)}${decoder.decode(stderr)}`);
+/** A program that runs `code` with the `kv` of the manual's first example. */
+function withClient(code: string): string {
+  return `${programWith('"user:1"').split(/^await /m)[0]}${code}\nkv.close();`;
 }
 
-const LEDGER = { ledger: { keys: "text", mode: "strong", replication: 3 } } as const;
+/** The terminal of a reader, in the directory in which the cluster was started. */
+class Terminal {
+  readonly #machine: LoneMachine;
+  readonly #directory: string;
 
-Deno.test("manual: two workers share a queue of commands, and each command runs once", async () => {
-  await using cluster = await RealCluster.start({ replicas: 3, keyspace: LEDGER });
-  const program = aimedAt(cluster, programWith("// jobs.ts"));
-  await Deno.writeTextFile(join(cluster.directory, "jobs.ts"), program);
-  const jobs = (...args: readonly string[]): Promise<string> =>
-    run(cluster, Deno.execPath(), "run", "-A", "--config", join(ROOT, "deno.json"), "jobs.ts", ...args);
+  constructor(machine: LoneMachine) {
+    this.#machine = machine;
+    this.#directory = machine.folder("here");
+  }
+
+  save(name: string, text: string): void {
+    Deno.writeTextFileSync(join(this.#directory, name), text);
+  }
+
+  /** Runs a script that must end with this exit code, and returns its output. */
+  async run(script: string, exitCode = 0): Promise<string> {
+    const setup = `export PATH='${dirname(Deno.execPath())}':"$PATH" no_proxy='*'
+      quartet() { '${quartetProgram(binaryUnderTest()).join("' '")}' "$@"; }`;
+    const { code, stdout, stderr } = await this.#machine.run(
+      this.#directory,
+      "sh",
+      "-ec",
+      `${setup}\n${script}`,
+    );
+    assertEquals(code, exitCode, `${script}\n${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Runs a program, which must print what its comments say. */
+  async runProgram(program: string): Promise<void> {
+    this.save("app.mjs", program);
+    const promised = [...program.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(([, comment]) => comment);
+    assertEquals(await this.run(`${RUN} app.mjs`), promised.join(""));
+  }
+}
+
+async function shortPrograms(terminal: Terminal): Promise<void> {
+  await terminal.runProgram(blocksIn("ts", README)[0]!);
+  await terminal.runProgram(programWith('"user:1"'));
+  // jobs.test.mjs starts its own clusters. `package_test.ts` runs it, with the installed package.
+  const examples = blocksIn("js").filter((code) => !code.startsWith("// jobs.test.mjs"));
+  await terminal.runProgram(withClient(examples.join("")));
+}
+
+async function concepts(terminal: Terminal): Promise<void> {
+  const commandsOf = (name: string): string => blocksIn("sh", manualPage(name)!).join("");
+  assertEquals(await terminal.run(commandsOf("guarantees")), "only one at a time\nhello\n");
+  await terminal.run(commandsOf("concepts"));
+}
+
+async function http(terminal: Terminal): Promise<void> {
+  terminal.save("logo.png", "a picture");
+  const requests = blocksIn("sh").join("").replaceAll(/^curl/gm, "curl -fsS");
+  assertMatch(await terminal.run(requests), /"value": ?"hello"/);
+  terminal.save("report.py", programWith("# report.py"));
+  assertMatch(await terminal.run("python3 report.py"), /^run 1, page 1, fencing \d+$/m);
+}
+
+/** Two workers share the queue, and each command runs once. */
+async function queue(terminal: Terminal): Promise<void> {
+  terminal.save("jobs.ts", programWith("// jobs.ts"));
+  const jobs = (words: string): Promise<string> => terminal.run(`${RUN} jobs.ts ${words}`);
   const names = Array.from({ length: 6 }, (_, index) => `job ${index}`);
-  await Promise.all(names.map((name) => jobs("add", `echo ${name}`)));
-  await jobs("add", "exit 3");
+  for (const name of names) await jobs(`add 'echo ${name}'`);
+  await jobs("add 'exit 3'");
   const outputs = await Promise.all([jobs("work"), jobs("work")]);
   assertEquals(outputs.join("").trim().split("\n").sort(), names);
   const states = (await jobs("list")).trim().split("\n").map((line) => JSON.parse(line).state);
-  assertEquals(states.filter((state) => state === "done").length, names.length);
-  assertEquals(states.filter((state) => state === "failed").length, 1);
-});
+  assertEquals(states, [...names.map(() => "done"), "failed"]);
+}
+
+/** One person gets the seat, while the first replica is down. */
+async function bookings(terminal: Terminal): Promise<void> {
+  terminal.save("seats.py", programWith("# seats.py"));
+  await terminal.run("quartet replica --local kill r1");
+  await terminal.runProgram(withClient(`for (let row = 0; row < 10; row++) {
+    await Promise.all(Array.from({ length: 100 }, (_, at) => kv.put("seat/B" + (100 * row + at), "Dan")));
+  }`));
+  const [booked, ...others] = (await Promise.all(
+    ["Ann", "Bob", "Cem"].map((name) => terminal.run(`python3 seats.py book 12A ${name} 2>&1 || true`)),
+  )).sort();
+  assertEquals(others, ["12A is taken\n", "12A is taken\n"]);
+  const listed = (await terminal.run("python3 seats.py list")).trim().split("\n");
+  assertEquals([listed[0], listed.length], [booked!.replace("is booked for ", "").trim(), 1001]);
+  await terminal.run("quartet replica --local restart r1");
+}
+
+async function homework(terminal: Terminal): Promise<void> {
+  terminal.save("stale.toml", programWith("a stale read"));
+  for (const { command, expected = [] } of consoleExamplesOf(PAGES)) {
+    const exitCode = expected.some((line) => line.startsWith("violated")) ? 1 : 0;
+    const output = await terminal.run(command.replace(/^deno task/, `cd '${ROOT}'; $&`), exitCode);
+    assert(patternOf(expected).test(spaced(output)), `${command}\n${output.slice(-2000)}`);
+  }
+}
+
+const PLACEHOLDERS: Readonly<Record<string, string>> = {
+  DIR: "quartet-local/data/r2",
+  LEFT: "left.ndjson.gz",
+  PREFIX: "job/ --keyspace ledger",
+  TOPIC: "tour",
+  VERB: "status",
+};
+
+/** Sentences only name these commands; code blocks show them in full. */
+const ONLY_NAMED = /^quartet (client( fault| lock| workload| token create)?|replica --local)$/;
+/** `operator_pages_test.ts` runs these, because they need a secret or other machines. */
+const FOR_OPERATORS = /^quartet client (certificate|secret|--connect)/;
+
+async function sentences(terminal: Terminal): Promise<void> {
+  const text = README + manualTopics().map(({ name }) => manualPage(name)).join("");
+  const commands = new Set(text.replaceAll(/\s+/g, " ").match(/(?<=`)quartet (client|replica|help)[^`]*/g));
+  assert(commands.delete(START));
+  // In this order, r2 is killed after the commands of clients, and before its directory is verified.
+  for (const command of [...commands].sort()) {
+    if (ONLY_NAMED.test(command) || FOR_OPERATORS.test(command)) continue;
+    const line = command.replace(" …", "").replaceAll(/[A-Z]+/g, (word) => PLACEHOLDERS[word] ?? word);
+    await terminal.run(line.replace(/client (apply|delete).*/, "$& --yes"));
+  }
+}
 
 Deno.test(
   unless(
-    await whyNoProgram("python3"),
-    "manual: one seat is booked by one person, while a replica is down",
+    await whyNoNamespaces() ?? await whyNoProgram("curl", "jq", "python3"),
+    "manual: the programs, the homework and the commands in sentences work on a local cluster",
   ),
-  async () => {
-    await using cluster = await RealCluster.start({ replicas: 3, keyspace: LEDGER });
-    const replicas = JSON.stringify(cluster.ids.map((id) => cluster.url(id)));
-    const program = programWith("# seats.py").replace(/^REPLICAS = .*$/m, `REPLICAS = ${replicas}`);
-    await Deno.writeTextFile(join(cluster.directory, "seats.py"), program);
-    const seats = (...args: readonly string[]): Promise<string> =>
-      run(cluster, "python3", "seats.py", ...args).catch((error) => error.message);
-    await cluster.kill("r1");
-    const answers = await Promise.all(["Ann", "Bob", "Cem"].map((name) => seats("book", "12A", name)));
-    assertEquals(
-      answers.filter((answer) => answer.startsWith("12A is booked for")).length,
-      1,
-      answers.join(),
-    );
-    assertEquals(answers.filter((answer) => answer.includes("12A is taken")).length, 2, answers.join());
-    const [, winner] = /for (\w+)/.exec(answers.join())!;
-    await using kv = await connect({ addresses: cluster.addresses });
-    await Promise.all(Array.from({ length: 1000 }, (_, at) => kv.put(`seat/B${at}`, "Dan")));
-    const listed = (await seats("list")).trim().split("\n");
-    assertEquals([listed[0], listed.length], [`12A ${winner}`, 1001]);
+  async (t) => {
+    await using machine = await LoneMachine.make();
+    const terminal = new Terminal(machine);
+    await terminal.run(`${START} --detach`);
+    for (const part of [shortPrograms, concepts, http, queue, bookings, homework, sentences]) {
+      await terminal.run("quartet client wait up --timeout 30s");
+      await t.step(part.name, () => part(terminal));
+    }
   },
 );
-
-Deno.test("manual: the short examples print what their comments say", async () => {
-  // `package_test.ts` runs jobs.test.mjs and report.py, with the installed package.
-  for (const program of blocksIn("js").filter((code) => !code.startsWith("// jobs.test.mjs"))) {
-    const keyspace = { ...LEDGER, items: { keys: "text" }, carts: { keys: "text", siblings: true } };
-    await using cluster = await SimCluster.start({ replicas: 3, keyspace });
-    const printed: string[] = [];
-    const console = { log: (...values: unknown[]) => printed.push(values.map(String).join(" ")) };
-    await new Function("kv", "console", `return (async () => {${program}})()`)(
-      await cluster.connect(),
-      console,
-    );
-    assertEquals(printed, promisedBy(program));
-  }
-});
-
-Deno.test("manual: the first program, the requests with curl, and the homework", async (t) => {
-  const ring = { keys: "text", partitioner: "consistent-hash", replication: 3 };
-  const keyspace = { main: ring, items: ring, ...LEDGER };
-  await using cluster = await RealCluster.start({ keyspace, settings: PATIENT });
-  const save = (name: string, text: string): void =>
-    Deno.writeTextFileSync(join(cluster.directory, name), text);
-  await t.step("app.mjs", async () => {
-    const program = programWith('"user:1"');
-    save("app.mjs", aimedAt(cluster, program));
-    const output = await run(
-      cluster,
-      Deno.execPath(),
-      "run",
-      "-A",
-      "--config",
-      join(ROOT, "deno.json"),
-      "app.mjs",
-    );
-    assertEquals(output.trim().split("\n"), promisedBy(program));
-  });
-  await t.step({
-    ...unless(await whyNoProgram("curl"), "curl"),
-    fn: async () => {
-      save("logo.png", "a picture");
-      const script = aimedAt(cluster, blocksIn("sh").join("")).replaceAll(
-        /^curl/gm,
-        "curl -fsS --noproxy '*'",
-      );
-      assertMatch(await run(cluster, "sh", "-ec", script), /"value": ?"hello"/);
-    },
-  });
-  await t.step("homework", async () => {
-    save("stale.toml", programWith("a stale read"));
-    const functions = `quartet() { '${quartetCommand(undefined, []).flat().join("' '")}' "$@"; }
-      deno() { cd '${ROOT}' && '${Deno.execPath()}' "$@"; }`;
-    for (const { command, expected = [] } of consoleExamplesOf(PAGES)) {
-      const code = expected.some((line) => line.startsWith("violated")) ? 1 : 0;
-      const output = await run(cluster, "sh", "-c", `${functions}\n${command}\n[ $? = ${code} ]`);
-      assert(patternOf(expected).test(spaced(output)), `${command}\n${output.slice(-2000)}`);
-    }
-  });
-});
 
 Deno.test("manual: the format of scenarios names every field, fault and role", async () => {
   const source = await Deno.readTextFile(join(ROOT, "src/sim/scenario/document.ts"));

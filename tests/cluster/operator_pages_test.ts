@@ -16,8 +16,7 @@ import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
 
 const NOT_RUN = {
-  "useradd": "it would change the users of this machine",
-  "docker build": "it needs a container engine",
+  "docker build": "image_test.ts builds the image with buildah",
   "docker run": "it needs a container engine",
 };
 
@@ -37,6 +36,13 @@ function example(text: string): string {
   assert(found !== undefined, `the pages have no example with "${text}"`);
   unused.delete(found);
   return found;
+}
+
+/** The first command within a sentence of this page that contains this text. */
+function mentioned(page: string, text: string): string {
+  const found = manualPage(page)!.match(/`[^`\n]+`/g)!.find((each) => each.includes(text));
+  assert(found !== undefined, `${page} mentions no command with "${text}"`);
+  return found.slice(1, -1);
 }
 
 function commandOf(unit: string): string {
@@ -76,16 +82,11 @@ class Site {
   /** Starts or restarts a replica, by default as its service does. */
   async start(id: string, line = commandOf(Deno.readTextFileSync(UNIT)).replaceAll("%i", id)): Promise<void> {
     const words = this.#words(`exec env ${line} 2>&1`);
-    const limit = { withinMs: 60_000, what: line };
-    // Like the unit, start it again if it fails: a new member gives its peers only a second to answer.
-    await eventually(async () => {
-      await this.stop(id);
-      const replica = await this.#machine.startCommand(this.#machine.directory, words, "");
-      this.#replicas.set(id, replica);
-      await eventually(() => /^(ready|error:) /m.test(replica.output()), limit);
-      assert(/^ready /m.test(replica.output()), replica.output());
-      return true;
-    }, limit);
+    await this.stop(id);
+    const replica = await this.#machine.startCommand(this.#machine.directory, words, "");
+    this.#replicas.set(id, replica);
+    await eventually(() => /^(ready|error:) /m.test(replica.output()), { withinMs: 60_000, what: line });
+    assert(/^ready /m.test(replica.output()), replica.output());
   }
 
   async systemctl(text: string): Promise<void> {
@@ -112,11 +113,12 @@ class Site {
 
   #words(line: string): string[] {
     const root = this.#machine.directory;
-    // There is no user quartet, and nobody to confirm a change.
-    const script = this.rooted(line).replaceAll(" -o quartet", "").replaceAll(
-      /client (member|apply).*/g,
-      "$& --yes",
-    );
+    // The user quartet exists only in that directory, and there is nobody to confirm a change.
+    const script = this.rooted(line)
+      .replace(/^useradd/m, `$& --prefix ${root}`)
+      .replace(/^systemctl enable --now/, `systemctl --root ${root} enable`)
+      .replaceAll("-o quartet", `-o "$(grep ^quartet: ${root}/etc/passwd | cut -d: -f3)"`)
+      .replaceAll(/client (member|apply).*/g, "$& --yes");
     return ["env", `PATH=${root}:${Deno.env.get("PATH")}`, "no_proxy=*", "sh", "-ec", script];
   }
 }
@@ -131,8 +133,8 @@ exit $code`;
   site.write("quartet", script, 0o755);
   site.write("quartet@.service", Deno.readTextFileSync(UNIT));
   await site.shell("for n in 1 2 3 4 5; do ip address add 10.0.0.$n/32 dev lo; done");
-  await site.shell("mkdir -p /usr/local/bin /etc/systemd/system /var/backups");
-  await site.run("init 10.", "install -m 755", "install -d", "install -m 600", "install -m 644");
+  await site.shell("mkdir -p /usr/local/bin /etc/systemd/system /var/backups; touch /etc/passwd /etc/group");
+  await site.run("init 10.", "useradd", "install -m 755", "install -d", "install -m 600", "install -m 644");
   await Promise.all([
     site.systemctl("enable --now"),
     site.start("r2"),
@@ -164,11 +166,18 @@ async function secure(site: Site): Promise<void> {
   site.write("token", await site.run("token create shop"));
   await site.retry(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
   assertStringIncludes(await site.run("token list", "token revoke"), "shop");
+  await site.shell(mentioned("security", "client secret"));
 }
 
 async function backUp(site: Site): Promise<void> {
   await site.retry("quartet client put user:7 Ada && quartet client put cash 100 --keyspace ledger");
   await site.run("backup lab", "backup verify", "zcat", "gz --dry-run", "gz --merge", "user: --merge");
+  for (const [, name, unit] of example("[Timer]").matchAll(/^# (.*)\n([^#]*)/gm)) {
+    site.write(`etc/systemd/system/${name}`, unit!, 0o644);
+  }
+  await site.shell(mentioned("backup", "systemctl enable"));
+  const timer = "/etc/systemd/system/timers.target.wants/quartet-backup.timer";
+  await site.shell(`test -L ${timer}; systemd-analyze verify /etc/systemd/system/quartet-backup.*`);
   await site.shell(commandOf(example("[Timer]")));
   site.write("people.csv", "email,name\nada@example.com,Ada\n");
   await site.run("client export", "client import", "restore --cancel", "client repair");
@@ -224,11 +233,13 @@ async function startWithoutFile(site: Site): Promise<void> {
     site.start("r4", "IPPORT=10.0.0.4:8080 quartet replica"),
   ]);
   for (const text of ["/peers", "type=remove"]) await site.retry(`${example(text)} --fail-with-body`);
+  await site.retry("quartet client --connect 10.0.0.1:18080 put k v ALL");
+  assertEquals(await site.retry(mentioned("configuration", "--connect 10.")), "v\n");
 }
 
 Deno.test(
   unless(
-    await whyNoNamespaces() ?? await whyNoProgram("curl", "openssl"),
+    await whyNoNamespaces() ?? await whyNoProgram("curl", "openssl", "useradd", "systemctl"),
     "Every command of the pages for operators works on three machines with TLS",
   ),
   async () => {
