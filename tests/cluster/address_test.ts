@@ -2,6 +2,9 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { StartError } from "../../src/cli/local/replica_process.ts";
+import { readStored } from "../../src/cli/replica/find_cluster.ts";
+import { siteAt } from "../../src/cli/replica/site.ts";
+import { isUnjoined } from "../../src/replica/configuration/stored.ts";
 import { PATIENT } from "../harness/cluster_toml.ts";
 import type { Place } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
@@ -107,6 +110,11 @@ clusterTest(
     settings: PATIENT,
   },
   async (cluster) => {
+    // Until a new replica has stored that it has joined, it takes its file as it is; see the next test.
+    await eventually(async () => !isUnjoined(await readStored(siteAt(cluster.dataDirectory("r2")))), {
+      withinMs: 20_000,
+      what: "r2 has joined",
+    });
     await cluster.stop("r2");
     await Deno.copyFile(
       await editedConfig(cluster, { "replication = 2": "replication = 1" }),
