@@ -79,7 +79,7 @@ function judge(calls: readonly SystemCall[], logPath: string): Judgement {
 const reason = await whyNoStrace();
 
 Deno.test({
-  ...unless(reason, "H24: strace shows a sync of each record before its acknowledgement"),
+  ...unless(reason, "H2, H24: strace shows a sync of each record before its acknowledgement"),
   fn: async () => {
     await using cluster = await LocalCluster.start();
     using client = new ClusterClient(cluster, 10_000);

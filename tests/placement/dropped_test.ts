@@ -30,7 +30,7 @@ function lost(changing: ChangingCluster, through: string): string[] {
 }
 
 for (const [name, carts] of Object.entries({ "an eventual": RING, "a strong": STRONG })) {
-  Deno.test(`H28: ${name} keyspace that is created again has its keys, though most members are new`, () => {
+  Deno.test(`H26: ${name} keyspace that is created again has its keys, though most members are new`, () => {
     const changing = new ChangingCluster(table("r4 r5 r6", carts));
     for (const key of KEYS) {
       assert(changing.ask("r4", { op: "put", keyspace: "carts", key, value: "a" }).startsWith("written"));
@@ -54,7 +54,7 @@ Deno.test("H28: while a dropped keyspace is created again, no request waits for 
   assertEquals(lost(changing, "r1"), []);
 });
 
-Deno.test("H28: a dropped keyspace has its keys though one of its replicas has left, but not after two", () => {
+Deno.test("H26: a dropped keyspace has its keys though one of its replicas has left, but not after two", () => {
   const changing = new ChangingCluster(table("r1 r2 r3", MAIN));
   for (const key of KEYS) changing.ask("r1", { op: "put", keyspace: "carts", key, value: "a" });
   changing.change(table("r1 r2 r3"));
@@ -71,7 +71,7 @@ Deno.test("H28: a dropped keyspace has its keys though one of its replicas has l
   );
 });
 
-Deno.test("H28: a keyspace that is dropped again before its keys have moved still has them", () => {
+Deno.test("H26: a keyspace that is dropped again before its keys have moved still has them", () => {
   const changing = new ChangingCluster(table("r1 r2 r3", MAIN));
   for (const key of KEYS) changing.ask("r1", { op: "put", keyspace: "carts", key, value: "a" });
   changing.change(table("r1 r2 r3"));
@@ -98,7 +98,7 @@ Deno.test("H7: a wiped replica of a dropped keyspace copies its keys, though mos
   assertEquals(lost(changing, "r3"), []);
 });
 
-Deno.test("H28: while a keyspace that is created again hands over its writes, its keys cannot move again", () => {
+Deno.test("H26: while a keyspace that is created again hands over its writes, its keys cannot move again", () => {
   let agreed: Agreed = { content: table("r1 r2 r3", MAIN) };
   for (const content of [table("r1 r2 r3"), table("r1 r2 r4"), table("r1 r2 r4", MAIN)]) {
     const next = afterChange(settled(agreed), { content });

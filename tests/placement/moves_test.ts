@@ -176,7 +176,7 @@ for (const partitioner of ["all", "consistent-hash"]) {
   });
 }
 
-Deno.test("H28: a keyspace that was dropped while members changed has all its keys when it is created again", () => {
+Deno.test("H26: a keyspace that was dropped while members changed has all its keys when it is created again", () => {
   const carts = { ...RING, replication: 1 };
   const about = (keyspaces: Readonly<Record<string, unknown>>, memberCount: number): StageOptions => ({
     memberCount,
