@@ -81,7 +81,7 @@ async function follow(lab: Lab, { command, on = [], if_lost }: Remedy): Promise<
   let next: Remedy | undefined;
   if (command.startsWith("quartet replica")) next = await start(lab, machines, command);
   else if (command === "kill PID") machines.forEach((machine) => machine.stop());
-  else if (command === "quartet client config > cluster.toml") next = await replaceFiles(lab, machines);
+  else if (command.startsWith("quartet client config >")) next = await replaceFiles(lab, machines);
   else {
     const lost = lab.machine(if_lost ?? "");
     const line = command.replace("quartet client ", "").replace(

@@ -43,10 +43,13 @@ export function acceptLoss(id: string, keyspace: string): Remedy {
   };
 }
 
+/** Writes another file, because the shell would empty the cluster file, and its secret, before the client reads it. */
 export function useAgreedFile(on: readonly string[]): Remedy {
   return {
-    text: "replaces the cluster file by the agreed one; then start the replica again",
-    command: "quartet client config > cluster.toml",
+    text:
+      "saves the agreed configuration; add the cluster file's lines for the secret and certificates at its top, " +
+      "give it mode 600, and start the replica with it in place of that file",
+    command: "quartet client config > agreed.toml",
     on,
   };
 }

@@ -66,7 +66,7 @@ export function healthOf(
     ...strays.map((id) => `${id} belongs to another cluster of the same name; start it with --rebuild`),
     ...unservedLevels(statuses),
     ...silent.map((id) =>
-      `${id} does not answer: start, resume or restart it; if it is lost for good, see quartet client help member`
+      `${id} does not answer: start, resume or restart it; after a lost disk or machine, see quartet help troubleshooting`
     ),
     ...cutLinks(statuses),
     ...statuses.flatMap(ownProblems),

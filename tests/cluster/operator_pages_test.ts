@@ -8,6 +8,7 @@ import { join } from "@std/path";
 import { quartetProgram } from "../../scripts/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { manualPage } from "../../src/manual/manual.ts";
+import type { Health } from "../../src/view/health.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { AUTHORITY, Openssl } from "../harness/certificate_sets.ts";
 import { eventually } from "../harness/eventually.ts";
@@ -183,6 +184,17 @@ async function backUp(site: Site): Promise<void> {
   await site.run("client export", "client import", "restore --cancel", "client repair");
 }
 
+/** Follows the remedy for a wrong cluster file, which must leave the only file with the secret intact. */
+async function replaceFile(site: Site): Promise<void> {
+  await site.stop("r3");
+  const { health } = JSON.parse(await site.shell("quartet client status --json"));
+  const { command } = (health as Health).remedies!.find(({ command }) => command.includes("config"))!;
+  await site.shell(`cp cluster.toml before.toml; ${command}; cmp cluster.toml before.toml`);
+  await site.shell(`grep ^secret cluster.toml | cat - ${command.split("> ")[1]} > /etc/quartet/cluster.toml`);
+  await site.start("r3");
+  await site.run("wait up");
+}
+
 async function recover(site: Site): Promise<void> {
   await site.stop("r3");
   await site.retry(example("--check"));
@@ -191,7 +203,7 @@ async function recover(site: Site): Promise<void> {
   await site.loseDisks("r2", "r3");
   await Promise.all([site.start("r2"), site.systemctl("restart quartet@r3")]);
   await site.start("r1", example("--accept-loss"));
-  await site.run("wait up");
+  await site.run("wait up --timeout 10m", "wait converged");
   await site.stop(...IDS);
   await Promise.all(IDS.map((id) => site.start(id, example("--restore").replaceAll("r1", id))));
   await site.run("wait up");
@@ -245,7 +257,9 @@ Deno.test(
   async () => {
     await using machine = await LoneMachine.make();
     const site = new Site(machine);
-    for (const part of [install, operate, secure, backUp, recover, startFromBackup]) await part(site);
+    for (const part of [install, operate, secure, backUp, replaceFile, recover, startFromBackup]) {
+      await part(site);
+    }
     await useOwnAuthority(site, new Openssl(machine.directory));
     await startWithoutFile(site);
     Object.keys(NOT_RUN).forEach(example);

@@ -68,7 +68,7 @@ EXAMPLES
       if (call.output.isJson) call.output.json({ ok: true, certificate });
       else call.output.line(certificate.trimEnd());
       call.output.note(
-        "give this to single programs; a browser or system that trusts it trusts whoever has the secret",
+        "do not install this system-wide or in your usual browser: whoever has the secret can sign for any name",
       );
       return 0;
     };

@@ -67,7 +67,7 @@ Deno.test("status shows which replicas reach each other since when, and the mach
     pageLines(views, PLAIN).slice(4).join("\n"),
     `
 degraded: 2 of 3 replicas are ready; 2 problems
-r3 does not answer: start, resume or restart it; if it is lost for good, see quartet client help member
+r3 does not answer: start, resume or restart it; after a lost disk or machine, see quartet help troubleshooting
 r2 cannot reach r3, but r4 can: check the network between r2 and r3
 
 sees  r1     r2     r3
