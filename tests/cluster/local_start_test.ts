@@ -69,7 +69,16 @@ Deno.test({
     );
     const second = await machine.start(here, ["replica", "--local", "4"], "Ctrl-C");
     assertEquals((await machine.run(here, "sh", "-c", get)).stdout, "hello\n");
+    const elsewhere = await machine.quartet(here, "replica", "--local", "stop", "--data", "scratch");
+    assertEquals(elsewhere.code, 64, "a second directory would share the ports in the cluster file");
+    assertStringIncludes(elsewhere.stderr, "--data needs a cluster file of your own");
     assertEquals(await second.end("SIGTERM"), 0);
+
+    const named = ["replica", "--local", "3", "--config", "quartet-local/cluster.toml", "--data", "scratch"];
+    assertStringIncludes(
+      (await machine.quartet(here, ...named)).stderr,
+      "replica --local --config quartet-local/cluster.toml --data scratch 4, or change the file",
+    );
   },
 });
 

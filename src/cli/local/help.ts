@@ -8,7 +8,10 @@ export const REPLICAS_DEFAULT = 4;
 
 export const LOCAL_FLAGS: Flags = {
   config: { value: "FILE", help: "cluster file (default: cluster.toml, else quartet-local/cluster.toml)" },
-  data: { value: "DIR", help: "directory for all replicas (default: data beside the cluster file)" },
+  data: {
+    value: "DIR",
+    help: "directory for all replicas of your own cluster file (default: data beside it)",
+  },
   binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
   from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
   detach: { help: "start in the background", short: "d" },

@@ -62,6 +62,13 @@ export async function localCommand(
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isOwn = path === LOCAL_FILE && given === undefined;
+  if (isOwn && flags.has("data")) {
+    // `movePorts` edits the file in quartet-local, which is safe only if one data directory uses it.
+    throw new UsageError(
+      `--data needs a cluster file of your own; write one with ${entrance.typedClient} init, ` +
+        `or leave out --data to use ${dirname(LOCAL_FILE)}`,
+    );
+  }
   const from = flags.get("from");
   if (from !== undefined && (!isOwn || await exists(path))) {
     throw new UsageError(
@@ -78,10 +85,10 @@ export async function localCommand(
     await Deno.writeTextFile(path, text, { createNew: true });
   }
   const config = await configIn(path);
-  if (count !== undefined && count !== config.members.length) {
-    throw wrongCount(count, config, { path, isOwn, typed: entrance.typed });
-  }
   const setup = setupOf(path, config, flags, entrance);
+  if (count !== undefined && count !== config.members.length) {
+    throw wrongCount(count, config, { path, isOwn, typed: setup.clusterCommand });
+  }
   const isMoved = isStart && isOwn && await movePorts(setup);
   await clusterCommand(isMoved ? { ...setup, config: await configIn(path) } : setup, {
     verb,
