@@ -203,7 +203,7 @@ async function recover(site: Site): Promise<void> {
   await site.loseDisks("r2", "r3");
   await Promise.all([site.start("r2"), site.systemctl("restart quartet@r3")]);
   await site.start("r1", example("--accept-loss"));
-  await site.run("wait up --timeout 10m", "wait converged");
+  await site.run("wait up --timeout 1m", "wait up --timeout 10m", "wait converged");
   await site.stop(...IDS);
   await Promise.all(IDS.map((id) => site.start(id, example("--restore").replaceAll("r1", id))));
   await site.run("wait up");
