@@ -79,6 +79,10 @@ Deno.test({
       (await machine.quartet(here, ...named)).stderr,
       "replica --local --config quartet-local/cluster.toml --data scratch 4, or change the file",
     );
+    assertStringIncludes(
+      (await machine.quartet(here, "client", "init")).stderr,
+      "to reach the cluster in quartet-local, add --config quartet-local/cluster.toml",
+    );
   },
 });
 

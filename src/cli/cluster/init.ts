@@ -7,7 +7,7 @@ import { typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
 import type { Output } from "../text/output.ts";
 import type { LocalVerb } from "../text/verb.ts";
-import { DEFAULT_FILE } from "./default_file.ts";
+import { DEFAULT_FILE, exists, LOCAL_FILE } from "./default_file.ts";
 import { backupFrom, fileFromBackup } from "./file_from_backup.ts";
 import { newClusterFile } from "./new_file.ts";
 
@@ -78,6 +78,11 @@ async function initCommand({ words, flags }: Arguments, output: Output): Promise
     }
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new UsageError(`${DEFAULT_FILE} cannot be written: ${reason}`);
+  }
+  if (await exists(LOCAL_FILE)) {
+    output.note(
+      `warning: commands here now use the new file; to reach the cluster in quartet-local, add --config ${LOCAL_FILE}`,
+    );
   }
   if (output.isJson) output.json({ ok: true, file: DEFAULT_FILE, replicas: count });
   else if (isRemote) {
