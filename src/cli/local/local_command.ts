@@ -61,8 +61,8 @@ export async function localCommand(
   const isStart = verb === undefined || verb === "start" && words.length === 0;
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
-  const isOwn = path === LOCAL_FILE && given === undefined;
-  if (isOwn && flags.has("data")) {
+  const isGenerated = path === LOCAL_FILE && given === undefined;
+  if (isGenerated && flags.has("data")) {
     // `movePorts` edits the file in quartet-local, which is safe only if one data directory uses it.
     throw new UsageError(
       `--data needs a cluster file of your own; write one with ${entrance.typedClient} init, ` +
@@ -70,12 +70,12 @@ export async function localCommand(
     );
   }
   const from = flags.get("from");
-  if (from !== undefined && (!isOwn || await exists(path))) {
+  if (from !== undefined && (!isGenerated || await exists(path))) {
     throw new UsageError(
       `--from makes a new cluster, but ${path} describes one; leave out --from, or use an empty directory`,
     );
   }
-  if (isOwn && !await exists(path)) {
+  if (isGenerated && !await exists(path)) {
     if (!isStart) throw new UsageError(`there is no cluster here; start one: ${entrance.typed} -d`);
     const made = [count ?? REPLICAS_DEFAULT, { hasFaults: true }] as const;
     const text = from === undefined
@@ -87,9 +87,9 @@ export async function localCommand(
   const config = await configIn(path);
   const setup = setupOf(path, config, flags, entrance);
   if (count !== undefined && count !== config.members.length) {
-    throw wrongCount(count, config, { path, isOwn, typed: setup.clusterCommand });
+    throw wrongCount(count, config, { path, isGenerated, typed: setup.clusterCommand });
   }
-  const isMoved = isStart && isOwn && await movePorts(setup);
+  const isMoved = isStart && isGenerated && await movePorts(setup);
   await clusterCommand(isMoved ? { ...setup, config: await configIn(path) } : setup, {
     verb,
     names: words,
@@ -138,12 +138,16 @@ async function configIn(path: string): Promise<ClusterConfig> {
 function wrongCount(
   count: number,
   { members }: ClusterConfig,
-  { path, isOwn, typed }: { readonly typed: string; readonly path: string; readonly isOwn: boolean },
+  { path, isGenerated, typed }: {
+    readonly typed: string;
+    readonly path: string;
+    readonly isGenerated: boolean;
+  },
 ): UsageError {
   const directory = dirname(path);
   const start = `${typed} ${members.length}`;
   return new UsageError(
-    isOwn
+    isGenerated
       ? `--local ${count}: the cluster in ${directory} has ${
         counted(members.length, "replica")
       }; start it with ${start}, or ` +
