@@ -5,9 +5,9 @@ import { assert } from "../base/assert.ts";
 export const PROTOCOL_VERSION = 1;
 
 /** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
-export const REPLICA_PROTOCOL_VERSION = 6;
+export const REPLICA_PROTOCOL_VERSION = 7;
 
-/** The oldest version of the peer protocol that this replica supports: that of the previous release. */
+/** The oldest version of the peer protocol that this replica supports: that of release 0.2.0. */
 export const REPLICA_PROTOCOL_VERSION_MIN = 5;
 
 /** The first version of the peer protocol with expiring values. A client may still meet an older replica. */

@@ -52,11 +52,22 @@ interface SecuredRelease extends Release {
   readonly certificate: string;
   /** The number of the last lock that was given out. */
   readonly fencing: number;
+  readonly locks?: readonly { readonly until_ms: number }[];
   /** A keyspace that was dropped, and whose keys are still on disk. */
   readonly dropped: { readonly name: string; readonly settings: readonly string[] };
   /** The output of `backup --json`, by file. */
   readonly backups: Readonly<Record<string, { readonly sha256: string; readonly keyspaces: unknown }>>;
 }
+
+/**
+ * The archives of format 5. `carts` and `items` count the equal and the changed keys of an export. Items that expire
+ * count as changed, because CSV has no expiry times.
+ */
+const ARCHIVES = [
+  { version: "0.2.0", name: "data-42fc3a84", keyCount: 1244, carts: [46, 0], items: [439, 10] },
+  { version: "0.3.0", name: "data-3a072382", keyCount: 1356, carts: [48, 0], items: [439, 12] },
+];
+type Archive = typeof ARCHIVES[number];
 
 /** Unpacks an archive as the directory `data` of the cluster. */
 async function unpack(name: string, { directory }: LocalCluster): Promise<string> {
@@ -79,7 +90,7 @@ function sorted(siblings: readonly (string | Expiring)[]): Expiring[] {
 /** Reads a key from all its copies, and returns the fields that `expected` has. */
 async function found(client: ClusterClient, expected: Expected): Promise<unknown> {
   const { keyspace, key } = expected;
-  const level = ["ledger", "bank", "slots"].includes(keyspace) ? "LINEARIZABLE" : "ALL";
+  const level = ["ledger", "bank", "slots", "turned", "again"].includes(keyspace) ? "LINEARIZABLE" : "ALL";
   const named = ["main", "ranges", "slots", "pairs"].includes(keyspace) ? Number(key) : key;
   const result = await client.ask("r1", { op: "get", keyspace, key: named, level });
   if (!result.ok) {
@@ -197,76 +208,77 @@ async function printed(cluster: LocalCluster, ...args: string[]): Promise<string
   return stdout;
 }
 
-Deno.test(
-  unless(
-    WHY_NOT_LINUX,
-    "Directories of format 5 are read completely, with their tokens, locks and dropped keys",
-  ),
-  async () => {
-    await using cluster = await LocalCluster.create({ replicas: 5 });
-    const data = await unpack("data-42fc3a84", cluster);
-    const { host, port } = cluster.places[0]!;
-    const moved = (text: string): string => text.replaceAll("127.0.0.1:", `${host}:`);
-    for (const path of cluster.ids.map((id) => join(data, id, "configuration.json"))) {
-      // The file is encoded again because it has a checksum.
-      const stored = decodeStored(await Deno.readFile(path));
-      assert(stored !== undefined, path);
-      await Deno.writeFile(path, encodeStored(JSON.parse(moved(JSON.stringify(stored)))));
-    }
-    await Deno.writeTextFile(cluster.config, moved(await Deno.readTextFile(join(data, "cluster.toml"))));
-    const release: SecuredRelease = JSON.parse(moved(await Deno.readTextFile(join(data, "expected.json"))));
-    const { secret, tokens, dropped } = release;
-    await withLogs(cluster, async () => {
-      await Promise.all(cluster.ids.map((id) => cluster.start(id)));
-      await printed(cluster, "--timeout", "60s", "wait", "up");
-      const { number, content } = JSON.parse(await printed(cluster, "--json", "config"));
-      assertEquals({ number, content }, release.configuration);
-      // The authority's certificate is made anew each time, from the same key.
-      const keyOf = (pem: string): unknown => new X509Certificate(pem).publicKey.export({ format: "jwk" });
-      assertEquals(keyOf(await printed(cluster, "certificate")), keyOf(release.certificate));
-      using client = new ClusterClient({ places: cluster.places, secret }, 10_000, "lab");
-      await assertRepeats(client, release);
-      await printed(cluster, "keyspace", "create", dropped.name, ...dropped.settings, "--yes");
-      assertEquals(await countRead(client, release, cluster.ids), 1244);
+/** Parses `expected.json` without the keys of locks, which expire a day after the archive was made. */
+function parseRelease(text: string): SecuredRelease {
+  const release: SecuredRelease = JSON.parse(text);
+  const ends = new Set<number | undefined>(release.locks?.map(({ until_ms }) => until_ms));
+  return { ...release, expected: release.expected.filter(({ expires_ms }) => !ends.has(expires_ms)) };
+}
 
-      const exitWith = async (token: string, ...args: string[]): Promise<number> =>
-        (await runQuartet(["client", "--connect", `${host}:${port}`, ...args], "", { QUARTET_TOKEN: token }))
-          .code;
-      assertEquals([
-        await exitWith(tokens.shop, "--keyspace", "items", "put", "by-token", "1"),
-        await exitWith(tokens.shop, "--keyspace", "bank", "get", "new-else"),
-        await exitWith(tokens.shop, "--keyspace", "bank", "put", "by-token", "1"),
-        await exitWith(tokens.monitor, "status"),
-        await exitWith(tokens.monitor, "--keyspace", "bank", "get", "new-else"),
-        await exitWith(tokens.revoked, "--keyspace", "bank", "get", "new-else"),
-      ], [0, 0, 8, 0, 8, 8]);
+async function readDirectories({ name, keyCount }: Archive): Promise<void> {
+  await using cluster = await LocalCluster.create({ replicas: 5 });
+  const data = await unpack(name, cluster);
+  const { host, port } = cluster.places[0]!;
+  const moved = (text: string): string => text.replaceAll("127.0.0.1:", `${host}:`);
+  for (const path of cluster.ids.map((id) => join(data, id, "configuration.json"))) {
+    // The file is encoded again because it has a checksum.
+    const stored = decodeStored(await Deno.readFile(path));
+    assert(stored !== undefined, path);
+    await Deno.writeFile(path, encodeStored(JSON.parse(moved(JSON.stringify(stored)))));
+  }
+  await Deno.writeTextFile(cluster.config, moved(await Deno.readTextFile(join(data, "cluster.toml"))));
+  const release = parseRelease(moved(await Deno.readTextFile(join(data, "expected.json"))));
+  const { secret, tokens, dropped } = release;
+  await withLogs(cluster, async () => {
+    await Promise.all(cluster.ids.map((id) => cluster.start(id)));
+    await printed(cluster, "--timeout", "60s", "wait", "up");
+    const { number, content } = JSON.parse(await printed(cluster, "--json", "config"));
+    assertEquals({ number, content }, release.configuration);
+    // The authority's certificate is made anew each time, from the same key.
+    const keyOf = (pem: string): unknown => new X509Certificate(pem).publicKey.export({ format: "jwk" });
+    assertEquals(keyOf(await printed(cluster, "certificate")), keyOf(release.certificate));
+    using client = new ClusterClient({ places: cluster.places, secret }, 10_000, "lab");
+    await assertRepeats(client, release);
+    await printed(cluster, "keyspace", "create", dropped.name, ...dropped.settings, "--yes");
+    assertEquals(await countRead(client, release, cluster.ids), keyCount);
 
-      const path = join(cluster.directory, "fencing");
-      await printed(
-        cluster,
-        "--keyspace",
-        "ledger",
-        "lock",
-        "next",
-        "--",
-        "sh",
-        "-c",
-        `echo $QUARTET_FENCING > '${path}'`,
-      );
-      assert(Number(await Deno.readTextFile(path)) > release.fencing);
-    });
-  },
-);
+    const exitWith = async (token: string, ...args: string[]): Promise<number> =>
+      (await runQuartet(["client", "--connect", `${host}:${port}`, ...args], "", { QUARTET_TOKEN: token }))
+        .code;
+    assertEquals([
+      await exitWith(tokens.shop, "--keyspace", "items", "put", "by-token", "1"),
+      await exitWith(tokens.shop, "--keyspace", "bank", "get", "new-else"),
+      await exitWith(tokens.shop, "--keyspace", "bank", "put", "by-token", "1"),
+      await exitWith(tokens.monitor, "status"),
+      await exitWith(tokens.monitor, "--keyspace", "bank", "get", "new-else"),
+      await exitWith(tokens.revoked, "--keyspace", "bank", "get", "new-else"),
+    ], [0, 0, 8, 0, 8, 8]);
 
-Deno.test("Backups and exports of version 0.2.0 are verified, and restored completely", async () => {
+    const path = join(cluster.directory, "fencing");
+    await printed(
+      cluster,
+      "--keyspace",
+      "ledger",
+      "lock",
+      "next",
+      "--",
+      "sh",
+      "-c",
+      `echo $QUARTET_FENCING > '${path}'`,
+    );
+    assert(Number(await Deno.readTextFile(path)) > release.fencing);
+  });
+}
+
+async function restoreFiles(archive: Archive): Promise<void> {
   await using cluster = await LocalCluster.create({
     keyspaces: { main: { keys: "byte", partitioner: "all", replication: 4 } },
     settings: PATIENT,
   });
-  const data = await unpack("data-42fc3a84", cluster);
+  const data = await unpack(archive.name, cluster);
   const files = join(cluster.directory, "files");
   await Deno.rename(data, files);
-  const { backups, expected, dropped }: SecuredRelease = JSON.parse(
+  const { backups, expected, dropped } = parseRelease(
     await Deno.readTextFile(join(files, "expected.json")),
   );
   for (const [name, { sha256, keyspaces }] of Object.entries(backups)) {
@@ -283,8 +295,11 @@ Deno.test("Backups and exports of version 0.2.0 are verified, and restored compl
     using client = new ClusterClient(cluster, 10_000);
     // A restore sends the time that is left, so an expiry moves by the duration of its request.
     await assertFound(client, saved, { toleranceMs: 60_000 });
-    // CSV has no expiry times, and ten of the items expire.
-    const exports = [["carts", "carts.ndjson", [46, 0]], ["items", "items.csv", [439, 10]]] as const;
+    const exports = [["carts", "carts.ndjson", archive.carts], [
+      "items",
+      "items.csv",
+      archive.items,
+    ]] as const;
     for (const [keyspace, name, counts] of exports) {
       const counted = await printed(
         cluster,
@@ -299,4 +314,16 @@ Deno.test("Backups and exports of version 0.2.0 are verified, and restored compl
       assertEquals([equal, changed, added, surplus], [...counts, 0, 0]);
     }
   });
-});
+}
+
+for (const archive of ARCHIVES) {
+  Deno.test(
+    unless(
+      WHY_NOT_LINUX,
+      `Directories of version ${archive.version} are read completely, with their tokens, locks and dropped keys`,
+    ),
+    () => readDirectories(archive),
+  );
+  Deno.test(`Backups and exports of version ${archive.version} are verified, and restored completely`, () =>
+    restoreFiles(archive));
+}

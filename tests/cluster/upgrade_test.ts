@@ -32,7 +32,7 @@ async function assertClientWorks(
   assertMatch(old.stdout, /^v\n[^]*r3/, `the client of the release fails: ${old.stderr}`);
 }
 
-/** Checks that `expire` sets the time through a replica. Version 0.2.0 ignores the condition of its put. */
+/** Checks that `expire` sets the time through a replica. */
 async function assertExpireWorks(cluster: LocalCluster, id: string): Promise<void> {
   const where = ["--coordinator", id, "--keyspace", "items"];
   await cluster.client(...where, "put", "cart", id, "ALL");

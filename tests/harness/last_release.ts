@@ -6,9 +6,9 @@ import { type Program, programOf } from "../../src/cli/local/program.ts";
 import { binaryUnderTest, runCommand } from "./processes.ts";
 
 /** A cluster of this release can be upgraded to the present code, one replica at a time. */
-export const LAST_RELEASE = { commit: "42fc3a84", version: "0.2.0" };
+export const LAST_RELEASE = { commit: "3a072382", version: "0.3.0" };
 
-/** The release before that. All its replicas must stop once for an upgrade. */
+/** The first release. All its replicas must stop once for an upgrade. */
 export const OLDER_RELEASE = { commit: "f54faa71", version: "0.1.0" };
 
 /** The reason why a release cannot be built here; undefined if it can. */

@@ -14,9 +14,9 @@ export const UPGRADE: Verb = defineVerb({
   words: "finish [IDS]",
   summary: "ends an upgrade when all replicas run the new release",
   details:
-    `Replicas are upgraded one after the other, from the previous release only. upgrade finish fails while a replica is known to
-run that release. It also gives the cluster the newest data format, if it does not have it yet. Version 0.2.0 reads this format
-too, so each replica can still go back.
+    `Replicas are upgraded one after the other. upgrade finish fails while a replica is known to run an earlier release. It also
+gives the cluster the newest data format, if it does not have it yet. Versions 0.2.0 and 0.3.0 read this format too, so each
+replica can still go back.
 
 EXAMPLES
   quartet client upgrade finish
