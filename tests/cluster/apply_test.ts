@@ -36,7 +36,6 @@ clusterTest("setting: takes effect everywhere, and survives a restart", {
       number: 1,
       changes: ["hints_per_second: 5000 → 100"],
       replicas: cluster.ids,
-      notice: "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final",
     },
     "number",
   ]);

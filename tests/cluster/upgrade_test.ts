@@ -171,7 +171,9 @@ Deno.test(
       for (const id of cluster.ids) await cluster.stop(id);
       assertEquals((await check()).stdout.match(/0\.1\.0/), null);
       await cluster.startAll();
-      assertEquals((await cluster.client("upgrade", "finish")).stdout, `the cluster gets format ${FORMAT}\n`);
+      const finished = await cluster.client("upgrade", "finish");
+      assertEquals(finished.stdout, `the cluster gets format ${FORMAT}\n`);
+      assertStringIncludes(finished.stderr, "makes the upgrade final");
       assertEquals((await cluster.client("get", "old")).stdout, "kept\n");
       await assertClientWorks(installation, cluster);
     });

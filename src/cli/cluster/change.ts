@@ -250,9 +250,11 @@ async function planChange(
   const copies =
     plannedCopies({ before, after, running }, statusesIn(views), await strongVolumes(call, before, after)) ??
       [];
+  // Only version 0.1.0 made changes without setting the format. Before any change, its clusters look like new ones.
+  const mayEndUpgrade = isRaising && (isUpgrade || current.number > 0);
   const notice = isForced
     ? "without a majority, changes and writes that only the other replicas know are lost"
-    : isRaising
+    : mayEndUpgrade
     ? "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final"
     : undefined;
   const facts = statusesIn(views).map(({ id, storage, security }) => ({
