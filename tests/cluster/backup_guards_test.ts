@@ -1,9 +1,11 @@
 /** Backups and restores when something is missing, stale or too large. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { parse } from "smol-toml";
 import type { Entry } from "../../src/backup/entry.ts";
-import { BackupWriter } from "../../src/backup/files/backup_file.ts";
+import { BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
 import { Draft } from "../../src/backup/files/draft.ts";
+import { removeSuperseded, setAside } from "../../src/backup/files/replacement.ts";
 import type { Reading } from "../../src/backup/read.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { runInProcess } from "../harness/command_line.ts";
@@ -79,17 +81,82 @@ guardTest("backup: the command and the file say what is left out", async (run, a
   await run("backup @/b --keyspace main", "left out: carts, ledger");
 });
 
-guardTest("backup and export: a file that has much more is kept", async (run) => {
-  for (const line of ["put a 1 --ttl 1h", "backup @/b", "delete a", "backup @/b"]) await run(line);
-  for (const line of ["put a 1", "backup @/b", "export @/e.csv"]) await run(line);
-  await run("backup @/b --keyspace carts", "--replace", 2);
-  await run("delete a");
-  for (const line of ["backup @/b", "export @/e.csv"]) {
-    await run(line, "--replace", 2);
-    await run(`${line} --replace`);
-    await run(line);
-  }
+guardTest("export: a file that has much more is kept", async (run) => {
+  for (const line of ["put a 1", "export @/e.csv", "delete a"]) await run(line);
+  await run("export @/e.csv", "--replace", 2);
+  for (const line of ["export @/e.csv --replace", "export @/e.csv"]) await run(line);
 });
+
+/** The values in each backup of a directory, by the name of its file. */
+function valuesIn(directory: string): Record<string, string> {
+  return Object.fromEntries([...Deno.readDirSync(directory)].map(({ name }) => {
+    const text = gunzipSync(Deno.readFileSync(`${directory}/${name}`)).toString();
+    return [name, [...text.matchAll(/"value":"(\w+)"/g)].map(([, value]) => value).join(" ")];
+  }));
+}
+
+guardTest(
+  "backup: after a keyspace has shrunk, the new file takes the name and the old one is kept",
+  async (run, at) => {
+    const fillAndDrain = async (keyspace: string, value: string): Promise<void> => {
+      const where = `--keyspace ${keyspace}`;
+      for (const line of [`put a ${value} ${where}`, "backup @/b", `delete a ${where}`]) await run(line);
+      await run("backup @/b", "b.kept-");
+      await run("backup @/b");
+    };
+    for (const line of ["put a 1 --ttl 1h", "backup @/b", "delete a", "backup @/b"]) await run(line);
+    assertEquals(valuesIn(at), { b: "" });
+    await fillAndDrain("ledger", "job1");
+    await fillAndDrain("main", "precious");
+    for (const job of ["job2", "job3", "job4"]) await fillAndDrain("ledger", job);
+    assertEquals(valuesIn(at), { b: "", "b.kept-1": "job1", "b.kept-2": "precious", "b.kept-5": "job4" });
+  },
+);
+
+guardTest(
+  "backup: if a keyspace is left out, the old file keeps its name and the new one is saved too",
+  async (run, at) => {
+    for (const line of ["put a old", "put a other --keyspace ledger", "backup @/b"]) await run(line);
+    for (const line of ["put a v1", "put a v2", "put a v3", "delete a", "count"]) {
+      await run(line);
+      await run("backup @/b --keyspace main", "b.new-", 2);
+    }
+    const saved = { "b.new-1": "v1", "b.new-3": "v3", "b.new-5": "" };
+    assertEquals(valuesIn(at), { b: "old other", ...saved });
+    await run("backup @/b --keyspace main --replace");
+    assertEquals(valuesIn(at), { b: "", ...saved });
+  },
+);
+
+guardTest("backup: a damaged file is kept, and takes the place of no intact one", async (run, at) => {
+  for (const name of ["b.kept-1", "b.kept-2"]) {
+    await writeBackup(`${at}/${name}`, { main: {} }, { a: ["good"] });
+  }
+  const text = gunzipSync(Deno.readFileSync(`${at}/b.kept-1`)).toString();
+  Deno.writeFileSync(`${at}/b`, gzipSync(text.replace("good", "flipped")));
+  assertStringIncludes(JSON.parse(await run("backup @/b --json")).kept_file, "b.kept-3");
+  assertEquals(valuesIn(at), { b: "", "b.kept-1": "good", "b.kept-2": "good", "b.kept-3": "flipped" });
+});
+
+guardTest(
+  "backup: doubt displaces no file without doubt, and a stop before the rename loses nothing",
+  async (run, at) => {
+    const setAsideFor = async (main: Reading, keys: Record<string, string[]>) => {
+      await writeBackup(`${at}/next`, { main }, keys);
+      using next = Deno.openSync(`${at}/next`);
+      using old = Deno.openSync(`${at}/b`);
+      using draft = Draft.for(`${at}/b`);
+      return (await setAside(old, draft, await verifyBackup(next)))!;
+    };
+    await writeBackup(`${at}/b`, { main: {} }, { a: ["good"] });
+    assert((await setAsideFor({ doubt: "is one copy" }, {})).isAlarm);
+    await setAsideFor({}, {});
+    assertEquals(valuesIn(at), { b: "good", "b.kept-1": "good", next: "" });
+    await run("backup @/b", "b.kept-2");
+    await writeBackup(`${at}/b`, { main: { doubt: "is one copy" } }, { a: ["stale"] });
+    assertEquals(await removeSuperseded(await setAsideFor({}, {})), []);
+  },
+);
 
 guardTest("restore: --since writes only what is newer than another backup", async (run, at) => {
   for (const index of [1, 2, 3]) {

@@ -26,18 +26,22 @@ export function leftOutLines(contents: Contents): string[] {
   return parts.length === 0 ? [] : [`left out: ${parts.join(", ")}`];
 }
 
+/** A keyspace that has keys in an old backup, and that the next one leaves out. */
+export function leftOutBetween(old: readonly Saved[], next: readonly Saved[]): Saved | undefined {
+  return old.find(({ name, keys }) => keys > 0 && !next.some((saved) => saved.name === name));
+}
+
 /** What an old backup has that makes it much better than the next one, if anything. Keys that expire do not count. */
 export function lossBetween(old: readonly Saved[], next: readonly Saved[]): string | undefined {
+  const missing = leftOutBetween(old, next);
+  if (missing) return `${counted(missing.keys, "key")} of ${missing.name}, which the new backup leaves out`;
   const lasting = (...all: readonly Saved[]): number =>
     all.reduce((sum, { keys, expiring = 0 }) => sum + keys - expiring, 0);
   const tolerated = 2 * lasting(...next) < lasting(...old) ? 0 : FEW_KEYS;
   for (const before of old) {
     const after = next.find(({ name }) => name === before.name);
     const has = `${counted(before.keys, "key")} of ${before.name}`;
-    if (after === undefined) {
-      if (before.keys > 0) return `${has}, which the new backup leaves out`;
-      continue;
-    }
+    if (after === undefined) continue;
     const isDoubted = after.doubt !== undefined;
     const lost = lasting(before) - after.keys;
     if (lost > Math.max(tolerated, lasting(before) * (isDoubted ? 0.1 : 0.5))) {

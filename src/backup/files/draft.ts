@@ -13,6 +13,8 @@ export class DraftError extends Error {
 
 export class Draft implements Disposable {
   readonly file: Deno.FsFile;
+  /** The name that `publish` gives the file. */
+  target: string;
   readonly #name: string;
   /** Undefined once the file has lost this name. */
   #path: string | undefined;
@@ -20,6 +22,7 @@ export class Draft implements Disposable {
 
   private constructor(file: Deno.FsFile, path: string) {
     this.file = file;
+    this.target = path.slice(0, -SUFFIX.length);
     this.#name = this.#path = path;
   }
 
@@ -71,9 +74,22 @@ export class Draft implements Disposable {
     this.#size = size;
   }
 
+  /** Durably gives the file that this draft will replace another name, which must be free. */
+  async keepTargetAs(path: string): Promise<void> {
+    // A full disk may show only in the sync, and should leave all names as they are.
+    attempt(this.#name, () => this.file.syncSync());
+    try {
+      Deno.linkSync(this.target, path);
+    } catch {
+      // Some file systems have no hard links. There the target is missing until `publish`.
+      attempt(path, () => Deno.renameSync(this.target, path));
+    }
+    await syncDirectory(dirname(path)).catch((cause) => fail(path, cause));
+  }
+
   /** Gives the file its final name, durably. Requires: it was made by `for`. */
   async publish(): Promise<void> {
-    const target = this.#name.slice(0, -SUFFIX.length);
+    const { target } = this;
     attempt(target, () => {
       this.file.syncSync();
       Deno.renameSync(this.#name, target);
@@ -112,8 +128,8 @@ function statOf(path: string): Deno.FileInfo | undefined {
   }
 }
 
-/** `ifMissing` is the advice for a directory that does not exist. */
-function attempt<T>(name: string, action: () => T, ifMissing?: string): T {
+/** Throws `DraftError` if the action fails. `ifMissing` is the advice for a directory that does not exist. */
+export function attempt<T>(name: string, action: () => T, ifMissing?: string): T {
   try {
     return action();
   } catch (cause) {

@@ -1,14 +1,14 @@
 /** `backup`: copies a running cluster into a file, and verifies such files. @module */
 import { causeOf } from "../../../base/problem.ts";
-import { hiddenText, leftOut, leftOutLines, lossBetween } from "../../../backup/files/coverage.ts";
+import { hiddenText, leftOut, leftOutLines } from "../../../backup/files/coverage.ts";
 import {
   BackupWriter,
   type Contents,
-  listedKeyspaces,
   looksLikeBackup,
   verifyBackup,
 } from "../../../backup/files/backup_file.ts";
 import { Draft } from "../../../backup/files/draft.ts";
+import { removeSuperseded, type SetAside, setAside } from "../../../backup/files/replacement.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { isPassing } from "../../../backup/cluster.ts";
 import { QUARTET_VERSION } from "../../../base/quartet_version.ts";
@@ -25,7 +25,6 @@ import { bytesText } from "../../../view/machines.ts";
 import {
   inputChunks,
   type Job,
-  keptFileError,
   keysText,
   openInput,
   REPLACE_FILE_FLAG,
@@ -45,8 +44,9 @@ one point of its log. An eventual one has every write that was acknowledged befo
 replicas. If one is away, the command waits for --timeout (30s) and fails; with --allow-doubt it then goes on, and records
 in the file what may be missing.
 
-FILE is replaced only by a backup that is complete, verified and synced, and only with --replace if it has much more than
-the new one. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
+FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
+kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or has doubt, the new one as FILE.new-N, with exit
+code 2. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
 no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES
@@ -105,7 +105,7 @@ async function backUp(
   if (await isBackup(path) === false) {
     throw new InputError("this file exists, and is no backup; remove it, or choose another name");
   }
-  const [contents, bytes] = await writeOutput(path, async (draft) => {
+  const [contents, bytes, aside] = await writeOutput(path, async (draft) => {
     const created = new Date(job.cluster.wallMs()).toISOString();
     const writer = new BackupWriter(draft, {
       created,
@@ -134,9 +134,10 @@ async function backUp(
     await job.checkSameCluster();
     writer.end();
     const contents = await verified(draft.file, job.progress);
-    if (!replace) await checkReplaced(path, contents, draft.size);
-    return [contents, draft.size] as const;
+    using old = !replace && await replacedBytes(path) > 0 ? openInput(path) : undefined;
+    return [contents, draft.size, old && await setAside(old, draft, contents)] as const;
   });
+  if (aside !== undefined) await finishSetAside(job, aside);
   const hidden = hiddenText(contents.head);
   if (hidden !== undefined && job.call.keyspace === undefined) {
     job.note(
@@ -148,25 +149,25 @@ async function backUp(
   const count = contents.keyspaces.reduce((sum, { keys }) => sum + keys, 0);
   const receipt = `${keysText(count)} in ${path === "-" ? "the backup" : path}, ${bytesText(bytes)}`;
   job.report(
-    { file: path, file_bytes: bytes, ...contentsObject(contents) },
+    { file: path, file_bytes: bytes, kept_file: aside?.path, ...contentsObject(contents) },
     path === "-" ? [] : lines,
     receipt,
   );
 }
 
-/** Throws `InputError` if the backup at `path` has much more than the next one. */
-async function checkReplaced(path: string, next: Contents, nextBytes: number): Promise<void> {
-  const bytes = await replacedBytes(path);
-  if (bytes === 0) return;
-  using file = openInput(path);
-  const old = await listedKeyspaces(file);
-  if (old === undefined && bytes > 2 * nextBytes) {
-    throw keptFileError(
-      `a damaged backup of ${bytesText(bytes)}, and the new one has only ${bytesText(nextBytes)}`,
+/** Removes superseded files, and says where both backups are. Throws `InputError` as the alarm. */
+async function finishSetAside(job: Job, aside: SetAside): Promise<void> {
+  const { loss, isAlarm, path } = aside;
+  for (const removed of await removeSuperseded(aside)) {
+    job.note(`removed ${removed}; ${path} takes its place`);
+  }
+  if (isAlarm) {
+    throw new InputError(
+      `this file was not replaced, because it has ${loss}. The new backup is in ${path}; ` +
+        "if the loss is intended, run the command once with --replace",
     );
   }
-  const loss = lossBetween(old ?? [], next.keyspaces);
-  if (loss !== undefined) throw keptFileError(loss);
+  job.note(`warning: the previous file is kept as ${path}, because it has ${loss}`);
 }
 
 /** The names in `--keyspace A,B`. */
