@@ -19,7 +19,7 @@ const HELP = `Makes the npm package: the client library with its types, and the 
 
   deno task package                make dist/npm, and dist/npm.tgz with the same files
   npm install PATH/dist/npm.tgz    install it in the folder of an application
-  npm install -g dist/npm.tgz      install only the command`;
+  npm install -g ./dist/npm.tgz    install only the command`;
 
 /** The programs beside `main.js`: the path in the package, the source, and the text before the code. */
 const PROGRAMS = [

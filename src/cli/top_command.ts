@@ -5,6 +5,8 @@
  */
 import { buildText, QUARTET_VERSION } from "../base/quartet_version.ts";
 import { runningCommit } from "../host/commit.ts";
+import service from "../manual/files/quartet@.service" with { type: "text" };
+import sshScript from "../manual/files/start_over_ssh" with { type: "text" };
 import { manualPage, manualSections, manualTopics } from "../manual/manual.ts";
 import { clientPage, TASKS } from "./console/client_help.ts";
 import { LOCAL_VERBS } from "./console/completion.ts";
@@ -16,6 +18,12 @@ import { rowLines, showHelp } from "./text/help_text.ts";
 import { Output, writeAll } from "./text/output.ts";
 import { printable } from "../base/printable.ts";
 import { findVerb } from "./verb_table.ts";
+
+/** The files that `quartet help NAME` prints, for those who have no sources. */
+const FILES: ReadonlyMap<string, string> = new Map([["start_over_ssh", sshScript], [
+  "quartet@.service",
+  service,
+]]);
 
 function topPage(): string {
   const sections = manualSections().map(([section, topics]) =>
@@ -37,6 +45,8 @@ ${
       ["quartet client", "open a console, or run the commands on stdin"],
       ["quartet help replica|client", "flags, environment and exit codes"],
       ["quartet help TOPIC", "a page of the manual"],
+      ["quartet help start_over_ssh", "a script that starts replicas over ssh"],
+      ["quartet help quartet@.service", "a service file for systemd"],
       ["quartet --version", "the version and its commit"],
     ]).join("\n")
   }
@@ -74,13 +84,13 @@ export function topCommand(args: readonly string[]): number {
 }
 
 /**
- * Implements `quartet help [WORD]`. Prints the subcommand reference and the manual page named WORD, or an
+ * Implements `quartet help [WORD]`. Prints the subcommand reference and the page or file named WORD, or an
  * error for an unknown WORD. Without WORD, prints the overview.
  */
 function help(about: string | undefined, output: Output): number {
   const references = new Map([["replica", replicaPage], ["client", () => clientPage(LOCAL_VERBS)]]);
   const reference = about === undefined ? topPage : references.get(about);
-  const page = about === undefined ? undefined : manualPage(about);
+  const page = about === undefined ? undefined : FILES.get(about) ?? manualPage(about);
   if (reference === undefined && page === undefined) {
     output.note(`error: no help page for "${printable(about!)}"; ${pageHintFor(about!)}`);
     return EXIT_MISUSE;
@@ -98,7 +108,7 @@ function clientVerb(word: string): { readonly name: string } | undefined {
 function pageHintFor(word: string): string {
   const verb = clientVerb(word);
   if (verb !== undefined) return `${verb.name} is a verb of the client: quartet client help ${verb.name}`;
-  const pages = ["replica", ...manualTopics().map(({ name }) => name)];
+  const pages = ["replica", ...manualTopics().map(({ name }) => name), ...FILES.keys()];
   const nearest = nearestOf(word, pages);
   return nearest === undefined ? `known: ${pages.join(", ")}` : `did you mean ${nearest}?`;
 }

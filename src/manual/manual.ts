@@ -13,6 +13,8 @@ import faults from "./faults.md" with { type: "text" };
 import glossary from "./glossary.md" with { type: "text" };
 import guarantees from "./guarantees.md" with { type: "text" };
 import http from "./http.md" with { type: "text" };
+import install from "./install.md" with { type: "text" };
+import lab from "./lab.md" with { type: "text" };
 import limits from "./limits.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
@@ -33,7 +35,7 @@ export interface Topic {
 
 /** The pages as Markdown, by section and topic, in reading order. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  Start: { tour, experiments },
+  Start: { tour, install, lab, experiments },
   Concepts: { concepts, guarantees },
   Build: { applications, http, proving, teaching },
   Operate: { operation, security, backup, troubleshooting },

@@ -5,19 +5,21 @@
  */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
+import { existsSync } from "node:fs";
 import { ROOT } from "../../scripts/repository.ts";
+import { parseConfigText } from "../../src/config/file/config_file.ts";
 import { unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { writeClusterToml } from "../harness/cluster_toml.ts";
-import { type CommandResult, runCommand } from "../harness/processes.ts";
+import { type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 const LAB = join(ROOT, "scripts", "lab");
 const SCRIPT = join(LAB, "start_over_ssh");
 const SECRET = "correct horse battery staple";
 
-/** An `ssh` that runs commands on this machine, in `homes/HOST`. */
+/** An `ssh` that runs commands on this machine, in `homes/HOST`. They do not find the path `HIDDEN`. */
 const SSH = `#!/usr/bin/env bash
 while [[ $1 == -* ]]; do [ "$1" = -o ] && shift; shift; done
-host=$1 && mkdir -p "$HOMES/$host" && cd "$HOMES/$host" && exec sh -c "$2"
+host=$1 && mkdir -p "$HOMES/$host" && cd "$HOMES/$host" && sed "s|$HIDDEN|/nonexistent|g" | sh -c "$2"
 `;
 const SCP = `#!/usr/bin/env bash
 while [[ $1 == -* ]]; do [ "$1" = -o ] && shift; shift; done
@@ -57,6 +59,7 @@ class Lab implements AsyncDisposable {
     this.#env = {
       PATH: `${bin}:${Deno.env.get("PATH")}`,
       HOMES: join(this.directory, "homes"),
+      HIDDEN: bin,
       CONFIG: configFile,
       BINARY: join(bin, "quartet"),
     };
@@ -67,8 +70,8 @@ class Lab implements AsyncDisposable {
     return join(this.directory, "homes", this.hosts[index]!, "quartet");
   }
 
-  run(word: string, env: Record<string, string> = {}): Promise<CommandResult> {
-    return runCommand(SCRIPT, [word], "", { ...this.#env, ...env });
+  run(line: string, env: Record<string, string> = {}): Promise<CommandResult> {
+    return runCommand(SCRIPT, line.split(" "), "", { ...this.#env, ...env });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -82,15 +85,14 @@ const WHY_NOT = WHY_NOT_LINUX ?? await whyNoProgram("bash", "ps");
 Deno.test({
   ...unless(
     WHY_NOT,
-    "start_over_ssh copies, checks, starts, shows and stops a cluster on the machines of its file",
+    "start_over_ssh copies, checks, starts, kills, cleans and stops replicas on the machines of its file",
   ),
   async fn(): Promise<void> {
     await using lab = new Lab();
     const start = await lab.run("start");
     assertEquals(start.code, 0, start.stdout + start.stderr);
-    assertStringIncludes(start.stdout, `== r1 on ${lab.hosts[0]}\n`);
     const place = `${lab.hosts[1]}:7412`;
-    assertStringIncludes(start.stdout, `\nFAIL  peer    r2 at ${place}: connection refused; start r2`);
+    assert(!start.stdout.includes("FAIL"), start.stdout);
     assertMatch(start.stdout, new RegExp(`\nr2 +${place} +ready `));
     for (const index of [0, 1]) {
       const modes = ["", "secret", "cluster.toml", "quartet"].map((name) =>
@@ -99,11 +101,21 @@ Deno.test({
       assertEquals(modes, [0o700, 0o600, 0o600, 0o755]);
     }
     const pid = await Deno.readTextFile(join(lab.home(0), "r1.pid"));
+    const binary = Deno.lstatSync(join(lab.home(0), "quartet"));
+    assert(binary.isFile);
 
     const again = await lab.run("start");
     assertEquals(again.code, 0, again.stdout + again.stderr);
     assertStringIncludes(again.stdout, "r1 is already running\n");
     assertEquals(await Deno.readTextFile(join(lab.home(0), "r1.pid")), pid);
+
+    assertEquals((await lab.run("kill r1")).stdout, "r1 was killed (SIGKILL)\n");
+    const data = join(lab.home(0), "data", "r1");
+    assertStringIncludes((await lab.run("clean")).stderr, "r2 is running; stop it first");
+    assert(existsSync(data));
+    assertEquals([(await lab.run("clean r1")).code, existsSync(data)], [0, false]);
+    assertMatch((await lab.run("start r1")).stdout, /r1 is ready\n$/);
+    assertEquals(Deno.lstatSync(join(lab.home(0), "quartet")).ino, binary.ino);
 
     const stop = await lab.run("stop");
     assertEquals([stop.code, stop.stdout], [0, "r1 stopped\nr2 stopped\n"]);
@@ -131,7 +143,52 @@ Deno.test({
     const unnamed = await lab.run("start", { CONFIG: "/nonexistent/cluster.toml" });
     assertMatch(unnamed.stderr, /there is no \/nonexistent\/cluster.toml; set another file: CONFIG=/);
     assertEquals((await lab.run("dance")).code, 2);
+    assertStringIncludes((await lab.run("clean ..")).stderr, '".." is not a replica; known: r1 r2');
   },
+});
+
+Deno.test({
+  ...unless(
+    WHY_NOT,
+    "start_over_ssh init gives each cluster its own name, directory and ports, and what the tour needs",
+  ),
+  async fn(): Promise<void> {
+    await using lab = new Lab();
+    const hostname = lab.hosts[0]!;
+    const init = async (name: string) => {
+      const CONFIG = join(lab.directory, name);
+      const { code, stderr } = await lab.run(`init ${hostname} ${hostname}`, { CONFIG });
+      assertEquals(code, 0, stderr);
+      assertEquals(Deno.statSync(CONFIG).mode! & 0o777, 0o600);
+      const parsed = parseConfigText(Deno.readTextFileSync(CONFIG), name);
+      assert(parsed.ok);
+      return parsed.value;
+    };
+    const first = await init("first.toml");
+    assertEquals([first.content.faults, [...first.keyspaces.keys()].sort()], [true, [
+      "carts",
+      "items",
+      "ledger",
+      "main",
+    ]]);
+    using _taken = Deno.listen({ hostname, port: first.members[0]!.http!.port });
+    const second = await init("second.toml");
+    assert(second.cluster !== first.cluster && second.members[0]!.port !== first.members[0]!.port);
+    const env = { CONFIG: join(lab.directory, "second.toml"), HIDDEN: "/nonexistent" };
+    assertStringIncludes((await lab.run(`init ${hostname}`, env)).stderr, "already exists");
+    assertMatch(
+      (await lab.run("check r1", env)).stdout,
+      /^== r1 on [^]*\nFAIL +peer +r2 .*connection refused/,
+    );
+    assert(Deno.lstatSync(join(lab.home(0), "..", second.cluster, "quartet")).isSymlink);
+  },
+});
+
+Deno.test("quartet help prints the ssh script and the unit as they are", async () => {
+  for (const name of ["start_over_ssh", "quartet@.service"]) {
+    const stdout = await Deno.readTextFile(join(LAB, name));
+    assertEquals(await runQuartet(["help", name]), { code: 0, stdout, stderr: "" });
+  }
 });
 
 Deno.test({

@@ -224,13 +224,13 @@ Deno.test(
 Deno.test(
   unless(
     await whyNoProgram("git", "sh"),
-    "the line of the README clones a git URL and installs the command",
+    "the line of the manual clones a git URL and installs the command",
   ),
   async () => {
     const folder = await makeFolder();
-    const page = await Deno.readTextFile(join(ROOT, "README.md"));
+    const page = await Deno.readTextFile(join(ROOT, "src/manual/install.md"));
     const [line] = /^git clone .* && deno install .*$/m.exec(page) ?? [];
-    assert(line !== undefined, "README.md has no such line");
+    assert(line !== undefined, "install.md has no such line");
     const command = line.replace("URL", `file://${ROOT}`).replace(
       "deno install",
       `deno install --root ${folder}/own`,
