@@ -22,11 +22,20 @@ const ANSWER_MS = 1000;
  */
 const OTHERS_MS = 100;
 
+/** Like `reportedConfig`, but also undefined if no replica reports a change. */
+export async function changedConfig(
+  call: Asking,
+  replicas: readonly string[],
+): Promise<ConfigStatus | undefined> {
+  const newest = await reportedConfig(call, replicas);
+  return newest?.number ? newest : undefined;
+}
+
 /**
  * The newest configuration that these replicas report. Waits for a majority that knows all of them, or else for
- * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica reports a change, or none answers.
+ * all, but for at most `OTHERS_MS` after the first answer. Undefined if no replica answers.
  */
-export function changedConfig(
+function reportedConfig(
   call: Asking,
   replicas: readonly string[],
 ): Promise<ConfigStatus | undefined> {
@@ -37,8 +46,7 @@ export function changedConfig(
     let cancel: (() => void) | undefined;
     const end = (): void => {
       cancel?.();
-      const newest = newestOf(known, replicas);
-      resolve(newest?.number ? newest : undefined);
+      resolve(newestOf(known, replicas));
     };
     for (const id of replicas) {
       ask(caller, id, { op: "config" }, silenceMs(call, ANSWER_MS)).then((result) => {
@@ -57,6 +65,8 @@ export function changedConfig(
 export interface PresentCluster {
   readonly members: readonly ReplicaAddress[];
   readonly config?: ClusterConfig;
+  /** Set if no replica has reported its configuration, so that the members may be out of date. */
+  readonly isAssumed?: true;
 }
 
 /**
@@ -68,10 +78,11 @@ export async function presentCluster(
 ): Promise<Result<PresentCluster, Failure>> {
   const known = await caller.members();
   if (!known.ok) return known;
-  const changed = await changedConfig({ caller, timeoutMs }, known.value.map(({ id }) => id));
-  const present = changed && configOf(changed);
+  const newest = await reportedConfig({ caller, timeoutMs }, known.value.map(({ id }) => id));
+  if (newest === undefined) return ok({ members: known.value, config, isAssumed: true });
+  const present = newest.number > 0 ? configOf(newest) : undefined;
   if (!present?.ok) return ok({ members: known.value, config });
   const { members } = present.value;
-  caller.follow(changed!.number, members);
+  caller.follow(newest.number, members);
   return ok({ members, config: config && present.value });
 }

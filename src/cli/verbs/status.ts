@@ -1,6 +1,8 @@
 /** `status`: shows the state of every replica in tables. @module */
+import { ok, type Result } from "../../base/failure.ts";
 import { placeText } from "../../config/cluster.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
+import type { Failure } from "../../protocol/failure.ts";
 import { lacksMonitor } from "../../protocol/rights.ts";
 import type { Status } from "../../protocol/status.ts";
 import { UsageError } from "../text/arguments.ts";
@@ -64,11 +66,9 @@ EXAMPLES
     if (flags.watch) return (call) => watch(call, flags);
     return async (call) => {
       const { caller, output } = call;
-      const cluster = await presentCluster(call);
-      if (!cluster.ok) return reportFailure(cluster.failure, output);
-      const views = await Promise.all(
-        (await askStatuses(caller, cluster.value.members)).map((view) => explainSilence(call, view)),
-      );
+      const found = await askMembers(call);
+      if (!found.ok) return reportFailure(found.failure, output);
+      const views = found.value;
       const { state } = healthIn(views);
       if (flags.check && state === "unknown") {
         return reportFailure(lacksMonitor("status --check"), output);
@@ -93,6 +93,23 @@ EXAMPLES
     };
   },
 });
+
+/** The status of each member. Says so if the members are only those of the cluster file. */
+async function askMembers(call: Call): Promise<Result<StatusView[], Failure>> {
+  let cluster = await presentCluster(call);
+  if (!cluster.ok) return cluster;
+  let views = await askStatuses(call.caller, cluster.value.members);
+  // A replica has more time for its status than for its configuration, and is connected now.
+  if (cluster.value.isAssumed && statusesIn(views).length > 0) {
+    cluster = await presentCluster(call);
+    if (!cluster.ok) return cluster;
+    if (!cluster.value.isAssumed) views = await askStatuses(call.caller, cluster.value.members);
+  }
+  if (cluster.value.isAssumed && call.config !== undefined) {
+    call.output.note("no replica has reported the members; showing those of the cluster file");
+  }
+  return ok(await Promise.all(views.map((view) => explainSilence(call, view))));
+}
 
 /** Replicas whose cluster files differ from the agreed configuration in the same way. */
 interface DifferingFiles {

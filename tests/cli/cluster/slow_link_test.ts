@@ -9,6 +9,7 @@ import { COUNT } from "../../../src/cli/verbs/backup/count.ts";
 import { CONFIG } from "../../../src/cli/verbs/config.ts";
 import { SETTING } from "../../../src/cli/verbs/setting.ts";
 import { SHOW } from "../../../src/cli/verbs/show.ts";
+import { STATUS } from "../../../src/cli/verbs/status.ts";
 import { TOKEN } from "../../../src/cli/verbs/token.ts";
 import { WAIT } from "../../../src/cli/verbs/wait.ts";
 import { Caller, type CallerLink } from "../../../src/client/caller.ts";
@@ -95,4 +96,35 @@ Deno.test("With a round trip of 600 ms, a new replica finds the cluster, and wai
     });
     assert(!start.ok);
     assertStringIncludes(start.failure.message, "the cluster has no replica r4");
+  }));
+
+/** The replicas that `status` lists, and its notes, if the client's file has only r1 and r2. */
+async function statusWithOldFile(lab: Lab, timeoutMs: number): Promise<{ ids: string[]; notes: string[] }> {
+  const near = lab.callerOf(lab.file);
+  const replicas = lab.file.members.slice(0, 2);
+  const caller = new Caller({
+    link: slowLink(near, undefined),
+    clock: near.clock,
+    replicas,
+    areAllMembers: true,
+    timeoutMs,
+  });
+  const seen = { ids: [] as string[], notes: [] as string[] };
+  const output = new Output({ isJson: true });
+  output.json = (object) =>
+    seen.ids = (object as { replicas: { id: string }[] }).replicas.map(({ id }) => id);
+  output.note = (text) => seen.notes.push(text);
+  const action = STATUS.parse(parseArguments([], STATUS.flags));
+  await action({ caller, output, config: lab.file }).finally(() => caller.close());
+  return seen;
+}
+
+Deno.test("Over a slow link, status lists the agreed members, or says that it has only those of the file", () =>
+  inLab(PLAN, async (lab) => {
+    assertEquals(await exitOf(lab, "setting items.default_level ALL", { timeoutMs: 20_000 }), 0);
+    assertEquals(await statusWithOldFile(lab, 4000), { ids: ["r1", "r2", "r3"], notes: [] });
+    assertEquals(await statusWithOldFile(lab, 1000), {
+      ids: ["r1", "r2"],
+      notes: ["no replica has reported the members; showing those of the cluster file"],
+    });
   }));
