@@ -7,11 +7,9 @@ import type { Request } from "../protocol/request.ts";
 import { answerTo } from "./ask.ts";
 import { Client, type Link, type Outcome } from "./client.ts";
 import type { Clock } from "./clock.ts";
+import { STRETCH_MAX, TICK_MS, TICK_MS_MAX } from "./patience.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
 import type { ReplicaAddress } from "./tcp_link.ts";
-
-/** Interval between checks of the deadlines. */
-const TICK_MS = 20;
 
 /** The connections of a caller; see `TcpLink`. */
 export interface CallerLink extends Link {
@@ -48,7 +46,7 @@ class Deadlines {
 
   watch(client: Client): void {
     this.#clients.add(client);
-    this.#cancel ??= this.#clock.after(TICK_MS, () => this.#tick());
+    this.#cancel ??= this.#schedule(this.#clock.nowMs());
   }
 
   stop(): void {
@@ -56,10 +54,16 @@ class Deadlines {
     this.#cancel = undefined;
   }
 
-  #tick(): void {
+  #schedule(nowMs: number): () => void {
+    return this.#clock.after(TICK_MS, () => this.#tick(nowMs));
+  }
+
+  #tick(scheduledMs: number): void {
     this.#cancel = undefined;
     for (const each of this.#clients) {
-      each.onTick(this.#clock.nowMs());
+      const nowMs = this.#clock.nowMs();
+      // After a stall, timers run before sockets are read. An answer that is waiting there gets one more tick.
+      each.onTick(nowMs, Math.min(nowMs, scheduledMs + TICK_MS_MAX));
       if (each.isIdle) this.#clients.delete(each);
       else this.watch(each);
     }
@@ -169,13 +173,16 @@ export class Caller {
 
   /** Sends a request to the coordinator. If the coordinator is down, other replicas may be tried. */
   request(request: Request, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => this.send(request, timeoutMs, resolve));
+    return new Promise((resolve) => this.send(request, timeoutMs, resolve, STRETCH_MAX));
   }
 
-  /** Sends a request like `request`, and calls `done` once, possibly before returning. */
-  send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void): void {
+  /**
+   * Sends a request like `request`, and calls `done` once, possibly before returning. By default the client's own
+   * delays do not stretch the time limit, because the library promises a maximum duration.
+   */
+  send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void, stretch = 1): void {
     this.#client.setReplicas(this.#shared.ids);
-    this.#client.request(this.clock.nowMs(), request, done, timeoutMs);
+    this.#client.request(this.clock.nowMs(), request, done, timeoutMs, stretch);
     this.#shared.deadlines.watch(this.#client);
   }
 

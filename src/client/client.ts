@@ -6,6 +6,9 @@
  * A client keeps using one coordinator. The client fails over automatically only if connecting to the
  * coordinator failed, if the handshake was refused, or if the coordinator is out of service (`elsewhere`). In
  * these cases the request had no effect. All other failures are returned without another attempt.
+ *
+ * A connection that is slow to open keeps opening while the next replica is tried. Only connections race: the
+ * request goes to the first one that opens, and is never in flight to two replicas.
  * @module
  */
 import { advised } from "../base/problem.ts";
@@ -16,6 +19,7 @@ import type { Failure } from "../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
+import { CONNECT_MS_MIN, Patience, STRETCH_MAX } from "./patience.ts";
 
 /** One attempt to send one request to one replica. Times are on the caller's monotonic clock. */
 export interface Attempt {
@@ -37,8 +41,30 @@ export type AttemptEnd =
   /** No connection could be made, so the request was not sent. `reason` is a short phrase. */
   | { readonly kind: "unreachable"; readonly reason: string };
 
+/** The wait for a connection. */
+export interface Opening {
+  /** The address, for messages. */
+  readonly address: string;
+  /** Whether the replica has sent its hello, and so is alive. */
+  readonly hasHello: boolean;
+  /**
+   * Ends the wait, with no call of its `done`. If this wait began the connection and no hello has come, those who
+   * have joined it get `verdict`. So a command that asks a frozen replica two things waits only once.
+   */
+  cancel(verdict?: AttemptEnd): void;
+}
+
+/** Opens connections without sending a request. */
+export interface Dialer {
+  isOpen(replica: string): boolean;
+  /** Calls `done` at most once, after returning. `failed` is absent if the connection is open. */
+  open(replica: string, timeoutMs: number, done: (nowMs: number, failed?: AttemptEnd) => void): Opening;
+}
+
 /** Carries requests to replicas. */
 export interface Link {
+  /** Without a dialer, `attempt` connects, and replicas are tried strictly in turn. */
+  readonly dialer?: Dialer;
   /**
    * Sends the request and calls `done` at most once, possibly before returning. `done` receives the current
    * time, which is ignored after a success.
@@ -58,9 +84,6 @@ export interface ClientOptions {
   readonly wayOut?: string;
 }
 
-/** Minimum time allowed for connecting. A live replica usually accepts a connection within this time. */
-const CONNECT_MS_MIN = 100;
-
 /** The result of a request, and the replica that answered or, without an answer, the last replica asked. */
 export interface Outcome {
   readonly result: Result<Reply, Failure>;
@@ -76,13 +99,29 @@ interface Miss {
 
 const NO_MISSES: readonly Miss[] = [];
 
+/** A connection that a request has asked for, and has not used yet. */
+interface Dial {
+  readonly replica: string;
+  readonly opening: Opening;
+  readonly patience: Patience;
+  isOpen: boolean;
+}
+
+const NO_DIALS: readonly Dial[] = [];
+
 interface Pending {
   readonly request: Request;
-  readonly deadlineMs: number;
+  deadlineMs: number;
+  /** The client's own delays while it connects move the deadline, up to this time. */
+  readonly deadlineMsMax: number;
   readonly timeoutMs: number;
-  /** Replicas that may be asked, in this order, and the index of the current one. */
+  /** Replicas that may be asked, in this order, and the index of the last one that was tried. */
   readonly candidates: readonly string[];
   at: number;
+  /** The replica to which the request is in flight. */
+  sentTo: string | undefined;
+  /** Invariant: not empty while `sentTo` is undefined. */
+  dials: readonly Dial[];
   misses: readonly Miss[];
   /** The answer of the first replica that was out of service. */
   outOfService?: Outcome;
@@ -154,15 +193,16 @@ export class Client {
 
   /**
    * Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done`
-   * once.
+   * once. With a `stretch` of 1, the time limit includes the client's own delays.
    */
   request(
     nowMs: number,
     request: Request,
     done: (outcome: Outcome) => void,
     timeoutMs: number = this.#timeoutMs,
+    stretch: number = STRETCH_MAX,
   ): void {
-    this.#begin(nowMs, request, this.#candidates, timeoutMs, done);
+    this.#begin(nowMs, request, this.#candidates, timeoutMs, stretch, done);
   }
 
   /** Sends `request` to this replica only. The coordinator stays the same. */
@@ -173,15 +213,18 @@ export class Client {
     done: (outcome: Outcome) => void,
     timeoutMs: number = this.#timeoutMs,
   ): void {
-    this.#begin(nowMs, request, [replica], timeoutMs, done);
+    this.#begin(nowMs, request, [replica], timeoutMs, STRETCH_MAX, done);
   }
 
-  /** Ends the requests whose deadline has passed. */
-  onTick(nowMs: number): void {
+  /** Ends the requests whose deadline has passed. Answers that arrived after `readMs` may still be unread. */
+  onTick(nowMs: number, readMs: number = nowMs): void {
     for (const [pending] of this.#pending) {
-      if (nowMs < pending.deadlineMs) continue;
-      mark("client: no answer in time");
-      this.#end(pending, { result: fail(timedOut(pending)), replica: pending.candidates[pending.at]! });
+      if (pending.dials.length > 0) countDelay(nowMs, pending);
+      if (pending.sentTo === undefined) this.#advance(nowMs, pending);
+      else if (readMs >= pending.deadlineMs) {
+        mark("client: no answer in time");
+        this.#end(pending, { result: fail(timedOut(pending)), replica: pending.sentTo });
+      }
     }
   }
 
@@ -195,6 +238,7 @@ export class Client {
     request: Request,
     candidates: readonly string[],
     givenMs: number,
+    stretch: number,
     done: (outcome: Outcome) => void,
   ): void {
     // A replica holds a watch request until changes arrive, so the wait time is added to the timeout.
@@ -202,9 +246,12 @@ export class Client {
     const pending: Pending = {
       request,
       deadlineMs: nowMs + timeoutMs,
+      deadlineMsMax: nowMs + stretch * timeoutMs,
       timeoutMs,
       candidates,
       at: 0,
+      sentTo: undefined,
+      dials: NO_DIALS,
       misses: NO_MISSES,
       isSticky: candidates.length > 1,
       done,
@@ -221,43 +268,105 @@ export class Client {
     // short to connect, the first candidates get more time, and the last candidates may get no time.
     const leftMs = pending.deadlineMs - nowMs;
     const shareMs = Math.max(leftMs / (candidates.length - at + 1), Math.min(leftMs, CONNECT_MS_MIN));
+    const { dialer } = this.#link;
+    if (dialer === undefined || dialer.isOpen(replica)) this.#send(pending, replica, nowMs + shareMs);
+    else this.#dial(pending, dialer, new Patience(nowMs, shareMs));
+  }
+
+  #dial(pending: Pending, dialer: Dialer, patience: Patience): void {
+    const replica = pending.candidates[pending.at]!;
+    const opening = dialer.open(replica, pending.timeoutMs, (nowMs, failed) => {
+      countDelay(nowMs, pending);
+      if (failed === undefined) dial.isOpen = true;
+      else {
+        pending.dials = pending.dials.filter((other) => other !== dial);
+        addMiss(pending, replica, failed);
+      }
+      if (pending.sentTo === undefined) this.#advance(nowMs, pending);
+    });
+    const dial: Dial = { replica, opening, patience, isOpen: false };
+    pending.dials = [...pending.dials, dial];
+  }
+
+  #send(pending: Pending, replica: string, connectByMs: number): void {
     const { request, deadlineMs, timeoutMs } = pending;
-    this.#link.attempt(
-      { replica, request, connectByMs: nowMs + shareMs, deadlineMs, timeoutMs },
-      (laterMs, end) => {
-        if (!this.#pending.has(pending)) return mark("client: answer after the deadline ignored");
-        if (end.kind === "answered") {
-          const { result } = end;
-          if (result.ok || !result.failure.elsewhere) {
-            if (pending.isSticky && at > 0 && replica !== this.#coordinator) {
-              this.turnTo(replica, { stays: this.#isPinned });
-            }
-            return this.#end(pending, { result, replica });
-          }
-          pending.outOfService ??= { result, replica };
+    pending.sentTo = replica;
+    this.#link.attempt({ replica, request, connectByMs, deadlineMs, timeoutMs }, (nowMs, end) => {
+      if (!this.#pending.has(pending)) return mark("client: answer after the deadline ignored");
+      if (end.kind === "answered" && (end.result.ok || !end.result.failure.elsewhere)) {
+        if (replica !== pending.candidates[0] && replica !== this.#coordinator) {
+          this.turnTo(replica, { stays: this.#isPinned });
         }
-        const reason = end.kind === "unreachable" ? end.reason : "out of service";
-        const refusal = end.kind === "refused" ? end.failure : undefined;
-        pending.misses = [...pending.misses, { replica, reason, refusal }];
-        if (at === candidates.length - 1 || laterMs >= deadlineMs) {
-          // An answer or a refusal names the cause and the fix. The error of an unreachable replica does not.
-          const refused = refusalOf(pending);
-          const named = refused?.isFinal ? refused.outcome : pending.outOfService ?? refused?.outcome;
-          if (named !== undefined) return this.#end(pending, named);
-          mark("client: no replica can be reached");
-          return this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });
-        }
-        mark("client: turned to another coordinator");
-        pending.at++;
-        this.#attempt(laterMs, pending);
-      },
-    );
+        return this.#end(pending, { result: end.result, replica });
+      }
+      pending.sentTo = undefined;
+      addMiss(pending, replica, end);
+      this.#advance(nowMs, pending);
+    });
+  }
+
+  /** Sends a request that is not in flight, lets it wait, tries the next replica, or gives up. */
+  #advance(nowMs: number, pending: Pending): void {
+    const { dials, deadlineMs } = pending;
+    if (nowMs >= deadlineMs) return this.#giveUp(pending);
+    const open = dials.find(({ isOpen }) => isOpen);
+    if (open !== undefined) {
+      pending.dials = dials.filter((other) => other !== open);
+      return this.#send(pending, open.replica, (nowMs + deadlineMs) / 2);
+    }
+    if (dials.some(({ patience, opening }) => !patience.isOver(opening))) return;
+    if (pending.at < pending.candidates.length - 1) {
+      mark("client: turned to another coordinator");
+      pending.at++;
+      this.#attempt(nowMs, pending);
+    } else if (!dials.some(({ opening }) => opening.hasHello)) this.#giveUp(pending);
+  }
+
+  #giveUp(pending: Pending): void {
+    for (const { replica, opening, patience } of pending.dials) {
+      const end = tooSlow(opening, opening.hasHello ? pending.timeoutMs : patience.limitMs);
+      addMiss(pending, replica, end);
+      // A very short wait says nothing about the replica.
+      if (patience.limitMs > CONNECT_MS_MIN && patience.isOver(opening)) opening.cancel(end);
+    }
+    // An answer or a refusal names the cause and the fix. The error of an unreachable replica does not.
+    const refused = refusalOf(pending);
+    const named = refused?.isFinal ? refused.outcome : pending.outOfService ?? refused?.outcome;
+    if (named !== undefined) return this.#end(pending, named);
+    mark("client: no replica can be reached");
+    const replica = pending.candidates[pending.at]!;
+    this.#end(pending, { result: fail(unreachable(pending, this.#wayOut)), replica });
   }
 
   #end(pending: Pending, outcome: Outcome): void {
     this.#pending.delete(pending);
+    for (const { opening } of pending.dials) opening.cancel();
     pending.done(outcome);
   }
+}
+
+/** Moves the deadline of an unsent request by the client's own delay since the last call. */
+function countDelay(nowMs: number, pending: Pending): void {
+  const delayMs = Math.max(...pending.dials.map(({ patience }) => patience.onTick(nowMs)));
+  if (pending.sentTo !== undefined) return;
+  pending.deadlineMs = Math.min(pending.deadlineMs + delayMs, pending.deadlineMsMax);
+}
+
+function addMiss(pending: Pending, replica: string, end: AttemptEnd): void {
+  if (end.kind === "answered") pending.outOfService ??= { result: end.result, replica };
+  const reason = end.kind === "unreachable" ? end.reason : "out of service";
+  const refusal = end.kind === "refused" ? end.failure : undefined;
+  const rankOf = (miss: Miss): number => pending.candidates.indexOf(miss.replica);
+  pending.misses = [...pending.misses, { replica, reason, refusal }].sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** The end of an attempt whose connection has not opened in time. */
+export function tooSlow({ address, hasHello }: Opening, limitMs: number): AttemptEnd {
+  const within = `within ${Math.round(limitMs)} ms`;
+  const reason = hasHello
+    ? `${address} answers, but the handshake did not end ${within} (busy machine or slow link?)`
+    : `no answer from ${address} ${within} (paused?)`;
+  return { kind: "unreachable", reason };
 }
 
 /**
@@ -298,10 +407,10 @@ function unreachable({ request, candidates, at, misses, isSticky }: Pending, way
   };
 }
 
-function timedOut({ request, timeoutMs, candidates, at }: Pending): Failure {
+function timedOut({ request, timeoutMs, sentTo }: Pending): Failure {
   return {
     code: "timeout",
-    message: `no answer from ${candidates[at]} within ${timeoutMs} ms (paused?)` +
+    message: `no answer from ${sentTo} within ${timeoutMs} ms (paused?)` +
       (isWrite(request) ? `; the ${request.op} may have happened, or may still happen` : ""),
     definite: !isWrite(request),
   };

@@ -27,16 +27,19 @@ import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/h
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
+import { Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
 import { afterTurns } from "./turns.ts";
 
 /** The address of a replica, and the options of the connection. */
 export interface ConnectOptions extends Credentials {
   readonly host: string;
   readonly port: number;
-  /** Time limit for connecting and the handshake together. */
+  /** Time limit for connecting and the handshake together. The client's own delays stretch it; see `Patience`. */
   readonly timeoutMs: number;
   /** Aborts the attempt. */
   readonly signal?: AbortSignal;
+  /** Called when the server's first hello has arrived, which proves nothing about its identity. */
+  readonly onHello?: () => void;
   /** The reason not to use a server. Called before the server gets a token or a proof. */
   readonly serverProblem?: (hello: ServerHello) => Failure | undefined;
 }
@@ -167,6 +170,7 @@ export class Connection {
   /** The encoded requests for the next line, and their total length. */
   #shared: string[] = [];
   #sharedChars = 0;
+  #sweptMs = 0;
   #sweepTimer: ReturnType<typeof setInterval> | undefined;
   /**
    * The last connection-level failure: an error from the replica without a request id, or an invalid answer.
@@ -187,7 +191,13 @@ export class Connection {
     const { host, port } = options;
     const address = `${host.includes(":") ? `[${host}]` : host}:${port}`;
     const attempt = new AbortController();
-    const timer = setTimeout(() => attempt.abort("timeout"), options.timeoutMs);
+    const patience = new Patience(performance.now(), options.timeoutMs);
+    const latestMs = performance.now() + STRETCH_MAX * options.timeoutMs;
+    let hasHello = false;
+    const timer = setInterval(() => {
+      patience.onTick(performance.now());
+      if (patience.isOver({ hasHello }) || performance.now() >= latestMs) attempt.abort("timeout");
+    }, TICK_MS);
     const abort = (): void => attempt.abort("aborted");
     options.signal?.addEventListener("abort", abort);
     if (options.signal?.aborted) abort();
@@ -199,7 +209,11 @@ export class Connection {
       try {
         const greeting = await greet(socket, {
           channelOver: (over) => channel = channelOver(over),
-          secure: (plain, hello) => secure(plain, hello, { host, credentials: options }),
+          secure: (plain, hello) => {
+            hasHello = true;
+            options.onHello?.();
+            return secure(plain, hello, { host, credentials: options });
+          },
         });
         if (!greeting.ok) throw new ConnectError("rejected", greeting.failure);
         const hello = await shakeHands(greeting.value, address, options);
@@ -212,7 +226,7 @@ export class Connection {
         attempt.signal.removeEventListener("abort", close);
       }
     } finally {
-      clearTimeout(timer);
+      clearInterval(timer);
       options.signal?.removeEventListener("abort", abort);
     }
   }
@@ -345,8 +359,11 @@ export class Connection {
   }
 
   #sweep(nowMs: number): void {
+    // After a stall, timers run before sockets are read. So a deadline must have passed at the previous sweep.
+    const readMs = this.#sweptMs;
+    this.#sweptMs = nowMs;
     for (const [id, entry] of this.#inFlight) {
-      if (nowMs < entry.deadlineMs) continue;
+      if (readMs < entry.deadlineMs) continue;
       this.#inFlight.delete(id);
       if (nowMs - this.#heardMs >= Math.max(entry.timeoutMs, SILENT_MS)) this.#isReplaced = true;
       const message =

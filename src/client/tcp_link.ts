@@ -9,7 +9,7 @@ import { type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
-import type { Attempt, AttemptEnd, Link } from "./client.ts";
+import { type Attempt, type AttemptEnd, type Dialer, type Link, type Opening, tooSlow } from "./client.ts";
 import { ConnectError, Connection, type RequestOptions } from "./connection.ts";
 import { KnownCluster } from "./known_cluster.ts";
 
@@ -48,13 +48,25 @@ const GRACE_MS = 1000;
  */
 const SILENCE_MS = 400;
 
+/** Gets the open connection, or the reason why there is none. */
+type OnOpened = (opened: Connection | AttemptEnd) => void;
+
+/** A connection that is being opened. */
+interface Handshake {
+  readonly attempt: AbortController;
+  /** Those who wait for it, in arrival order, with their time limits. */
+  readonly waiters: Map<OnOpened, number>;
+  hasHello: boolean;
+  /** Set if it was aborted because the replica is silent. */
+  verdict?: AttemptEnd;
+}
+
 /** Connections to the replicas of one cluster. */
 export class TcpLink implements Link {
   readonly #options: TcpLinkOptions;
   readonly #known: KnownCluster | undefined;
   readonly #addresses = new Map<string, ReplicaAddress>();
-  /** The latest connection to each replica. The connection may still be opening, or be closed already. */
-  readonly #connections = new Map<string, Promise<Connection>>();
+  readonly #handshakes = new Map<string, Handshake>();
   /** Connections that have passed the handshake. May include closed connections. */
   readonly #open = new Map<string, Connection>();
   /** All connections that have not ended, including those that have gone silent. */
@@ -63,6 +75,16 @@ export class TcpLink implements Link {
 
   /** Called with the id of a replica when a connection to that replica has ended. */
   onLost: (replica: string) => void = () => {};
+
+  readonly dialer: Dialer = {
+    isOpen: (replica) => this.#open.get(replica)?.isClosed === false,
+    open: (replica, timeoutMs, done) =>
+      this.#connect(
+        replica,
+        timeoutMs,
+        (opened) => done(performance.now(), opened instanceof Connection ? undefined : opened),
+      ),
+  };
 
   constructor(options: TcpLinkOptions, known?: KnownCluster) {
     const { cluster, needsIdentity = false } = options;
@@ -98,85 +120,97 @@ export class TcpLink implements Link {
     this.#begin(attempt, done);
   }
 
-  /** Sends a request, and opens a connection first if necessary. */
+  /** Opens a connection, and sends a request. */
   #begin(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
-    this.#carry(attempt).then(
-      (end) => done(performance.now(), end),
-      (cause) => {
-        const message = cause instanceof Error ? cause.message : String(cause);
-        done(performance.now(), { kind: "answered", result: fail({ code: "internal", message }) });
-      },
-    );
+    const limitMs = Math.max(1, attempt.connectByMs - performance.now());
+    const timer = setTimeout(() => {
+      opening.cancel();
+      done(performance.now(), tooSlow(opening, limitMs));
+    }, limitMs);
+    const opening = this.#connect(attempt.replica, attempt.timeoutMs, (opened) => {
+      clearTimeout(timer);
+      if (!(opened instanceof Connection)) return done(performance.now(), opened);
+      // If a new connection is closed already, its requests fail with the reason that the replica gave.
+      opened.send(
+        attempt.request,
+        optionsOf(attempt),
+        (result) => done(performance.now(), { kind: "answered", result }),
+      );
+    });
   }
 
   /** Closes all connections. Later requests fail, as if no replica could be reached. */
   close(): void {
     this.#isClosed = true;
-    for (const opening of this.#connections.values()) {
-      opening.then((connection) => connection.close(), () => {});
-    }
+    for (const { attempt } of this.#handshakes.values()) attempt.abort();
     for (const connection of this.#all) connection.close();
-    this.#connections.clear();
     this.#open.clear();
   }
 
-  async #carry(attempt: Attempt): Promise<AttemptEnd> {
-    const { replica, connectByMs } = attempt;
-    let connection: Connection;
-    try {
-      connection = await this.#connect(replica, connectByMs - performance.now());
-    } catch (cause) {
-      if (cause instanceof ConnectError) return endOf(cause, this.#addresses.get(replica)!, this.#options);
-      throw cause;
+  /** Waits for a new connection, which all requests for this replica share. */
+  #connect(replica: string, timeoutMs: number, done: OnOpened): Opening {
+    const isFirst = !this.#handshakes.has(replica);
+    const handshake: Handshake = this.#handshakes.get(replica) ??
+      { attempt: new AbortController(), waiters: new Map(), hasHello: false };
+    handshake.waiters.set(done, timeoutMs);
+    if (isFirst) {
+      this.#handshakes.set(replica, handshake);
+      void this.#dial(replica, handshake);
     }
-    this.#open.set(replica, connection);
-    return { kind: "answered", result: await connection.request(attempt.request, optionsOf(attempt)) };
+    const place = this.#addresses.get(replica);
+    return {
+      address: place === undefined ? replica : placeText(place),
+      get hasHello(): boolean {
+        return handshake.hasHello;
+      },
+      cancel: (verdict) => {
+        handshake.waiters.delete(done);
+        // The handshake with a live replica goes on, so that the next request need not begin again.
+        if (handshake.hasHello || this.#handshakes.get(replica) !== handshake) return;
+        if (isFirst) handshake.verdict = verdict;
+        if (handshake.waiters.size > 0 && handshake.verdict === undefined) return;
+        this.#handshakes.delete(replica);
+        handshake.attempt.abort();
+      },
+    };
   }
 
-  /** Waits for a connection. Requests that wait for the same connection continue in arrival order. */
-  async #connect(replica: string, timeoutMs: number): Promise<Connection> {
-    const beginMs = performance.now();
-    for (;;) {
-      const leftMs = Math.max(1, beginMs + timeoutMs - performance.now());
-      const known = this.#connections.get(replica);
-      // A new connection gets extra time. Why: `#dial` has its own time limit, with a better message.
-      const connection = await (known === undefined
-        ? within(this.#dial(replica, leftMs), leftMs + GRACE_MS)
-        : within(known, leftMs));
-      // If a new connection is closed already, its requests fail with the reason that the replica gave.
-      if (!connection.isClosed || connection.openedMs >= beginMs) {
-        return connection;
-      }
-      // Another request may have replaced the closed connection already.
-      if (this.#connections.get(replica) === known) {
-        this.#connections.delete(replica);
-      }
+  /** Opens a connection, and tells the waiters. They have their own deadlines, so a timeout only means a new socket. */
+  async #dial(replica: string, handshake: Handshake): Promise<void> {
+    const { waiters } = handshake;
+    let opened: Connection | AttemptEnd | undefined;
+    while (opened === undefined && waiters.size > 0) {
+      const [timeoutMs] = waiters.values();
+      handshake.hasHello = false;
+      opened = await this.#openTo(replica, timeoutMs! + GRACE_MS, handshake).catch((cause) => {
+        if (handshake.verdict !== undefined) return handshake.verdict;
+        if (!(cause instanceof ConnectError)) return internalEnd(cause);
+        return cause.kind === "timeout"
+          ? undefined
+          : endOf(cause, this.#addresses.get(replica)!, this.#options);
+      });
     }
+    if (this.#handshakes.get(replica) === handshake) this.#handshakes.delete(replica);
+    if (opened instanceof Connection) {
+      if (this.#isClosed) opened.close();
+      this.#open.set(replica, opened);
+    }
+    for (const done of waiters.keys()) done(opened!);
   }
 
-  /** Opens a new connection to a replica. */
-  #dial(replica: string, timeoutMs: number): Promise<Connection> {
-    const opening = this.#openTo(replica, timeoutMs);
-    this.#connections.set(replica, opening);
-    opening.catch(() => {
-      if (this.#connections.get(replica) === opening) this.#connections.delete(replica);
-    });
-    return opening;
-  }
-
-  async #openTo(replica: string, timeoutMs: number): Promise<Connection> {
+  async #openTo(replica: string, timeoutMs: number, handshake: Handshake): Promise<Connection> {
     if (this.#isClosed) throw new ConnectError("aborted", { message: "this client is closed" });
     const place = this.#addresses.get(replica)!;
     const { cluster } = this.#options;
-    const attempt = new AbortController();
     const opening = Connection.open({
       ...this.#options,
       ...place,
-      signal: attempt.signal,
+      signal: handshake.attempt.signal,
+      onHello: () => handshake.hasHello = true,
       serverProblem: (hello) => this.#mismatch(place, hello),
       timeoutMs: Math.max(1, Math.round(timeoutMs)),
     });
-    const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, attempt));
+    const connection = await (cluster ?? place.expected ? opening : unlessHttp(opening, place, handshake));
     // Another connection may have made the first contact during this handshake.
     const mismatch = this.#mismatch(place, connection.hello);
     if (mismatch !== undefined) {
@@ -225,20 +259,16 @@ function optionsOf({ timeoutMs, deadlineMs }: Attempt): RequestOptions {
   return { timeoutMs, deadlineMs: deadlineMs + GRACE_MS };
 }
 
-/** Waits at most `timeoutMs` for a connection to open. */
-function within(opening: Promise<Connection>, timeoutMs: number): Promise<Connection> {
-  return new Promise((resolve, reject) => {
-    const message = `no connection within ${Math.round(timeoutMs)} ms`;
-    const timer = setTimeout(() => reject(new ConnectError("timeout", { message })), timeoutMs);
-    opening.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
+function internalEnd(cause: unknown): AttemptEnd {
+  const message = cause instanceof Error ? cause.message : String(cause);
+  return { kind: "answered", result: fail({ code: "internal", message }) };
 }
 
 /** Waits for the connection. Throws `ConnectError` if the address sends no hello and speaks HTTP. */
 async function unlessHttp(
   opening: Promise<Connection>,
   place: ReplicaAddress,
-  attempt: AbortController,
+  handshake: Handshake,
 ): Promise<Connection> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   // Avoids `Promise.withResolvers`. Why: Node 20 does not have it.
@@ -246,14 +276,14 @@ async function unlessHttp(
     timer = setTimeout(() => resolve(undefined), SILENCE_MS)
   );
   const connection = await Promise.race([opening, silence]).finally(() => clearTimeout(timer));
-  if (connection !== undefined) return connection;
+  if (connection !== undefined || handshake.hasHello) return await opening;
   const isHttp = fetch(`http://${placeText(place)}/`, {
     signal: AbortSignal.timeout(GRACE_MS),
     redirect: "manual",
   })
     .then((response) => response.body?.cancel().then(() => true) ?? true, () => false);
   if (!await Promise.race([isHttp, opening.then(() => false)])) return await opening;
-  attempt.abort();
+  handshake.attempt.abort();
   throw new ConnectError("rejected", {
     code: "unsupported_version",
     message: `${
@@ -281,6 +311,6 @@ function endOf(
     // The client adds its own advice.
     reason: error.message.includes("ConnectionRefused")
       ? `connection refused by ${placeText(place)}`
-      : `${causeOf(error)}${error.kind === "timeout" ? " (paused?)" : ""}`,
+      : causeOf(error),
   };
 }

@@ -1,6 +1,7 @@
 /** Tests of `src/client/tcp_link.ts`: which servers get requests and tokens, over real loopback sockets. @module */
 import { assertEquals, assertMatch } from "@std/assert";
 import { Caller } from "../../src/client/caller.ts";
+import { Client, type Outcome } from "../../src/client/client.ts";
 import { TcpLink, type TcpLinkOptions } from "../../src/client/tcp_link.ts";
 import { bearerOf } from "../../src/transport/secret_proof.ts";
 import { configOf, FakeReplica } from "../transport/fake_replica.ts";
@@ -90,4 +91,35 @@ Deno.test("A server that fails the handshake is no first contact, and the next r
   assertEquals((await putsTo([{ knowsToken: false }, {}], { secret: TOKEN }, once)).answers, ["r2"]);
   const { answers } = await putsTo([{ knowsToken: false }, { knowsToken: false }], { secret: TOKEN }, once);
   assertMatch(answers[0]!, /^unauthorized: the token shop is unknown or revoked/);
+});
+
+Deno.test("A request that has timed out while connecting is not sent when the connection opens", async () => {
+  await using replica = replicaOf("r1", {});
+  const link = new TcpLink({ secret: SECRET });
+  link.learn([{ id: "r1", host: "127.0.0.1", port: replica.transport.port }]);
+  const client = new Client({ replicas: ["r1"], link, timeoutMs: 20_000 });
+  const nowMs = performance.now();
+  const puts = [1, 20_000].map((timeoutMs) =>
+    new Promise<Outcome>((done) => client.request(nowMs, { op: "put", key: 1, value: "x" }, done, timeoutMs))
+  );
+  client.onTick(nowMs + 1);
+  const outcomes = await Promise.all(puts).finally(() => link.close());
+  assertEquals(outcomes.map(({ result }) => result.ok || result.failure.code), ["unavailable", true]);
+  assertEquals(replica.requests.length, 1);
+});
+
+Deno.test("Requests that wait for the same frozen replica end with the first of them", async () => {
+  using frozen = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const link = new TcpLink({ cluster: "lab" });
+  link.learn([{ id: "r1", host: "127.0.0.1", port: frozen.addr.port }]);
+  const client = new Client({ replicas: ["r1"], link, timeoutMs: 1000 });
+  const nowMs = performance.now();
+  const asked = [1000, 20_000].map((timeoutMs) =>
+    new Promise<Outcome>((done) => client.ask(nowMs, "r1", { op: "status" }, done, timeoutMs))
+  );
+  for (let ms = 20; ms < 600; ms += 20) client.onTick(nowMs + ms);
+  link.close();
+  for (const { result } of await Promise.all(asked)) {
+    assertMatch(result.ok ? "" : result.failure.message, /^no answer from \S+ within 500 ms/);
+  }
 });

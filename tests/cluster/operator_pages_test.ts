@@ -71,11 +71,6 @@ class Site {
     return await this.shell(texts.map(example).join("\n"));
   }
 
-  /** Repeats a line that a busy machine can make fail for a moment. */
-  async retry(line: string): Promise<string> {
-    return await eventually(() => this.shell(line), { withinMs: 60_000, what: line });
-  }
-
   write(name: string, text: string, mode = 0o600): void {
     Deno.writeTextFileSync(join(this.#machine.directory, name), text, { mode });
   }
@@ -126,12 +121,7 @@ class Site {
 
 async function install(site: Site): Promise<void> {
   const program = quartetProgram(binaryUnderTest()).map((word) => `'${word}'`).join(" ");
-  // On a busy machine a client may give up during its TLS handshake. Exit code 5 says that nothing was done.
-  const script = `#!/bin/sh
-[ "$1" = client ] || exec ${program} "$@"
-for _ in $(seq 10); do ${program} "$@"; code=$?; [ $code = 5 ] || break; done
-exit $code`;
-  site.write("quartet", script, 0o755);
+  site.write("quartet", `#!/bin/sh\nexec ${program} "$@"`, 0o755);
   site.write("quartet@.service", Deno.readTextFileSync(UNIT));
   await site.shell("for n in 1 2 3 4 5; do ip address add 10.0.0.$n/32 dev lo; done");
   await site.shell("mkdir -p /usr/local/bin /etc/systemd/system /var/backups; touch /etc/passwd /etc/group");
@@ -142,8 +132,8 @@ exit $code`;
     site.start("r3", example("--id r1").replaceAll("r1", "r3")),
   ]);
   await site.run("wait up");
-  await site.retry(example("put greeting"));
-  assertStringIncludes(await site.retry(example("get greeting")), "hello");
+  await site.shell(example("put greeting"));
+  assertStringIncludes(await site.shell(example("get greeting")), "hello");
 }
 
 async function operate(site: Site): Promise<void> {
@@ -165,13 +155,13 @@ async function secure(site: Site): Promise<void> {
   assertStringIncludes(await site.run("TOKEN=", "client certificate", "--cacert"), '"r1"');
   site.write("shop.js", example("await connect("));
   site.write("token", await site.run("token create shop"));
-  await site.retry(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
+  await site.shell(`QUARTET_TOKEN=$(cat token) '${Deno.execPath()}' run -A -c '${ROOT}/deno.json' shop.js`);
   assertStringIncludes(await site.run("token list", "token revoke"), "shop");
   await site.shell(mentioned("security", "client secret"));
 }
 
 async function backUp(site: Site): Promise<void> {
-  await site.retry("quartet client put user:7 Ada && quartet client put cash 100 --keyspace ledger");
+  await site.shell("quartet client put user:7 Ada && quartet client put cash 100 --keyspace ledger");
   await site.run("backup lab", "backup verify", "zcat", "gz --dry-run", "gz --merge", "user: --merge");
   for (const [, name, unit] of example("[Timer]").matchAll(/^# (.*)\n([^#]*)/gm)) {
     site.write(`etc/systemd/system/${name}`, unit!, 0o644);
@@ -197,7 +187,7 @@ async function replaceFile(site: Site): Promise<void> {
 
 async function recover(site: Site): Promise<void> {
   await site.stop("r3");
-  await site.retry(example("--check"));
+  await site.shell(example("--check"));
   await site.start("r3", example("--rebuild"));
   await site.run("wait up");
   await site.loseDisks("r2", "r3");
@@ -210,11 +200,11 @@ async function recover(site: Site): Promise<void> {
   await site.systemctl("restart quartet@r1");
   await site.run("wait up");
   await site.loseDisks("r3");
-  await site.retry(example("member replace"));
+  await site.shell(example("member replace"));
   await site.shell("sed -i s/10.0.0.3:/10.0.0.5:/ cluster.toml /etc/quartet/cluster.toml");
   await site.start("r3");
   await site.run("wait up", "client apply");
-  assertStringIncludes(await site.retry("quartet client get cash --keyspace ledger"), "100");
+  assertStringIncludes(await site.shell("quartet client get cash --keyspace ledger"), "100");
   await site.stop(...IDS);
 }
 
@@ -244,9 +234,9 @@ async function startWithoutFile(site: Site): Promise<void> {
     ...[1, 2, 3].map((n) => site.start(`r${n}`, example("VIEW=").replace(/(?<=IPPORT=10.0.0.)1/, `${n}`))),
     site.start("r4", "IPPORT=10.0.0.4:8080 quartet replica"),
   ]);
-  for (const text of ["/peers", "type=remove"]) await site.retry(`${example(text)} --fail-with-body`);
-  await site.retry("quartet client --connect 10.0.0.1:18080 put k v ALL");
-  assertEquals(await site.retry(mentioned("configuration", "--connect 10.")), "v\n");
+  for (const text of ["/peers", "type=remove"]) await site.shell(`${example(text)} --fail-with-body`);
+  await site.shell("quartet client --connect 10.0.0.1:18080 put k v ALL");
+  assertEquals(await site.shell(mentioned("configuration", "--connect 10.")), "v\n");
 }
 
 Deno.test(

@@ -1,0 +1,52 @@
+/**
+ * Tells a silent server from a slow client while a connection opens.
+ *
+ * The first TLS handshake of a process loads code and derives keys, which takes seconds on a busy machine. Meanwhile
+ * the client reads no socket, and its timers are late. So the time by which a tick is late is the client's own delay,
+ * and only the rest was spent waiting for the server.
+ * @module
+ */
+
+/** Interval between checks of the deadlines. */
+export const TICK_MS = 20;
+
+/** A longer time between two ticks means that this process was working, or was not scheduled. */
+export const TICK_MS_MAX = 25;
+
+/** Minimum time allowed for connecting. A live replica usually accepts a connection within this time. */
+export const CONNECT_MS_MIN = 100;
+
+/** The client's own delays stretch a time limit by at most this factor. */
+export const STRETCH_MAX = 5;
+
+/** The time limit for opening one connection. */
+export class Patience {
+  readonly limitMs: number;
+  readonly #beginMs: number;
+  #nowMs: number;
+  #waitedMs = 0;
+
+  constructor(nowMs: number, limitMs: number) {
+    this.limitMs = limitMs;
+    this.#beginMs = this.#nowMs = nowMs;
+  }
+
+  /** Returns the client's own delay since the last call. Requires: a timer calls it every `TICK_MS`. */
+  onTick(nowMs: number): number {
+    const passedMs = nowMs - this.#nowMs;
+    const waitedMs = Math.min(passedMs, TICK_MS_MAX);
+    this.#nowMs = nowMs;
+    this.#waitedMs += waitedMs;
+    return passedMs - waitedMs;
+  }
+
+  /**
+   * A replica sends its hello unasked, so a slow client is no excuse for a missing hello. The client only needs a few
+   * ticks to notice one.
+   */
+  isOver({ hasHello }: { readonly hasHello: boolean }): boolean {
+    const passedMs = this.#nowMs - this.#beginMs;
+    const neededMs = hasHello ? this.limitMs : Math.min(this.limitMs, CONNECT_MS_MIN);
+    return passedMs >= this.limitMs && this.#waitedMs >= neededMs;
+  }
+}
