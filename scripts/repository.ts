@@ -1,6 +1,6 @@
 /** The path and the commit of the repository, and a function that runs Deno there. @module */
 import { fromFileUrl, relative, resolve } from "@std/path";
-import { attempt } from "../src/cli/local/os_process.ts";
+import { attempt } from "../src/base/attempt.ts";
 import { commitOf } from "../src/host/commit.ts";
 
 /** The path of the repository, with a separator at its end. */

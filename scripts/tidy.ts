@@ -82,6 +82,7 @@ const IMPORTS: ImportTable = {
     "transport/hello.ts",
     "transport/secret_proof.ts",
   ],
+  "client/known_cluster.ts": ["config/local.ts"],
   "client/tcp_link.ts": ["config"],
   "client/library": ["client", "versions", "transport/codec"],
   "client/library/connect.ts": ["config"],

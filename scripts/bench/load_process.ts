@@ -1,7 +1,7 @@
 /** Starts the processes that generate load, sends them commands and adds up their results. @module */
 import { fromFileUrl } from "@std/path";
 import { linesOf } from "../../src/cli/console/script.ts";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { Histogram } from "./histogram.ts";
 import type { LoadCommand, LoadResult } from "./load.ts";
 

@@ -8,7 +8,7 @@ import { pickPlaces, type Place } from "../../tests/harness/cluster_toml.ts";
 import { eventually } from "../../tests/harness/eventually.ts";
 import { LocalCluster, runCommand } from "../../tests/harness/processes.ts";
 import { ROOT } from "../repository.ts";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { KEYSPACE, LEDGER, operationName } from "./dialects.ts";
 import { disposable } from "./interrupt.ts";
 import { LIBRARY_LOAD } from "./library/install.ts";

@@ -4,7 +4,7 @@
  * file code for Node.
  * @module
  */
-import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, statSync, writeFileSync } from "node:fs";
 import { readFile, rm, stat } from "node:fs/promises";
 import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -160,9 +160,7 @@ const forClusters = {
   listen,
   makeTempDirSync: ({ prefix }: { prefix: string }): string => mkdtempSync(join(tmpdir(), prefix)),
   mkdirSync,
-  readTextFileSync: (path: string): string => readFileSync(path, "utf8"),
   remove: rm,
-  statSync,
   writeTextFileSync(path: string, text: string, { append, create, mode }: Deno.WriteFileOptions = {}): void {
     // Throws if the file is missing.
     if (create === false) statSync(path);
@@ -178,6 +176,10 @@ const onNode = {
     const found = await translating(stat(path));
     return { isFile: found.isFile(), size: found.size, mode: found.mode };
   },
+  readTextFileSync: (path: string): string => readFileSync(path, "utf8"),
+  realPathSync: realpathSync.native,
+  statSync,
+  uid: (): number | null => process.getuid?.() ?? null,
   env: { get: (name: string): string | undefined => process.env[name] },
   errors: { NotFound, InvalidData },
   build: { os: process.platform === "win32" ? "windows" : process.platform },

@@ -10,7 +10,7 @@ import type { RunResult } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";
 import { print } from "../print.ts";
 import { drawOptionsOf } from "../sim/draw_flags.ts";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { brokenRun, type RunSummary, summariseRun } from "./run_summary.ts";
 import { runFlags, type SoakOptions } from "./soak_options.ts";
 

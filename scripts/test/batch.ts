@@ -1,6 +1,6 @@
 /** Runs some test files in one `deno test` process. @module */
 import { join, toFileUrl } from "@std/path";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
 import { parseTestResults, type TestResult } from "./results.ts";
 

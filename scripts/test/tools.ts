@@ -4,7 +4,7 @@
  * @module
  */
 import { join } from "@std/path";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
 
 /**

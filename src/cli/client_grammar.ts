@@ -42,7 +42,7 @@ export async function runAnyCommand(
   if (name !== undefined) return await runVerb(checkedVerb(name, ofVerb), ofVerb, output);
   refuseVerbFlags(given);
   const timeoutMs = timeoutIn(given.flags);
-  const { options, config, file, found } = await accessOf(given.flags, timeoutMs);
+  const { options, config, file, found } = await accessOf(given.flags, timeoutMs, output);
   if (found !== undefined && isAtTerminal()) output.note(found);
   const code = await sessionCommand({
     options,

@@ -37,8 +37,8 @@ export async function runVerb(verb: Verb, given: Arguments, output: Output): Pro
   const action = verb.parse(given);
   const keyspace = given.flags.get("keyspace");
   const timeoutMs = timeoutIn(given.flags);
-  const { options, config, file, found, credentials } = await accessOf(given.flags, timeoutMs);
-  // Only `status` reports which cluster was found. Why: a shell script would repeat the note for every command.
+  const { options, config, file, found, credentials } = await accessOf(given.flags, timeoutMs, output);
+  // Only `status` names the file, because a shell script would repeat the note for every command.
   if (found !== undefined && verb.name === "status") output.note(found);
   const caller = new Caller(options);
   try {

@@ -8,6 +8,7 @@ import { encodeText } from "../base/bytes.ts";
 import { fail, type Result } from "../base/failure.ts";
 import { PassingMap } from "../base/passing_map.ts";
 import type { Credentials } from "../config/cluster.ts";
+import { markText } from "../config/local.ts";
 import type { ErrorCode } from "../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
 import { lineBytesMin, TRANSACTIONS_VERSION, VALUE_BYTES_CEILING } from "../protocol/limits.ts";
@@ -452,6 +453,10 @@ async function shakeHands(
       code: "unsupported_version",
       ...prefixed(isVersion ? `${address}: ` : `${address} is not a quartet replica: `, failure),
     });
+  }
+  // The wanted replica is simply not there. It may come back, here or on another port.
+  if (credentials.local?.isStranger(hello.value)) {
+    throw new ConnectError("refused", { message: `${address} belongs to ${markText(hello.value.local)}` });
   }
   const problem = serverProblem?.(hello.value) ?? secretProblem(secret !== undefined, hello.value);
   if (problem !== undefined) throw new ConnectError("rejected", problem);

@@ -1,10 +1,12 @@
 /** Remembers which cluster a client has met first, so that the client never goes on in another one. @module */
+import { isSameMark, type LocalMark, markText } from "../config/local.ts";
 import type { Failure } from "../protocol/failure.ts";
 
 /** What a hello or a status says about the cluster. */
 interface Claim {
   readonly cluster: string;
   readonly identity?: string | undefined;
+  readonly local?: LocalMark | undefined;
 }
 
 export class KnownCluster {
@@ -12,23 +14,30 @@ export class KnownCluster {
   #name: string | undefined;
   /** Empty until the cluster has made its first change of the configuration. */
   #identity = "";
+  #mark: LocalMark | undefined;
 
   /** See `TcpLinkOptions.needsIdentity`. */
   constructor({ needsIdentity }: { readonly needsIdentity: boolean }) {
     this.#needsIdentity = needsIdentity;
   }
 
-  /** Keeps the first name and the first identity. Requires: the replica has passed the handshake. */
-  learn({ cluster, identity = "" }: Claim): void {
+  /** Keeps the first name, mark and identity. Requires: the replica has passed the handshake. */
+  learn({ cluster, identity = "", local }: Claim): void {
+    this.#mark ??= local;
     this.#name ??= cluster;
     this.#identity ||= identity;
   }
 
   /** The failure if the server at the address `at` belongs to another cluster. */
-  problem(at: string, { cluster, identity }: Claim): Failure | undefined {
+  problem(at: string, { cluster, identity, local }: Claim): Failure | undefined {
     if (this.#name !== undefined && cluster !== this.#name) {
       return otherCluster(
         `${at} belongs to cluster "${cluster}", but this client began with "${this.#name}"`,
+      );
+    }
+    if (this.#mark !== undefined && local !== undefined && !isSameMark(local, this.#mark)) {
+      return otherCluster(
+        `${at} belongs to ${markText(local)}, but this client began with ${markText(this.#mark)}`,
       );
     }
     // A replica of 0.2.0 does not tell its identity.

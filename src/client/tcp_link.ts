@@ -5,7 +5,7 @@
  */
 import { advised, causeOf } from "../base/problem.ts";
 import { fail, type Result } from "../base/failure.ts";
-import { type Credentials, placeText } from "../config/cluster.ts";
+import { asChosen, type Credentials, placeText } from "../config/cluster.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Reply } from "../protocol/reply.ts";
@@ -34,6 +34,8 @@ export interface TcpLinkOptions extends Credentials {
   readonly needsIdentity?: boolean;
   /** The advice to show if the secret is missing. */
   readonly secretAdvice?: string;
+  /** Called before each new connection, because a local cluster may come back with other ports and another secret. */
+  readonly reread?: (() => Promise<Credentials | undefined>) | undefined;
 }
 
 /**
@@ -63,7 +65,7 @@ interface Handshake {
 
 /** Connections to the replicas of one cluster. */
 export class TcpLink implements Link {
-  readonly #options: TcpLinkOptions;
+  #options: TcpLinkOptions;
   readonly #known: KnownCluster | undefined;
   readonly #addresses = new Map<string, ReplicaAddress>();
   readonly #handshakes = new Map<string, Handshake>();
@@ -199,9 +201,11 @@ export class TcpLink implements Link {
   }
 
   async #openTo(replica: string, timeoutMs: number, handshake: Handshake): Promise<Connection> {
+    if (this.#options.reread) this.#options = { ...this.#options, ...await this.#options.reread() };
     if (this.#isClosed) throw new ConnectError("aborted", { message: "this client is closed" });
-    const place = this.#addresses.get(replica)!;
-    const { cluster } = this.#options;
+    const { cluster, local } = this.#options;
+    const place = asChosen(this.#addresses.get(replica)!, local);
+    this.#addresses.set(replica, place);
     const opening = Connection.open({
       ...this.#options,
       ...place,

@@ -18,6 +18,7 @@ import {
 } from "../protocol/limits.ts";
 import { TOKEN_ORIGINS_MAX } from "../protocol/tokens.ts";
 import { type KeyspaceConfig, NAME, parseKeyspace } from "./keyspace.ts";
+import type { LocalMark, Sender } from "./local.ts";
 import { stalenessProblem } from "./staleness.ts";
 import { type ConfigProblem, type Range, Table } from "./table.ts";
 
@@ -120,6 +121,22 @@ const LOCAL_KEYS = [
   ...TLS_FILES.map((name) => `tls_${name}`),
 ];
 
+/** How to tell a cluster on loopback from its neighbours; see `local.ts`. */
+export interface LocalCluster {
+  /** Absent if no local cluster was ever started from the cluster file. */
+  readonly mark?: LocalMark | undefined;
+  /** The members whose ports a start has chosen. These count even before the replicas have agreed on them. */
+  readonly chosen: readonly Member[];
+  readonly isStranger: (sender: Sender) => boolean;
+}
+
+/** The member with the addresses that a local cluster has chosen for it, if any. */
+export function asChosen<T extends Member>(member: T, local: LocalCluster | undefined): T {
+  const chosen = local?.chosen.find(({ id }) => id === member.id);
+  if (chosen === undefined) return member;
+  return { ...member, host: chosen.host, port: chosen.port, ...(chosen.http && { http: chosen.http }) };
+}
+
 /** How the side that dials proves its rights, and recognizes the replicas. */
 export interface Credentials {
   /** The secret of the cluster, or a token. */
@@ -128,10 +145,11 @@ export interface Credentials {
   /** Certificates of the operator's authorities, as PEM. */
   readonly authority?: string | undefined;
   readonly requiresTls?: boolean | undefined;
+  readonly local?: LocalCluster | undefined;
 }
 
-export function credentialsOf({ secret, oldSecret, authority, settings }: ClusterConfig): Credentials {
-  return { secret, oldSecret, authority, requiresTls: settings.tls === "required" };
+export function credentialsOf({ secret, oldSecret, authority, settings, local }: ClusterConfig): Credentials {
+  return { secret, oldSecret, authority, requiresTls: settings.tls === "required", local };
 }
 
 /** See `Agreed` in `agreed.ts`. */
@@ -160,6 +178,7 @@ export interface ClusterConfig {
   readonly tlsFiles?: TlsFiles;
   /** The content of `tlsFiles.authority` when the cluster file was read. */
   readonly authority?: string;
+  readonly local?: LocalCluster;
   /** Whether clients may inject faults. */
   readonly faults: boolean;
   /** The members. Invariant: in id order. */

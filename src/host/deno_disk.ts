@@ -368,7 +368,9 @@ async function inodeAt(path: string): Promise<string | undefined> {
 }
 
 function isNotFound(cause: unknown): boolean {
-  return cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory;
+  // NFS reports a stale handle for what another machine has removed.
+  return cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory ||
+    codeOf(cause) === "ESTALE";
 }
 
 function missingFileText(directory: string, name: string): string {

@@ -1,12 +1,19 @@
 /** Errors of the file system, with advice for the operator. @module */
 
-/** The operating system's error number for an exceeded disk quota. Deno has no error code for it. */
-const QUOTA_ERRORS: Partial<Record<typeof Deno.build.os, number>> = {
-  linux: 122,
-  android: 122,
-  windows: 1295,
+/** The numbers of errors for which Deno has no code. */
+const LINUX_CODES = { 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
+const BSD_CODES = { 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
+const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
+  ? { 1295: "EDQUOT" }
+  : ["linux", "android"].includes(Deno.build.os)
+  ? LINUX_CODES
+  : BSD_CODES;
+
+/** Advice for the errors of network file systems. */
+const NETWORK_FIXES: Readonly<Record<string, string>> = {
+  ENOLCK: "start the lock service of this network file system",
+  ESTALE: "the file server has lost or replaced it: enter the directory again, or mount it again",
 };
-const QUOTA_ERROR = QUOTA_ERRORS[Deno.build.os] ?? 69;
 
 /** An operation on the data directory failed. `cause` is the system's error. */
 export class DiskError extends Error {
@@ -29,7 +36,8 @@ export function codeOf(cause: unknown): string | undefined {
   if (!(cause instanceof Error)) return undefined;
   const { code } = cause as { readonly code?: unknown };
   if (typeof code === "string") return code;
-  return cause.message.includes(`(os error ${QUOTA_ERROR})`) ? "EDQUOT" : undefined;
+  const [, number] = /\(os error (\d+)\)/.exec(cause.message) ?? [];
+  return number && (CODES[number] ?? `os error ${number}`);
 }
 
 /** Whether the disk is full or the user's quota is exceeded. */
@@ -38,10 +46,15 @@ export function isDiskFull(cause: unknown): boolean {
   return code === "ENOSPC" || code === "EDQUOT";
 }
 
-/** Whether the user lacks a permission, or the file system is read-only. */
+/** Whether the user lacks a permission, or the file system is read-only, stale or without locks. */
 export function isWriteRefused(cause: unknown): boolean {
   const code = codeOf(cause);
-  return code === "EROFS" || code === "EACCES" || code === "EPERM";
+  return code === "EROFS" || code === "EACCES" || code === "EPERM" || isOfNetworkDisk(cause);
+}
+
+/** Whether the error comes from a file server, which may recover. */
+export function isOfNetworkDisk(cause: unknown): boolean {
+  return Object.hasOwn(NETWORK_FIXES, codeOf(cause) ?? "");
 }
 
 /** The system's message, without the path that Deno adds. */
@@ -52,12 +65,14 @@ export function reasonOf(cause: unknown): string {
 
 /** Advice for the operator if `isWriteRefused` is true. */
 export function writeRefusedMend(cause: unknown): string {
+  if (isOfNetworkDisk(cause)) return NETWORK_FIXES[codeOf(cause)!]!;
   return codeOf(cause) === "EROFS"
     ? "mount it read-write"
     : "make the user who runs the replica its owner, with write permission";
 }
 
 function remedyFor(code: string | undefined): string {
+  if (code !== undefined && code in NETWORK_FIXES) return `${NETWORK_FIXES[code]}, and start again`;
   if (code === "EROFS") {
     return "a file system becomes read-only when its disk fails: check the system log (dmesg), repair the file " +
       "system or mount it read-write, and start again";

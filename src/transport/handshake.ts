@@ -10,7 +10,8 @@
  */
 import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
-import { isLoopback } from "../config/cluster.ts";
+import { isLoopback, type LocalCluster } from "../config/cluster.ts";
+import { markText, type Sender } from "../config/local.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import {
@@ -34,6 +35,7 @@ export interface Self {
   readonly standing?: Standing | undefined;
   /** Whether the configuration comes from the environment instead of a file. */
   readonly isFromEnvironment?: boolean;
+  readonly local?: LocalCluster | undefined;
   readonly memberIds: ReadonlySet<ReplicaId>;
   /**
    * Returns the current fields that identify this process. The fields change if a peer rejects this replica.
@@ -186,6 +188,7 @@ export function welcomeFor(
 ): Result<Welcome, Failure> {
   const isPeer = hello.role === "peer";
   if (isPeer && hello.cluster !== self.cluster) return fail(otherCluster(self, hello.cluster));
+  if (isPeer && self.local?.isStranger(hello)) return fail(stranger(hello));
   const isKnown = isPeer && (self.memberIds.has(hello.id) || isReconcilable(self.standing, hello.standing));
   if (isPeer && (hello.id === self.id || !isKnown)) {
     const problem = hello.id === self.id ? "is this replica's own" : "is not in this replica's configuration";
@@ -208,6 +211,7 @@ export function welcomeFor(
 /** Checks the server that answers at the address of `expectedId`. Returns the problem, if any. */
 export function serverProblem(self: Self, server: ServerHello, expectedId: ReplicaId): Failure | undefined {
   if (server.cluster !== self.cluster) return otherCluster(self, server.cluster);
+  if (self.local?.isStranger(server)) return stranger(server);
   if (server.id !== expectedId) {
     return {
       code: "wrong_cluster",
@@ -354,6 +358,10 @@ export function digestProblem(
     };
   }
   return undefined;
+}
+
+function stranger({ id, local }: Sender): Failure {
+  return { code: "wrong_cluster", message: `that ${id} belongs to ${markText(local)}` };
 }
 
 function otherCluster(self: Self, cluster: string): Failure {

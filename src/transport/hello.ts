@@ -8,6 +8,7 @@
 import { advised } from "../base/problem.ts";
 import { fail, ok, type Result } from "../base/failure.ts";
 import type { Digest, Standing } from "../config/digest.ts";
+import { isLocalMark, type LocalMark } from "../config/local.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { KEYSPACES_MAX, PROTOCOL_VERSION } from "../protocol/limits.ts";
@@ -38,6 +39,8 @@ export interface ProcessClaim {
   readonly address?: string;
   /** The time since the process started the replica. */
   readonly uptime_ms?: number;
+  /** Present if the process belongs to a local cluster. */
+  readonly local?: LocalMark;
 }
 
 /** The versions of the replica protocol that a replica supports. */
@@ -221,11 +224,12 @@ function standingIn({ standing }: Fields): { readonly standing?: Standing } {
   return { standing: { number: standing.number, upgraded: standing.upgraded === true } };
 }
 
-function parseClaim({ run_id, address, uptime_ms }: Fields): Result<ProcessClaim, Failure> {
+function parseClaim({ run_id, address, uptime_ms, local }: Fields): Result<ProcessClaim, Failure> {
   if (!isOptional(run_id, isNonce)) return refuseField("run_id", run_id, NONCE_ALLOWED);
   if (!isOptional(address, isPlain)) return refuseField("address", address, "HOST:PORT");
   if (!isOptional(uptime_ms, isCount)) return refuseField("uptime_ms", uptime_ms, "a number of milliseconds");
-  return ok(present({ run_id, address, uptime_ms }));
+  if (!isOptional(local, isLocalMark)) return refuseField("local", local, "user, account and file");
+  return ok(present({ run_id, address, uptime_ms, local }));
 }
 
 /** Parses a welcome from JSON; undefined if the JSON is malformed. */

@@ -5,6 +5,7 @@ import { ROOT } from "../../scripts/repository.ts";
 import { readClusterFile } from "../../src/cli/local/data_directory.ts";
 import { askSupervisor } from "../../src/cli/local/control.ts";
 import { findProcess, isRunning } from "../../src/cli/local/os_process.ts";
+import { connect } from "../../src/client/library/connect.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
 import { type Place, writeClusterToml } from "../harness/cluster_toml.ts";
 import { eventually } from "../harness/eventually.ts";
@@ -141,6 +142,12 @@ Deno.test("While a cluster runs, a second start and clean are refused", async ()
     again.stderr,
     /a cluster is already running here \(supervisor \d+, .*cluster\.json\); see deno task cluster/,
   );
+  const second = await bench.task("-d", "--data", join(bench.directory, "other"));
+  assertStringIncludes(second.stderr, `is already running with --data ${bench.data}`);
+  const copy = join(bench.directory, "copy");
+  Deno.mkdirSync(copy);
+  Deno.copyFileSync(join(bench.data, "cluster.json"), join(copy, "cluster.json"));
+  assertStringIncludes((await bench.task("stop", "--data", copy)).stderr, "no cluster is running");
   const refused = await bench.task("clean");
   assertEquals(refused.code, 1);
   assertStringIncludes(refused.stderr, "nothing was removed: replicas are running here; stop them first");
@@ -204,15 +211,40 @@ Deno.test("A replica that dies by itself is reported, with the command that star
   await foreground.ended;
 });
 
-Deno.test("A start names a port in use, its process and the fix", async () => {
+Deno.test("A changed cluster leaves taken ports and returns to them, with a wiped replica and a running program", async () => {
   await using bench = new Bench();
+  const text = Deno.readTextFileSync(bench.config);
+  const client = async (...words: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await runQuartet(["client", "--config", bench.config, ...words]);
+    assertEquals(code, 0, stdout + stderr);
+    return stdout;
+  };
+  await bench.expect("-d");
+  await client("keyspace", "create", "tour");
+  const kv = await connect({ config: bench.config, keyspace: "tour", level: "ALL", timeout_ms: 20_000 });
+  using _client = { [Symbol.dispose]: () => kv.close() };
+  await kv.put("greeting", "hello");
   const [, { host, port }] = bench.places as [Place, Place];
-  using _listener = Deno.listen({ hostname: host, port });
-  const { code, stderr } = await bench.task("-d");
-  assertEquals(code, 1);
-  assertStringIncludes(stderr, `cannot start: ${host}:${port} of r2 is taken by process ${Deno.pid} (`);
-  assertStringIncludes(stderr, `unless you can free it, set another address for r2 in ${bench.config}`);
-  assertEquals(readClusterFile(bench.data), undefined);
+  for (const isTaken of [true, false]) {
+    await bench.expect("stop");
+    await bench.expect("clean", "r2");
+    using _listener = isTaken ? Deno.listen({ hostname: host, port }) : undefined;
+    const started = await bench.expect("-d");
+    assertEquals(started.includes("may now reach somebody else"), isTaken, started);
+    await client("wait", "up");
+    assertEquals(await kv.get("greeting"), "hello");
+    await eventually(async () => (await client("config")).includes(`${host}:${port}"`) !== isTaken, {
+      withinMs: 20_000,
+      what: "the replicas agree on the ports",
+    });
+  }
+  assertEquals(Deno.readTextFileSync(bench.config), text);
+
+  Deno.writeTextFileSync(bench.config, text.replaceAll("replication = 2", "replication = 1"));
+  await client("apply", "--yes");
+  await client("member", "remove", "r2", "--yes");
+  await bench.expect("stop");
+  assertStringIncludes(await bench.expect("-d"), "r2 was removed from the cluster, and is not started");
 });
 
 Deno.test("A replica that does not become ready ends the start, and the end of its log is shown", async () => {

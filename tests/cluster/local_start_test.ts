@@ -105,8 +105,8 @@ Deno.test({
     assertEquals(first.code, 0, first.stderr);
     const second = await machine.quartet(two, "replica", "--local", "2", "--detach");
     assertEquals(second.code, 0, second.stderr);
-    assertStringIncludes(second.stderr, "other programs use 127.0.0.1:7411, 127.0.0.1:8411, ");
-    assertMatch(second.stdout, /^r1 +127\.0\.0\.1:7413 +127\.0\.0\.1:8413 /m);
+    assertStringIncludes(second.stdout, "may now reach somebody else; use 127.0.0.1:7421 and 127.0.0.1:8421");
+    assertMatch(second.stdout, /^r1 +127\.0\.0\.1:7421 +127\.0\.0\.1:8421 /m);
     for (const [directory, value] of [[one, "one"], [two, "two"]] as const) {
       const { code, stderr } = await machine.quartet(directory, "client", "put", "where", value);
       assertEquals(code, 0, stderr);
@@ -116,12 +116,10 @@ Deno.test({
 
     const got = await machine.quartet(none, "client", "--coordinator", "r2", "get", "where");
     assertEquals(got.stdout, "one\n");
-    assertMatch(got.stderr, /^ok .* coordinator r2 /, "a request does not name the cluster");
-    const status = await machine.quartet(none, "client", "status");
-    assertEquals([status.code, status.stderr], [
-      0,
-      'cluster "quartet", found on 127.0.0.1:7411; there is no cluster.toml here\n',
-    ]);
+    assertMatch(
+      got.stderr,
+      /^using the local cluster of \w+ \(.*\/one\/quartet-local\/cluster\.toml\), found on .*\nok .* coordinator r2 /,
+    );
     const wrong = await machine.quartet(none, "client", "--coordinator", "r3", "get", "where");
     assertStringIncludes(
       wrong.stderr,
@@ -145,9 +143,10 @@ Deno.test({
     // Another cluster takes a port of a stopped one, which then starts on another port with its data.
     assertEquals((await machine.quartet(none, "replica", "--local", "1", "-d")).code, 0);
     const moved = await machine.quartet(one, "replica", "--local", "2", "-d");
-    assertStringIncludes(moved.stderr, "other programs use 127.0.0.1:7411, 127.0.0.1:8411; the replicas");
-    assertMatch(moved.stdout, /^r1 +127\.0\.0\.1:7413 .*\nr2 +127\.0\.0\.1:7412 /m);
+    assertMatch(moved.stdout, /^r1 +127\.0\.0\.1:7421 .*\nr2 +127\.0\.0\.1:7422 /m);
     assertEquals((await machine.quartet(one, "client", "get", "where")).stdout, "one\n");
+    const file = Deno.readTextFileSync(join(one, "quartet-local/cluster.toml"));
+    assertStringIncludes(file, "127.0.0.1:7421", "earlier releases find the ports in the file");
   },
 });
 

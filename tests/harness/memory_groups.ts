@@ -5,7 +5,7 @@
  */
 import { join } from "@std/path";
 import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { binaryUnderTest } from "./processes.ts";
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 import { PROGRAM, ROOT } from "../../scripts/repository.ts";
-import { attempt } from "../../src/cli/local/os_process.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { programOf } from "../../src/cli/local/program.ts";
 
 const MAIN = ROOT + (PROGRAM.endsWith(".js") ? "bin/watchdog.js" : "tests/harness/watchdog_main.ts");

@@ -295,3 +295,19 @@ Deno.test("The comparison in constant time agrees with ===", () => {
     false,
   ]);
 });
+
+Deno.test("Replicas of two local clusters with the same name and ids refuse each other", () => {
+  const mark = { user: "bob", account: "1002", file: "/home/bob/cluster.toml" };
+  const anns: Self = {
+    ...self("r1"),
+    local: { chosen: [], isStranger: ({ local }) => local?.user === "bob" },
+  };
+  const bobs: Self = { ...self("r2"), claim: () => ({ local: mark }) };
+  const server = serverHello("r1", NONCE_A);
+  const dialler = parseDiallerHello(JSON.parse(encodeHello(peerHello(bobs, server, NONCE_B))));
+  const listener = parseServerHello(JSON.parse(encodeHello({ ...serverHello("r2", NONCE_C), local: mark })));
+  assert(dialler.ok && listener.ok);
+  const message = "that r2 belongs to the local cluster of bob (/home/bob/cluster.toml)";
+  assertEquals(refusal(anns, server, dialler.value), { code: "wrong_cluster", message });
+  assertEquals(serverProblem(anns, listener.value, "r2"), { code: "wrong_cluster", message });
+});

@@ -5,6 +5,7 @@ import {
   type ClusterConfig,
   type Credentials,
   credentialsOf,
+  type LocalCluster,
   type Place,
   placeText,
 } from "../../config/cluster.ts";
@@ -15,6 +16,9 @@ import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts
 import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
+import { ownAccount } from "../../config/file/local_record.ts";
+import { isSameMark, markText, type Sender } from "../../config/local.ts";
+import { type Output, writeNote } from "../text/output.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { withoutQuotes } from "../../protocol/secret_text.ts";
 import { certificatesIn } from "../../transport/tls/certificate.ts";
@@ -36,18 +40,20 @@ export interface Access {
   readonly config?: ClusterConfig;
   /** The path of the cluster file; absent if there is none. */
   readonly file?: string;
-  /**
-   * A note that tells the user which cluster was found. Absent if a flag or `cluster.toml` selects the
-   * cluster, or if the cluster's name is unknown.
-   */
+  /** A note that names the cluster file, if that is the one in `quartet-local`. */
   readonly found?: string;
 }
 
 /**
  * Finds the cluster. Tries, in order: the `--connect` address, the `--config` file, the default cluster file,
- * and a cluster that is running on this machine. Throws `UsageError`.
+ * and a cluster that is running on this machine. If it only guesses the cluster, `output` is told whose it is. Throws
+ * `UsageError`.
  */
-export async function accessOf(flags: Arguments["flags"], timeoutMs: number | undefined): Promise<Access> {
+export async function accessOf(
+  flags: Arguments["flags"],
+  timeoutMs: number | undefined,
+  output: Output,
+): Promise<Access> {
   const connect = flags.get("connect");
   const coordinator = flags.get("coordinator");
   if (connect !== undefined) {
@@ -57,7 +63,11 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
       );
     }
     const path = flags.get("config");
-    const credentials = await credentialsIn(flags, path === undefined ? undefined : await configOf(path));
+    // An address is no guess, so it may lead to anybody's cluster.
+    const { local: _, ...credentials } = await credentialsIn(
+      flags,
+      path === undefined ? undefined : await configOf(path),
+    );
     return {
       credentials,
       ...(path !== undefined && { file: path }),
@@ -67,11 +77,14 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
   const path = flags.get("config") ?? await defaultFile();
   if (!flags.has("config") && !await exists(path)) {
     const credentials = await credentialsIn(flags, undefined);
-    return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs }) };
+    return { credentials, ...await runningAccess(credentials, { coordinator, timeoutMs, output }) };
   }
   const config = await configOf(path);
   const { members, cluster, settings } = config;
-  const credentials = await credentialsIn(flags, config);
+  const credentials = {
+    ...await credentialsIn(flags, config),
+    local: withGuessNoted(config.local, path, output),
+  };
   const isFound = path === LOCAL_FILE && !flags.has("config");
   const remote = isFound ? remoteMember(members) : undefined;
   if (remote !== undefined) {
@@ -101,6 +114,25 @@ export async function accessOf(flags: Arguments["flags"], timeoutMs: number | un
   };
 }
 
+/** A file from which no cluster was started may lead to its owner's cluster in another directory. */
+function withGuessNoted(
+  local: LocalCluster | undefined,
+  path: string,
+  output: Output,
+): LocalCluster | undefined {
+  if (local === undefined || local.mark !== undefined) return local;
+  let isNoted = false;
+  const isStranger = (sender: Sender): boolean => {
+    if (local.isStranger(sender)) return true;
+    if (sender.local !== undefined && !isNoted) {
+      isNoted = true;
+      output.note(`using ${markText(sender.local)}; none was started from ${path}`);
+    }
+    return false;
+  };
+  return { ...local, isStranger };
+}
+
 /** The current members of the cluster; the members in the cluster file if no replica answers. */
 async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddress[]> {
   const caller = new Caller({ ...options, coordinator: undefined });
@@ -113,7 +145,8 @@ async function membersNow(options: CallerOptions): Promise<readonly ReplicaAddre
 /** Finds a running cluster without a cluster file, or throws `UsageError`. */
 async function runningAccess(
   credentials: Credentials,
-  { coordinator, timeoutMs }: {
+  { coordinator, timeoutMs, output }: {
+    readonly output: Output;
     readonly coordinator: string | undefined;
     readonly timeoutMs: number | undefined;
   },
@@ -129,7 +162,7 @@ async function runningAccess(
   const at = placeText(place);
   // The server did not report its cluster. Send the request anyway, so that the user sees the actual error.
   if (known === undefined) return { options: connectOptions(place, { id: at, credentials, timeoutMs }) };
-  const { cluster, members } = known;
+  const { cluster, mark, members } = known;
   const remote = remoteMember(members);
   if (remote !== undefined) {
     throw new UsageError(
@@ -138,10 +171,16 @@ async function runningAccess(
     );
   }
   requireMember(coordinator, members, `cluster "${cluster}" on ${at}`);
+  const note = `using ${
+    mark ? markText(mark) : `cluster "${cluster}"`
+  }, found on ${at}; there is no ${DEFAULT_FILE} here`;
+  // Not even --json hides that the cluster is somebody else's.
+  if (mark !== undefined && mark.account !== ownAccount()) writeNote(note);
+  else output.note(note);
+  const isStranger = ({ local }: Sender): boolean => !!local && !!mark && !isSameMark(local, mark);
   return {
-    found: `cluster "${cluster}", found on ${at}; there is no ${DEFAULT_FILE} here`,
     options: {
-      link: new TcpLink({ cluster, ...credentials }),
+      link: new TcpLink({ cluster, ...credentials, local: { mark, chosen: [], isStranger } }),
       replicas: members,
       areAllMembers: true,
       coordinator,

@@ -6,6 +6,7 @@ import { splitAddress } from "../../base/address.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
 import { type Credentials, isLoopback, type Place, placeText } from "../../config/cluster.ts";
+import type { LocalMark } from "../../config/local.ts";
 import { WIRE_PORT } from "./new_file.ts";
 
 const HOST = "127.0.0.1";
@@ -21,7 +22,11 @@ export interface RunningCluster {
   /** The address that answered. */
   readonly place: Place;
   /** Absent if the server does not answer requests, for example because a secret is required. */
-  readonly known?: { readonly cluster: string; readonly members: readonly ReplicaAddress[] };
+  readonly known?: {
+    readonly cluster: string;
+    readonly mark?: LocalMark | undefined;
+    readonly members: readonly ReplicaAddress[];
+  };
 }
 
 /** Finds the cluster of the server on the lowest default port that answers; undefined if no port answers. */
@@ -45,7 +50,7 @@ async function look(place: Place, credentials: Credentials): Promise<RunningClus
     if (!(cause instanceof ConnectError)) throw cause;
     return cause.failure === undefined ? undefined : { place };
   }
-  const { cluster } = connection.hello;
+  const { cluster, local: mark } = connection.hello;
   const result = await connection.request({ op: "status" }, { timeoutMs: ANSWER_MS })
     .finally(() => connection.close());
   if (!result.ok || result.value.kind !== "status") return { place };
@@ -55,5 +60,5 @@ async function look(place: Place, credentials: Credentials): Promise<RunningClus
     ...peers.map((peer) => ({ id: peer.id, ...splitAddress(peer.address) })),
   ];
   members.sort((a, b) => a.id < b.id ? -1 : 1);
-  return { place, known: { cluster, members } };
+  return { place, known: { cluster, mark, members } };
 }

@@ -5,7 +5,14 @@ import { UsageError } from "../text/arguments.ts";
 import { writeAll, writeNote } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { askSupervisor } from "./control.ts";
-import { clean, type ClusterSetup, endLeftovers, findCluster, leftoverText } from "./data_directory.ts";
+import {
+  clean,
+  type ClusterSetup,
+  elsewhereText,
+  endLeftovers,
+  findCluster,
+  leftoverText,
+} from "./data_directory.ts";
 import { followLogs, mergedLines } from "./log_file.ts";
 import { shortPath } from "./program.ts";
 import { logPrinter, supervise, SUPERVISE_VERB, superviseInBackground } from "./supervisor.ts";
@@ -77,6 +84,9 @@ async function control(setup: ClusterSetup, verb: string, ids: readonly string[]
   const cluster = findCluster(dataDirectory);
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
+    if (setup.isPrivate && config.secret === undefined) {
+      throw new Error(`the running cluster is open; stop it first: ${clusterCommand} stop`);
+    }
     if (file.configFile !== configFile) {
       writeNote(`the cluster in ${shortPath(dataDirectory)} was started from ${file.configFile}`);
     }
@@ -95,7 +105,8 @@ async function control(setup: ClusterSetup, verb: string, ids: readonly string[]
   } else {
     const stale = file ? ` (the last supervisor, process ${file.supervisor.pid}, has exited)` : "";
     throw new Error(
-      `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${clusterCommand} -d`,
+      await elsewhereText(cluster, setup) ??
+        `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${clusterCommand} -d`,
     );
   }
 }
@@ -107,7 +118,7 @@ async function showLogs(
 ): Promise<void> {
   const all = config.members.map(({ id }) => id);
   const logs = (ids.length === 0 ? all : ids).map((id) => ({ id, path: join(dataDirectory, `${id}.log`) }));
-  const show = logPrinter(all);
+  const show = logPrinter(all, print);
   if (isFollowing) followLogs(logs, show);
   const lines = mergedLines(logs, LOG_LINES);
   lines.forEach(show);

@@ -1,20 +1,34 @@
 /**
  * Manages the data directory of a local cluster: finds the cluster's processes, reads `cluster.json`, and
- * claims the directory at startup.
+ * removes the data.
  * @module
  */
 import { join } from "@std/path";
-import { type ClusterConfig, placeText } from "../../config/cluster.ts";
+import { printable } from "../../base/printable.ts";
+import { until } from "../../client/clock.ts";
+import { REAL_CLOCK } from "../../client/real_clock.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { makeDirectory } from "../../host/deno_disk.ts";
-import { openAddressProblem } from "../../config/file/secret.ts";
-import { attempt, endProcess, ignoreMissing, isRunning, type OsProcess } from "./os_process.ts";
-import { whyTaken } from "./port_owner.ts";
+import { codeOf } from "../../host/disk_error.ts";
+import { LOCK_FILE } from "../../storage/identity.ts";
+import { attempt } from "../../base/attempt.ts";
+import { endProcess, ignoreMissing, isRunning, type OsProcess } from "./os_process.ts";
 import { type Program, shortPath } from "./program.ts";
 import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts";
+
+/** The supervisor locks this file while it runs. */
+export const SUPERVISOR_LOCK = "supervisor.lock";
+
+/** The supervisor touches `cluster.json` in this interval. */
+export const TOUCH_MS = 3000;
 
 /** A cluster that can be started on this machine. */
 export interface ClusterSetup extends Launch {
   readonly config: ClusterConfig;
+  /** Whether the cluster file is the one in `quartet-local`. */
+  readonly isGenerated: boolean;
+  /** Whether `--private` was given. */
+  readonly isPrivate: boolean;
   /** The command that controls this cluster, without a verb, such as `deno task cluster --config x.toml`. */
   readonly clusterCommand: string;
   readonly clientCommand: string;
@@ -31,6 +45,9 @@ export interface ClusterFile {
   readonly controlPort: number;
   readonly token: string;
   readonly configFile: string;
+  /** The host name, and the real path of the data directory. Earlier releases wrote neither. */
+  readonly machine?: string;
+  readonly directory?: string;
   /** The replicas that were running when the file was written. */
   readonly replicas: readonly ({ readonly id: string } & OsProcess)[];
 }
@@ -66,9 +83,15 @@ export function readClusterFile(dataDirectory: string): ClusterFile | undefined 
  */
 export function findCluster(dataDirectory: string): FoundCluster {
   const file = readClusterFile(dataDirectory);
-  if (!file) return findReplicas(dataDirectory);
+  if (!file || isCopy(file, dataDirectory)) return findReplicas(dataDirectory);
   const supervisor = isRunning(file.supervisor) ? file.supervisor : undefined;
   return { file, supervisor, replicas: file.replicas.filter(isRunning) };
+}
+
+/** Whether the file came with a copy of the directory. It then leads to the processes of the original. */
+function isCopy({ directory, token }: ClusterFile, dataDirectory: string): boolean {
+  if (directory === undefined || directory === Deno.realPathSync(dataDirectory)) return false;
+  return attempt(() => readClusterFile(directory))?.token === token;
 }
 
 /** Names the replicas whose supervisor has exited or cannot be reached, and the command that stops them. */
@@ -98,66 +121,43 @@ export async function endLeftovers(dataDirectory: string, cluster: FoundCluster)
   return lines.join("\n");
 }
 
-/**
- * Claims the data directory before the cluster starts. Throws an error that says why the cluster cannot
- * start.
- */
-export async function claimDirectory(setup: ClusterSetup, report: (line: string) => void): Promise<void> {
-  const { dataDirectory, clusterCommand } = setup;
-  const path = clusterFilePath(dataDirectory);
-  const cluster = findCluster(dataDirectory);
-  const { file, supervisor } = cluster;
-  if (file && supervisor) {
-    const ways = `see ${clusterCommand} status, or stop it: ${clusterCommand} stop; ` +
-      `to start replicas that are down: ${clusterCommand} start`;
-    refuse(`a cluster is already running here (supervisor ${supervisor.pid}, ${shortPath(path)}); ${ways}`);
-  }
-  if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
-  await createDirectory(dataDirectory);
-  if (file) report(`removed ${shortPath(path)} of supervisor ${file.supervisor.pid}, which has exited`);
-  ignoreMissing(() => Deno.removeSync(path));
-  refuse(...addressProblems(setup));
-  // Use `createNew`. Why: another command may have created the file in the meantime.
-  await Deno.writeTextFile(path, "", { createNew: true, mode: 0o600 })
-    .catch(() =>
-      refuse(`another command is starting a cluster here, or ${shortPath(path)} cannot be written`)
-    );
+/** Says on which other machine the cluster runs, if the directory is shared; undefined if it runs on none. */
+export async function elsewhereText(
+  { file, supervisor, replicas }: FoundCluster,
+  { dataDirectory, clusterCommand }: ClusterSetup,
+): Promise<string | undefined> {
+  const isHere = supervisor !== undefined || replicas.length > 0;
+  if (isHere || file?.machine === undefined || file.machine === Deno.hostname()) return undefined;
+  const locks = await Promise.all([
+    isInUse(dataDirectory, SUPERVISOR_LOCK),
+    ...file.replicas.map(({ id }) => isInUse(join(dataDirectory, id))),
+  ]);
+  if (!locks.some(Boolean) && !await isTouched(clusterFilePath(dataDirectory))) return undefined;
+  return `the cluster in ${shortPath(dataDirectory)} runs on the machine ${printable(file.machine)}; ` +
+    `use it there, or stop it there: ${clusterCommand} stop`;
+}
+
+/** Waits for a sign of life of the supervisor, because locks on a shared disk may not reach other machines. */
+async function isTouched(path: string): Promise<boolean> {
+  const touchedMs = (): number | undefined =>
+    attempt(() => {
+      // NFS asks the server again only when a file is opened.
+      using file = Deno.openSync(path);
+      return file.statSync().mtime?.getTime();
+    });
+  const firstMs = touchedMs();
+  return await until(
+    { clock: REAL_CLOCK, everyMs: 200, withinMs: 2 * TOUCH_MS },
+    () => touchedMs() !== firstMs,
+  );
 }
 
 /** Creates a directory for a cluster. On failure, throws an error that suggests a fix. */
 export async function createDirectory(directory: string): Promise<void> {
   const way = "start the cluster in a writable directory";
-  await makeDirectory(directory).catch(({ message }) =>
-    refuse(`cannot create the directory ${shortPath(directory)}: ${message}; ${way}`)
-  );
-}
-
-function refuse(...obstacles: string[]): void {
-  if (obstacles.length > 0) throw new Error(obstacles.map((line) => `cannot start: ${line}`).join("\n"));
-}
-
-/** The reasons why replicas cannot or must not listen on their addresses. */
-function addressProblems({ config, configFile }: ClusterSetup): string[] {
-  const file = shortPath(configFile);
-  const open = openAddressProblem(config);
-  if (open !== undefined) {
-    const way = `set addresses such as 127.0.0.1 in ${file}, or set a secret of at least 16 characters there`;
-    return [`${open}; all replicas run on this machine: ${way}`];
-  }
-  const problem = (id: string, key: string, place?: { host: string; port: number }): string[] => {
-    const why = place && whyTaken(place.host, place.port);
-    if (why === undefined) return [];
-    const name = key === "http" ? `${id} (http)` : id;
-    return [
-      `${
-        placeText(place!)
-      } of ${name} ${why}; unless you can free it, set another ${key} for ${id} in ${file}`,
-    ];
-  };
-  return config.members.flatMap((member) => [
-    ...problem(member.id, "address", member),
-    ...problem(member.id, "http", member.http),
-  ]);
+  await makeDirectory(directory).catch(({ message }) => {
+    throw new Error(`cannot start: cannot create the directory ${shortPath(directory)}: ${message}; ${way}`);
+  });
 }
 
 /**
@@ -165,10 +165,14 @@ function addressProblems({ config, configFile }: ClusterSetup): string[] {
  * user. Throws if the data is in use.
  */
 export async function clean(
-  { dataDirectory, config, clusterCommand }: ClusterSetup,
+  setup: ClusterSetup,
   named: readonly string[],
 ): Promise<string> {
-  const { supervisor, replicas } = findCluster(dataDirectory);
+  const { dataDirectory, config, clusterCommand } = setup;
+  const cluster = findCluster(dataDirectory);
+  const { supervisor, replicas } = cluster;
+  const elsewhere = await elsewhereText(cluster, setup);
+  if (elsewhere !== undefined) throw new Error(`nothing was removed: ${elsewhere}`);
   const isAll = named.length === 0;
   if (isAll ? supervisor || replicas.length > 0 : replicas.some(({ id }) => named.includes(id))) {
     const stop = [clusterCommand, "stop", ...named].join(" ");
@@ -181,7 +185,8 @@ export async function clean(
   }
   // For replica r1, matches `r1.log` and `r1.2026-01-31…` (old data from `replica --rebuild`), but not `r12`.
   const isOurs = (name: string): boolean =>
-    ["supervisor.log", "cluster.json"].includes(name) || ids.some((id) => `${name}.`.startsWith(`${id}.`));
+    ["supervisor.log", SUPERVISOR_LOCK, "cluster.json"].includes(name) ||
+    ids.some((id) => `${name}.`.startsWith(`${id}.`));
   let names: string[] = [];
   ignoreMissing(() => names = [...Deno.readDirSync(dataDirectory)].map(({ name }) => name).sort());
   const paths = names.filter((name) => isAll ? isOurs(name) : named.includes(name)).map((name) =>
@@ -193,9 +198,12 @@ export async function clean(
     `nothing to remove in ${shortPath(dataDirectory)}`;
 }
 
-/** Whether a replica uses this data directory, or `verify` or `dump` reads it. */
-export async function isInUse(directory: string): Promise<boolean> {
-  using file = await Deno.open(join(directory, "LOCK"), { read: true, write: true }).catch(() => null);
+/** Whether a process, such as a replica, has locked this directory. Without working locks, none can have. */
+export async function isInUse(directory: string, lockName: string = LOCK_FILE): Promise<boolean> {
+  using file = await Deno.open(join(directory, lockName), { read: true, write: true }).catch(() => null);
   const isExclusive = true;
-  return file !== null && !await file.tryLock(isExclusive);
+  return file !== null && !await file.tryLock(isExclusive).catch((cause) => {
+    if (codeOf(cause) === "ENOLCK") return true;
+    throw cause;
+  });
 }

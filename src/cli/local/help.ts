@@ -14,6 +14,7 @@ export const LOCAL_FLAGS: Flags = {
   },
   binary: { value: "FILE", help: "run the replicas with this compiled quartet" },
   from: { value: "FILE", help: "make a new cluster with the keyspaces and settings of this backup" },
+  private: { help: "give the cluster a secret that only you can read; later starts keep it" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
   help: { help: "show this text", short: "h" },
@@ -31,7 +32,8 @@ USAGE
 DESCRIPTION
 Without a verb, starts the replicas of the cluster file and shows their logs. Ctrl-C stops them. If there is no cluster
 file, it makes one in quartet-local, with N replicas (default: ${REPLICAS_DEFAULT}). A client in the same directory finds the cluster.
-A cluster that was started with --config or --data needs the same flags in later commands.
+If its ports are taken, the cluster gets others. -d keeps it running after you log out.
+A cluster that was started with --config or --data needs the same flags in later commands. See also: quartet help lab
 
 VERBS
 ${rowLines(verbs).join("\n")}

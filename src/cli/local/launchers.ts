@@ -23,9 +23,9 @@ export function isLauncher(command: string): boolean {
   return LAUNCHER.test(command);
 }
 
-/** Calls `onGone` once, when any launcher has exited. Does not keep this process alive. */
-export function watchLaunchers(onGone: () => void): void {
-  if (Deno.build.os !== "linux") return;
+/** Calls `onGone` once, when any launcher has exited. Returns a function that ends the watch. */
+export function watchLaunchers(onGone: () => void): () => void {
+  if (Deno.build.os !== "linux") return () => {};
   const above: ListedProcess[] = [];
   for (let next = findProcess(Deno.ppid); next; next = findProcess(next.parent)) above.push(next);
   // There may be a shell between two launchers.
@@ -36,4 +36,5 @@ export function watchLaunchers(onGone: () => void): void {
     onGone();
   }, POLL_MS);
   Deno.unrefTimer(timer);
+  return () => clearInterval(timer);
 }

@@ -6,23 +6,23 @@
 import { dirname, join, resolve } from "@std/path";
 import { counted } from "../../base/counted.ts";
 import { nearestOf } from "../../base/nearest.ts";
-import { type ClusterConfig, type Place, placeText } from "../../config/cluster.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { DEFAULT_FILE, exists, LOCAL_FILE } from "../cluster/default_file.ts";
 import { backupFrom, fileFromBackup } from "../cluster/file_from_backup.ts";
 import { parseReplicaCount } from "../cluster/init.ts";
 import { newClusterFile } from "../cluster/new_file.ts";
-import { readStored } from "../replica/find_cluster.ts";
 import { type Arguments, UsageError } from "../text/arguments.ts";
 import { showHelp } from "../text/help_text.ts";
-import { Output, writeNote } from "../text/output.ts";
+import { Output } from "../text/output.ts";
 import { CLUSTER_VERBS, clusterCommand } from "./cluster_command.ts";
-import { type ClusterSetup, createDirectory, findCluster, isInUse } from "./data_directory.ts";
+import { type ClusterSetup, createDirectory } from "./data_directory.ts";
 import { LOCAL_FLAGS, localPage, REPLICAS_DEFAULT } from "./help.ts";
-import { attempt } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
 import { type Program, typedPath } from "./program.ts";
 import { SUPERVISE_VERB } from "./supervisor.ts";
-import { siteAt } from "../replica/site.ts";
+import { privateSecretFile } from "./next_steps.ts";
+import { smallDiskSetting } from "./room.ts";
 
 /** What differs between `quartet replica --local` and its other name, `deno task cluster`. */
 export interface Entrance {
@@ -59,11 +59,14 @@ export async function localCommand(
   const count = countOf(word, words);
   const verb = count === undefined ? word : undefined;
   const isStart = verb === undefined || verb === "start" && words.length === 0;
+  if (flags.has("private") && !isStart && verb !== SUPERVISE_VERB) {
+    throw new UsageError("--private belongs to the start of a whole cluster; later commands do not need it");
+  }
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isGenerated = path === LOCAL_FILE && given === undefined;
   if (isGenerated && flags.has("data")) {
-    // `movePorts` edits the file in quartet-local, which is safe only if one data directory uses it.
+    // A start may edit the file in quartet-local, which is safe only if one data directory uses it.
     throw new UsageError(
       `--data needs a cluster file of your own; write one with ${entrance.typedClient} init, ` +
         `or leave out --data to use ${dirname(LOCAL_FILE)}`,
@@ -79,18 +82,22 @@ export async function localCommand(
     if (!isStart) throw new UsageError(`there is no cluster here; start one: ${entrance.typed} -d`);
     const made = [count ?? REPLICAS_DEFAULT, { hasFaults: true }] as const;
     const text = from === undefined
-      ? newClusterFile(...made)
+      ? newClusterFile(...made) + smallDiskSetting(".", made[0])
       : fileFromBackup(await backupFrom(from), ...made);
     await createDirectory(dirname(path));
     await Deno.writeTextFile(path, text, { createNew: true });
   }
   const config = await configIn(path);
-  const setup = setupOf(path, config, flags, entrance);
+  const setup = { ...setupOf(path, config, flags, entrance), isGenerated };
+  if (setup.isPrivate && config.secret !== undefined && privateSecretFile(setup) === undefined) {
+    throw new UsageError(
+      `${path} or the environment already sets a secret; remove that, or leave out --private`,
+    );
+  }
   if (count !== undefined && count !== config.members.length) {
     throw wrongCount(count, config, { path, isGenerated, typed: setup.clusterCommand });
   }
-  const isMoved = isStart && isGenerated && await movePorts(setup);
-  await clusterCommand(isMoved ? { ...setup, config: await configIn(path) } : setup, {
+  await clusterCommand(setup, {
     verb,
     names: words,
     isDetached: flags.has("detach"),
@@ -163,64 +170,23 @@ function setupOf(
   config: ClusterConfig,
   flags: Arguments["flags"],
   entrance: Entrance,
-): ClusterSetup {
+): Omit<ClusterSetup, "isGenerated"> {
+  const isPrivate = flags.has("private");
   const paths = (names: readonly string[], format = (path: string): string => path): string[] =>
     names.flatMap((name) => flags.has(name) ? [`--${name}`, format(resolve(flags.get(name)!))] : []);
   return {
     config,
+    isPrivate,
     configFile: resolve(path),
     dataDirectory: resolve(flags.get("data") ?? join(dirname(path), "data")),
     program: flags.has("binary") ? [resolve(flags.get("binary")!)] : entrance.program,
-    supervisor: [...entrance.self, SUPERVISE_VERB, ...paths(["config", "data", "binary"])],
+    supervisor: [
+      ...entrance.self,
+      SUPERVISE_VERB,
+      ...paths(["config", "data", "binary"]),
+      ...isPrivate ? ["--private"] : [],
+    ],
     clusterCommand: [entrance.typed, ...paths(["config", "data"], typedPath)].join(" "),
     clientCommand: [entrance.typedClient, ...paths(["config"], typedPath)].join(" "),
   };
-}
-
-/**
- * If other programs use any of the ports in the cluster file, replaces those ports with free ones and returns
- * true.
- *
- * Does nothing if replicas of this cluster are running, or if clients have changed the configuration, because
- * the edited file would undo their changes. Startup then fails and reports the ports that are in use.
- */
-async function movePorts({ config: { members }, configFile, dataDirectory }: ClusterSetup): Promise<boolean> {
-  const { supervisor, replicas } = findCluster(dataDirectory);
-  if (supervisor !== undefined || replicas.length > 0) return false;
-  for (const directory of members.map(({ id }) => join(dataDirectory, id))) {
-    if (await isInUse(directory) || await isChangedByClients(directory)) return false;
-  }
-  const places = members.flatMap(({ host, port, http }) => [{ host, port }, ...(http ? [http] : [])]);
-  const taken = places.filter(isTaken);
-  if (taken.length === 0) return false;
-  const used = new Set(places.map(placeText));
-  let text = await Deno.readTextFile(configFile);
-  for (const place of taken) {
-    let free = place;
-    while (used.has(placeText(free)) || isTaken(free)) free = { ...free, port: free.port + 1 };
-    used.add(placeText(free));
-    text = text.replaceAll(`"${placeText(place)}"`, `"${placeText(free)}"`);
-  }
-  await Deno.writeTextFile(`${configFile}.new`, text);
-  await Deno.rename(`${configFile}.new`, configFile);
-  const other = taken.length === 1 ? "another program uses" : "other programs use";
-  writeNote(`${other} ${taken.map(placeText).join(", ")}; the replicas listen on other ports`);
-  return true;
-}
-
-/** Whether the agreed configuration differs from the cluster file that was applied last. */
-async function isChangedByClients(directory: string): Promise<boolean> {
-  const stored = await readStored(siteAt(directory));
-  return stored !== undefined &&
-    JSON.stringify(stored.vote.chosen.value.content) !== JSON.stringify(stored.file);
-}
-
-function isTaken({ host, port }: Place): boolean {
-  try {
-    Deno.listen({ hostname: host, port }).close();
-    return false;
-  } catch (cause) {
-    if (cause instanceof Deno.errors.AddrInUse) return true;
-    throw cause;
-  }
 }

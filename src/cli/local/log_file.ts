@@ -1,6 +1,6 @@
 /** Reads the replicas' log files: merges their last lines, and follows newly written lines. @module */
 import { closeSync, openSync, readSync } from "node:fs";
-import { attempt } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
 
 /** To find the last lines of a file, at most this many bytes are read from its end. */
 const TAIL_BYTES = 256 * 1024;

@@ -3,6 +3,7 @@
  * identified by its pid and start time.
  * @module
  */
+import { attempt } from "../../base/attempt.ts";
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 
@@ -100,18 +101,6 @@ export function ignoreMissing(action: () => void): void {
     action();
   } catch (error) {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
-  }
-}
-
-/**
- * The result of an action; undefined if the action fails, for example because a file or process no longer
- * exists.
- */
-export function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
   }
 }
 

@@ -3,7 +3,8 @@
  * @module
  */
 import { printable } from "../../base/printable.ts";
-import { attempt, listProcesses, type OsProcess } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
+import { listProcesses, type OsProcess } from "./os_process.ts";
 
 const COMMAND_LENGTH_MAX = 80;
 

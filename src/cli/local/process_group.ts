@@ -1,7 +1,8 @@
 /** A command, and all processes that it starts. @module */
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
-import { attempt, findProcess, type ListedProcess, listProcesses } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
+import { findProcess, type ListedProcess, listProcesses } from "./os_process.ts";
 
 const POLLING = { clock: REAL_CLOCK, everyMs: 50 };
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { basename, fromFileUrl, isAbsolute, join, relative } from "@std/path";
-import { attempt } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
 
 /**
  * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to

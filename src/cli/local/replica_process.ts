@@ -8,7 +8,8 @@ import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { formatLogLine } from "../../host/log.ts";
 import { lastLines, sizeOf } from "./log_file.ts";
-import { attempt, findProcess, identify, listProcesses, type OsProcess } from "./os_process.ts";
+import { attempt } from "../../base/attempt.ts";
+import { findProcess, identify, listProcesses, type OsProcess } from "./os_process.ts";
 import type { Program } from "./program.ts";
 
 /** The files and the program needed to start replicas. All paths are absolute. */

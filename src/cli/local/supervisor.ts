@@ -4,23 +4,29 @@
  * @module
  */
 import { join } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
 import { counted } from "../../base/counted.ts";
 import colors from "picocolors";
 import { pause, until } from "../../client/clock.ts";
 import { Connection } from "../../client/connection.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { credentialsOf, type Member, placeText } from "../../config/cluster.ts";
+import { reasonOf } from "../../host/disk_error.ts";
 import { writeAll } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { type ControlReply, serveControl } from "./control.ts";
 import {
-  claimDirectory,
   type ClusterFile,
   clusterFilePath,
   type ClusterSetup,
   readClusterFile,
+  TOUCH_MS,
 } from "./data_directory.ts";
-import { watchLaunchers } from "./launchers.ts";
+import { type Claim, claim } from "./claim.ts";
+import { nextSteps } from "./next_steps.ts";
+import { whyTaken } from "./port_owner.ts";
+import { placesOf } from "./ports.ts";
+import { stopOnSignals } from "./signals.ts";
 import { followLogs } from "./log_file.ts";
 import { identify, ignoreMissing } from "./os_process.ts";
 import { shortPath, typedPath } from "./program.ts";
@@ -41,17 +47,17 @@ const COLORS = [colors.cyan, colors.green, colors.magenta, colors.yellow, colors
 
 /** Starts the cluster, and resolves when the cluster is stopped. Throws if the cluster cannot start. */
 export async function supervise(setup: ClusterSetup, { isDetached }: { isDetached: boolean }): Promise<void> {
-  const { dataDirectory, config, clusterCommand, clientCommand } = setup;
+  const { dataDirectory, config, clusterCommand } = setup;
   const logFile = join(dataDirectory, "supervisor.log");
   const show = (text: string): void => {
-    print(text);
+    tell(text);
     const options = { append: true, mode: 0o600 };
-    if (isDetached) ignoreMissing(() => Deno.writeTextFileSync(logFile, `${text}\n`, options));
+    if (isDetached) attempt(() => Deno.writeTextFileSync(logFile, `${text}\n`, options));
   };
   const report = (line: string): void => show(`cluster | ${line}`);
-  await claimDirectory(setup, (line) => print(`cluster | ${line}`));
+  const claimed = await claim(setup, (line) => tell(`cluster | ${line}`));
   if (isDetached) ignoreMissing(() => Deno.removeSync(logFile));
-  const supervisor = new Supervisor(setup, report);
+  const supervisor = new Supervisor(claimed, report);
   let isInterrupted = false;
   const stop = (why: string): void => {
     // Report only the first request to stop. Why: with `deno task`, Ctrl-C delivers SIGINT twice.
@@ -59,20 +65,9 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
     isInterrupted = true;
     supervisor.run("stop");
   };
-  const isWindows = Deno.build.os === "windows";
-  const signals = isWindows ? ["SIGINT"] as const : ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-  for (const signal of signals) Deno.addSignalListener(signal, () => stop(signal));
-  if (!isDetached) watchLaunchers(() => stop("the command that started this cluster has exited"));
-  // Ctrl-Z does not suspend the supervisor. Why: a parent process such as `deno task` would keep running, and
-  // the shell would not get the terminal back.
-  let hint =
-    "Ctrl-Z does not suspend the cluster; Ctrl-C stops all replicas, and -d runs them in the background";
-  const explain = (): void => {
-    if (hint !== "") report(hint);
-    hint = "";
-  };
-  if (!isDetached && !isWindows) Deno.addSignalListener("SIGTSTP", explain);
-  const ids = config.members.map(({ id }) => id);
+  stopOnSignals(stop, { isDetached, report });
+  const ids = config.members.map(({ id }) => id).filter((id) => !claimed.removed.includes(id));
+  for (const id of claimed.removed) report(`${id} was removed from the cluster, and is not started`);
   show(`starting ${ids.join(" ")}`);
   const beginMs = performance.now();
   const started = await supervisor.run("start");
@@ -81,17 +76,14 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   else {
     const seconds = ((performance.now() - beginMs) / 1000).toFixed(1);
     show(`\n${supervisor.table()}\n\n${counted(ids.length, "replica")} ready in ${seconds} s. Next:\n`);
-    show(`  ${clientCommand} put 7 hello\n  ${clientCommand} get 7\n`);
-    const place = config.members.find(({ http }) => http !== undefined)?.http;
-    const scheme = setup.config.settings.tls === "required" ? "https" : "http";
-    if (place !== undefined) show(`${scheme}://${placeText(place)}/ shows the cluster in a browser.`);
+    nextSteps(claimed).forEach(show);
     if (isDetached) {
       const ways = `stop them: ${clusterCommand} stop; show their logs: ${clusterCommand} logs -f`;
-      print(`The replicas run in the background; ${ways}\n${STARTED}`);
+      tell(`The replicas run in the background; ${ways}\n${STARTED}`);
     } else {
-      print("Ctrl-C stops all replicas; their data is kept for the next start. Their logs follow.");
+      tell("Ctrl-C stops all replicas; their data is kept for the next start. Their logs follow.");
       const logs = ids.map((id) => ({ id, path: join(dataDirectory, `${id}.log`) }));
-      unfollow = followLogs(logs, logPrinter(ids));
+      unfollow = followLogs(logs, logPrinter(ids, tell));
     }
   }
   const stopped = await supervisor.finished.promise;
@@ -120,12 +112,16 @@ export async function superviseInBackground(setup: ClusterSetup): Promise<void> 
   );
 }
 
-function print(text: string): void {
-  writeAll(Deno.stdout, `${text}\n`);
+/** The supervisor must outlive a closed terminal or a full disk, or its replicas would stay behind. */
+function tell(text: string): void {
+  attempt(() => writeAll(Deno.stdout, `${text}\n`));
 }
 
 /** Returns a function that prints lines as `r1 | text`, with a colour for each replica. */
-export function logPrinter(ids: readonly string[]): (line: { id: string; text: string }) => void {
+export function logPrinter(
+  ids: readonly string[],
+  print: (text: string) => void,
+): (line: { id: string; text: string }) => void {
   const width = Math.max(...ids.map((id) => id.length));
   const colorOf = (id: string): (text: string) => string => COLORS[ids.indexOf(id) % COLORS.length]!;
   return ({ id, text }) => print(`${colorOf(id)(`${id.padEnd(width)} |`)} ${text}`);
@@ -135,16 +131,15 @@ export function logPrinter(ids: readonly string[]): (line: { id: string; text: s
 class Supervisor {
   /** Resolves when `stop` without ids has stopped all replicas. */
   readonly finished = Promise.withResolvers<ControlReply>();
+  readonly setup: ClusterSetup;
   readonly #replicas: readonly ReplicaProcess[];
   readonly #token = crypto.getRandomValues(new Uint8Array(16)).toHex();
   readonly server = serveControl(this.#token, (verb, ids) => this.run(verb, ids));
   #stopped: Promise<ControlReply> | undefined;
 
-  /**
-   * `report` is called with a message for the user when a replica has a problem. Requires: `claimDirectory`
-   * has succeeded.
-   */
-  constructor(readonly setup: ClusterSetup, readonly report: (line: string) => void) {
+  /** `report` is called with a message for the user when a replica has a problem. */
+  constructor(readonly claim: Claim, readonly report: (line: string) => void) {
+    const setup = this.setup = claim.setup;
     const { config, clusterCommand } = setup;
     const onEnd = ({ id, ending }: ReplicaProcess, wasExpected: boolean): void => {
       this.#save();
@@ -158,6 +153,8 @@ class Supervisor {
     };
     this.#replicas = config.members.map(({ id }) => new ReplicaProcess(id, setup, onEnd, onLost));
     this.#save();
+    const touch = (): void => Deno.utimeSync(clusterFilePath(setup.dataDirectory), new Date(), new Date());
+    Deno.unrefTimer(setInterval(() => attempt(touch), TOUCH_MS));
   }
 
   /** Runs a verb that controls the cluster. `stop` without ids also ends this supervisor. */
@@ -188,13 +185,15 @@ class Supervisor {
   async #stopAll(): Promise<ControlReply> {
     const reply = await this.#each("stop");
     ignoreMissing(() => Deno.removeSync(clusterFilePath(this.setup.dataDirectory)));
+    await this.claim.release();
     this.finished.resolve(reply);
     return reply;
   }
 
   /** Applies a verb to the given replicas, or to all replicas if `ids` is empty. */
   async #each(verb: string, ids: readonly string[] = []): Promise<ControlReply> {
-    const chosen = this.#replicas.filter(({ id }) => ids.length === 0 || ids.includes(id));
+    const isOfAll = (id: string): boolean => verb !== "start" || !this.claim.removed.includes(id);
+    const chosen = this.#replicas.filter(({ id }) => ids.length === 0 ? isOfAll(id) : ids.includes(id));
     // `start` first reports the replicas that are already running.
     if (verb === "start") chosen.sort((a, b) => Number(!a.process) - Number(!b.process));
     const replies = await Promise.all(chosen.map((replica) =>
@@ -237,9 +236,16 @@ class Supervisor {
 
   async #start(replica: ReplicaProcess): Promise<string> {
     if (replica.process) return `${replica.id} is already running`;
+    const { config: { members, local }, clusterCommand } = this.setup;
     const started = replica.start();
     this.#save();
     await started.catch((error) => {
+      const places = placesOf(members.filter(({ id }) => id === replica.id));
+      if (local !== undefined && places.some(({ host, port }) => whyTaken(host, port))) {
+        throw new Error(
+          `${error.message}\nTo move to free ports: ${clusterCommand} stop, then ${clusterCommand} -d`,
+        );
+      }
       if (replica.exitCode !== EXIT_DAMAGED) throw error;
       // `--rebuild` works only when a replica is started on its own. Moving the data directory has the same
       // effect.
@@ -259,11 +265,13 @@ class Supervisor {
     const { members } = this.setup.config;
     const ready = members.filter((_, index) => this.#replicas[index]!.state === "ready");
     const options = { ...credentialsOf(this.setup.config), timeoutMs: STATUS_TIMEOUT_MS };
+    const full = new Set<string>();
     const problemsOf = async ({ id, host, port }: Member): Promise<string[]> => {
       const connection = await Connection.open({ host, port, ...options });
       const result = await connection.request({ op: "status" }, options).finally(() => connection.close());
       if (!result.ok || result.value.kind !== "status") return [`${id} does not report its status`];
-      const { recovering, peers } = result.value.status;
+      const { recovering, peers, disk_full } = result.value.status;
+      if (disk_full) full.add(id);
       // A recovering replica does not count as up. Why: its answers do not count towards any level in
       // eventual keyspaces.
       const up = [{ id, recovering, alive: true }, ...peers].filter((peer) => peer.alive && !peer.recovering);
@@ -275,6 +283,13 @@ class Supervisor {
       return (await Promise.all(problems)).flat().join(", ");
     }, (text) => text === "");
     if (text !== "") this.report(`ready, but ${text}; see the logs`);
+    if (full.size === 0) return;
+    const directory = shortPath(this.setup.dataDirectory);
+    this.report(
+      `warning: the disk of ${directory} is too full for puts on ${
+        [...full].sort().join(" ")
+      }; free some space`,
+    );
   }
 
   #save(): void {
@@ -284,14 +299,19 @@ class Supervisor {
       controlPort: this.server.addr.port,
       token: this.#token,
       configFile: this.setup.configFile,
+      machine: Deno.hostname(),
+      directory: attempt(() => Deno.realPathSync(this.setup.dataDirectory)),
       replicas: this.#replicas.flatMap(({ id, process }) => process ? [{ id, ...process }] : []),
     };
     const path = clusterFilePath(this.setup.dataDirectory);
-    // Write a temporary file and rename it. Why: a reader must not see an incomplete file. If the directory
-    // no longer exists, no file is written.
-    ignoreMissing(() => {
-      Deno.writeTextFileSync(`${path}.new`, JSON.stringify(content, undefined, 2) + "\n", { mode: 0o600 });
-      Deno.renameSync(`${path}.new`, path);
-    });
+    try {
+      // A reader must not see an incomplete file. If the directory no longer exists, no file is written.
+      ignoreMissing(() => {
+        Deno.writeTextFileSync(`${path}.new`, JSON.stringify(content, undefined, 2) + "\n", { mode: 0o600 });
+        Deno.renameSync(`${path}.new`, path);
+      });
+    } catch (cause) {
+      this.report(`${shortPath(path)} cannot be written: ${reasonOf(cause)}`);
+    }
   }
 }

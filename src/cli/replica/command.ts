@@ -3,7 +3,13 @@ import { dirname, join, resolve } from "@std/path";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.ts";
 import { DirectoryLostError } from "../../host/deno_disk.ts";
-import { DiskError, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
+import {
+  DiskError,
+  isOfNetworkDisk,
+  isWriteRefused,
+  reasonOf,
+  writeRefusedMend,
+} from "../../host/disk_error.ts";
 import { HttpAddressError } from "../../host/host_options.ts";
 import { LineQueue } from "../../host/line_queue.ts";
 import { HostLog, LOG_FORMATS } from "../../host/log.ts";
@@ -400,14 +406,14 @@ function startFailure(
     return { text: `${dataDirectory}/${detail}`, exitCode: describeHalt(cause).exitCode };
   }
   if (cause instanceof DirectoryLostError) return describeHalt(cause);
-  const isRefused = cause instanceof DiskError && isWriteRefused(cause);
+  const isRefused = (cause instanceof DiskError && isWriteRefused(cause)) || isOfNetworkDisk(cause);
   if (isRefused || (!hasDirectory && cause instanceof Error)) {
     const another = "choose another directory with --data DIR";
     return {
       text: `the data directory ${dataDirectory} cannot be ${hasDirectory ? "written" : "created"}: ${
         reasonOf(cause)
       }; ${isRefused ? `${writeRefusedMend(cause)}, or ${another}` : another}`,
-      exitCode: EXIT_MISUSE,
+      exitCode: isOfNetworkDisk(cause) ? EXIT_UNAVAILABLE : EXIT_MISUSE,
     };
   }
   if (cause instanceof Deno.errors.PermissionDenied) {

@@ -94,7 +94,7 @@ export async function checkDirectory(
   }
 }
 
-/** Checks that a directory is writable by creating, writing, syncing and removing a temporary file. */
+/** Checks that a directory is writable by creating, locking, writing, syncing and removing a temporary file. */
 export async function writeFinding(topic: Topic, directory: string): Promise<Finding> {
   const path = join(directory, `quartet-check-${Deno.pid}.tmp`);
   const begin = performance.now();
@@ -102,6 +102,8 @@ export async function writeFinding(topic: Topic, directory: string): Promise<Fin
     // Write a file instead of checking the mode. Why: the file system may be mounted read-only.
     const file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
     try {
+      const isExclusive = true;
+      if (topic === "data") await file.tryLock(isExclusive);
       await file.write(new Uint8Array(4096));
       await file.syncData();
     } finally {

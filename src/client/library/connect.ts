@@ -10,6 +10,7 @@
 import { isAddress, splitAddress } from "../../base/address.ts";
 import { type Credentials, credentialsOf } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
+import { realFile } from "../../config/file/local_record.ts";
 import type { Level } from "../../protocol/level.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { trimSecret, withoutQuotes, withoutSecrets } from "../../protocol/secret_text.ts";
@@ -30,7 +31,8 @@ export interface ConnectOptions {
   readonly discover?: boolean;
   /**
    * The path of a `cluster.toml`, instead of `addresses`. The file's secret is used, unless a secret is set
-   * in these options or in the environment.
+   * in these options or in the environment. The client follows a local cluster to other ports, and keeps away from
+   * those of other people.
    */
   readonly config?: string;
   /** The secret of the cluster, if any. White space around it does not count. */
@@ -145,15 +147,26 @@ async function clusterIn(path: string, options: ConnectOptions): Promise<Cluster
   }
   const config = await readConfigFile(path);
   if (!config.ok) throw new TypeError(config.failure.join("; "));
-  const { cluster, members, settings } = config.value;
+  const { cluster, members, settings, local } = config.value;
   return {
     link: new TcpLink({
       cluster,
       needsIdentity: true,
       ...credentialsIn(options, credentialsOf(config.value)),
+      reread: local && rereader(realFile(path), options),
     }),
     replicas: members,
     attemptMs: settings.requestTimeoutMs + GRACE_MS,
+  };
+}
+
+/** Follows a local cluster from one start to the next. While its directory is wiped, the last answer stands. */
+function rereader(path: string, options: ConnectOptions): () => Promise<Credentials | undefined> {
+  return async () => {
+    const config = await readConfigFile(path);
+    if (!config.ok || config.value.local?.mark === undefined) return undefined;
+    const { local, members } = config.value;
+    return credentialsIn(options, { ...credentialsOf(config.value), local: { ...local, chosen: members } });
   };
 }
 

@@ -16,6 +16,7 @@ import {
 import type { ConfigProblem } from "../table.ts";
 import { nearestOf } from "../../base/nearest.ts";
 import { problemWithoutSecrets } from "../../protocol/secret_text.ts";
+import { withRecord } from "./local_record.ts";
 import { findSecret } from "./secret.ts";
 import { textOf } from "./text_file.ts";
 import { parseToml, withPlainComments } from "./toml_text.ts";
@@ -40,22 +41,23 @@ export async function readConfigFile(path: string): Promise<Result<ClusterConfig
 
 /** Reads the cluster file and the secret like `readConfigFile`, and also returns the source of the secret. */
 export async function loadConfigFile(path: string): Promise<Result<LoadedConfig, readonly Problem[]>> {
-  const config = await parseConfigFile(path);
-  if (!config.ok) return fail(config.failure.map(problemWithoutSecrets));
-  const secret = await findSecret(config.value, path);
+  const parsed = await parseConfigFile(path);
+  if (!parsed.ok) return fail(parsed.failure.map(problemWithoutSecrets));
+  const given = await findSecret(parsed.value, path);
+  if (!given.ok) return fail([given.failure]);
+  const config = withRecord(parsed.value, path, { hasSecret: given.value !== undefined });
+  const secret = given.value === undefined ? await findSecret(config, path) : given;
   if (!secret.ok) return fail([secret.failure]);
-  const { oldSecret, oldSecretFile, tlsFiles } = config.value;
+  const { oldSecret, oldSecretFile, tlsFiles } = config;
   const old = await findSecret({ secret: oldSecret, secretFile: oldSecretFile }, path, "old_secret");
   if (!old.ok) return fail([old.failure]);
   if (secret.value === undefined) {
-    return old.value
-      ? fail([{ message: `${path}: there is an old secret, but no secret` }])
-      : ok({ config: config.value });
+    return old.value ? fail([{ message: `${path}: there is an old secret, but no secret` }]) : ok({ config });
   }
   const { value, from } = secret.value;
   const files = tlsFiles && await withAuthority(tlsFiles, path);
   return ok({
-    config: { ...config.value, secret: value, ...(old.value && { oldSecret: old.value.value }), ...files },
+    config: { ...config, secret: value, ...(old.value && { oldSecret: old.value.value }), ...files },
     secretFrom: from,
   });
 }
@@ -77,7 +79,8 @@ export function isNoFile(problem: string): boolean {
   return problem.endsWith(NO_FILE);
 }
 
-async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly Problem[]>> {
+/** Reads only what the file itself says. */
+export async function parseConfigFile(path: string): Promise<Result<ClusterConfig, readonly Problem[]>> {
   let text: string;
   try {
     const { isFile, size } = await Deno.stat(path);

@@ -19,7 +19,7 @@ import {
   isWithout,
   memberTables,
 } from "../../config/agreed.ts";
-import type { ClusterConfig } from "../../config/cluster.ts";
+import { asChosen, type ClusterConfig } from "../../config/cluster.ts";
 import { type Edit, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
@@ -198,9 +198,17 @@ function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredC
   return { ...stored, file: withEdits(stored.file, edits.filter(({ path }) => !open.includes(path.join()))) };
 }
 
-/** The edits of the cluster file that are not agreed. */
+/**
+ * The edits of the cluster file that are not agreed. The ports that a local cluster has chosen are among them even in
+ * a new directory, which has never seen another file.
+ */
 export function openEdits({ stored, file }: ConfigurationStart): Edit[] {
-  return editsBetween(stored.file, file.content);
+  const { content } = stored.vote.chosen.value;
+  const before = (file.local?.chosen ?? []).reduce(
+    (each, { id }) => withMemberOf(content, each, id),
+    stored.file,
+  );
+  return editsBetween(before, file.content);
 }
 
 /** Why the stored kinds of keyspaces do not fit the configuration, or the edits of the cluster file. */
@@ -232,7 +240,7 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
     content: withEdits(value.content, localEdits(value, openEdits(start))),
   });
   if (!config.ok) throw new TypeError(`the agreed configuration is invalid: ${problemsText(config.failure)}`);
-  const { secret, oldSecret, tlsFiles, authority, isFromEnvironment } = start.file;
+  const { secret, oldSecret, tlsFiles, authority, isFromEnvironment, local } = start.file;
   const { identity, settled = 0, revived = [], forced, absent = {}, tokens, certificates, purged } = value;
   return {
     ...config.value,
@@ -240,6 +248,7 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
     ...(oldSecret !== undefined && { oldSecret }),
     ...(tlsFiles !== undefined && { tlsFiles, authority }),
     ...(isFromEnvironment && { isFromEnvironment }),
+    ...(local && { local, members: config.value.members.map((member) => asChosen(member, local)) }),
     agreement: {
       number,
       identity,

@@ -58,6 +58,7 @@ export class Claims {
     this.#options = options;
     this.#connected = connected;
     const address = placeText(config.members.find((member) => member.id === selfId)!);
+    const whereabouts = { address, ...(config.local?.mark && { local: config.local.mark }) };
     const startedMs = nowMs();
     this.self = {
       id: selfId,
@@ -65,9 +66,10 @@ export class Claims {
       epoch,
       ...sharedOf(config),
       isFromEnvironment: config.isFromEnvironment === true,
+      local: config.local,
       claim: () => {
-        if (this.isRejected || peerRefusal !== undefined) return { address };
-        return { address, run_id: runId, uptime_ms: Math.round(nowMs() - startedMs) };
+        if (this.isRejected || peerRefusal !== undefined) return whereabouts;
+        return { ...whereabouts, run_id: runId, uptime_ms: Math.round(nowMs() - startedMs) };
       },
       hmac: config.secret === undefined ? undefined : hmacOf(config.secret),
       oldHmac: config.oldSecret === undefined ? undefined : hmacOf(config.oldSecret),

@@ -4,7 +4,7 @@
  * @module
  */
 import { join } from "@std/path";
-import { codeOf, reasonOf } from "../../../host/disk_error.ts";
+import { codeOf, isOfNetworkDisk, reasonOf, writeRefusedMend } from "../../../host/disk_error.ts";
 import { checkpointName, checkpointNumbers } from "../../../storage/recovery/checkpoint.ts";
 import { IDENTITY_FILES, LOCK_FILE, type Owner } from "../../../storage/identity.ts";
 import { readOwners } from "../../../storage/recovery/inspection.ts";
@@ -81,6 +81,8 @@ export function refusalOf(cause: unknown, path: string): unknown {
   if (codeOf(cause) === undefined) return cause;
   const mend = cause instanceof Deno.errors.PermissionDenied
     ? "run this command as the user who runs the replica"
+    : isOfNetworkDisk(cause)
+    ? writeRefusedMend(cause)
     : another;
   return new InspectionRefusedError(`${path} cannot be read: ${reasonOf(cause)}`, mend, FAIL_EXIT.change);
 }

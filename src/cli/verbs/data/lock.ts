@@ -5,7 +5,7 @@ import { type Lock, waitOrTry } from "../../../client/library/lock.ts";
 import { openClient } from "../../../client/library/open_client.ts";
 import { QuartetError } from "../../../client/library/quartet_error.ts";
 import { ERRORS } from "../../../protocol/error_codes.ts";
-import { attempt } from "../../local/os_process.ts";
+import { attempt } from "../../../base/attempt.ts";
 import { ProcessGroup } from "../../local/process_group.ts";
 import { EXIT_LOCK_LOST, EXIT_NO_COMMAND } from "../../text/exit_codes.ts";
 import type { Output } from "../../text/output.ts";

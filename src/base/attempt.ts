@@ -1,0 +1,10 @@
+/** For actions whose failure needs no explanation. @module */
+
+/** The result of an action; undefined if it throws, for example because a file or process no longer exists. */
+export function attempt<T>(action: () => T): T | undefined {
+  try {
+    return action();
+  } catch {
+    return undefined;
+  }
+}

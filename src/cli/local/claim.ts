@@ -1,0 +1,185 @@
+/** What a supervisor checks and takes before it starts replicas: the data directory, and the ports. @module */
+import { join, resolve } from "@std/path";
+import { attempt } from "../../base/attempt.ts";
+import { isWithout } from "../../config/agreed.ts";
+import { type Place, placeText } from "../../config/cluster.ts";
+import { parseConfigFile, readConfigFile } from "../../config/file/config_file.ts";
+import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
+import { openAddressProblem } from "../../config/file/secret.ts";
+import { reasonOf } from "../../host/disk_error.ts";
+import { readStored } from "../replica/find_cluster.ts";
+import { siteAt } from "../replica/site.ts";
+import {
+  clusterFilePath,
+  type ClusterSetup,
+  createDirectory,
+  elsewhereText,
+  findCluster,
+  isInUse,
+  leftoverText,
+  SUPERVISOR_LOCK,
+} from "./data_directory.ts";
+import { ignoreMissing, listProcesses } from "./os_process.ts";
+import { whyTaken } from "./port_owner.ts";
+import { placesOf, type Reservation, reservePorts } from "./ports.ts";
+import { shortPath, typedPath } from "./program.ts";
+import { lastOffset, writeRecord } from "./record.ts";
+import { roomProblem } from "./room.ts";
+
+/** A cluster that may start. */
+export interface Claim {
+  /** With the ports and the secret of this start. */
+  readonly setup: ClusterSetup;
+  /** The addresses that the cluster has left to somebody else. */
+  readonly left: readonly Place[];
+  /** The replicas of the file that a command has removed from the cluster. */
+  readonly removed: readonly string[];
+  release(): Promise<void>;
+}
+
+/** Throws an error that says why the cluster cannot start. The process must then end, to release what it has taken. */
+export async function claim(given: ClusterSetup, report: (line: string) => void): Promise<Claim> {
+  const lock = await claimDirectory(given, report);
+  refuse(openProblem(given));
+  const isNew = replicaDirectories(given).every((each) => attempt(() => Deno.statSync(each)) === undefined);
+  if (isNew) refuse(roomProblem(given));
+  const ports = isOnLoopback(given.config) ? await claimPorts(given) : undefined;
+  const config = await readConfigFile(given.configFile);
+  if (!config.ok) throw new Error(config.failure.join("\n"));
+  const setup = { ...given, config: config.value };
+  refuse(...addressProblems(setup));
+  return {
+    setup,
+    left: ports?.offset ? ports.wanted : [],
+    removed: await removedMembers(setup),
+    release: async () => {
+      await ports?.release();
+      lock.close();
+    },
+  };
+}
+
+function refuse(...obstacles: (string | undefined)[]): void {
+  const lines = obstacles.flatMap((line) => line === undefined ? [] : [`cannot start: ${line}`]);
+  if (lines.length > 0) throw new Error(lines.join("\n"));
+}
+
+function replicaDirectories({ config, dataDirectory }: ClusterSetup): string[] {
+  return config.members.map(({ id }) => join(dataDirectory, id));
+}
+
+/** Returns the locked file that keeps other supervisors out. */
+async function claimDirectory(setup: ClusterSetup, report: (line: string) => void): Promise<Deno.FsFile> {
+  const { dataDirectory, clusterCommand } = setup;
+  const path = clusterFilePath(dataDirectory);
+  const cluster = findCluster(dataDirectory);
+  const { file, supervisor } = cluster;
+  if (file && supervisor) {
+    const ways = `see ${clusterCommand} status, or stop it: ${clusterCommand} stop; ` +
+      `to start replicas that are down: ${clusterCommand} start`;
+    refuse(`a cluster is already running here (supervisor ${supervisor.pid}, ${shortPath(path)}); ${ways}`);
+  }
+  if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
+  refuse(await elsewhereText(cluster, setup));
+  await createDirectory(dataDirectory);
+  const lock = await lockDirectory(setup);
+  for (const directory of replicaDirectories(setup)) {
+    if (!await isInUse(directory)) continue;
+    refuse(
+      `another process uses ${shortPath(directory)}, on this machine or on one that shares it; stop it first`,
+    );
+  }
+  if (file) report(`removed ${shortPath(path)} of supervisor ${file.supervisor.pid}, which has exited`);
+  ignoreMissing(() => Deno.removeSync(path));
+  return lock;
+}
+
+async function lockDirectory({ dataDirectory, isGenerated }: ClusterSetup): Promise<Deno.FsFile> {
+  const isExclusive = true;
+  try {
+    const options = { read: true, write: true, create: true, mode: 0o600 };
+    const file = await Deno.open(join(dataDirectory, SUPERVISOR_LOCK), options);
+    if (await file.tryLock(isExclusive)) return file;
+  } catch (cause) {
+    const way = isGenerated ? "start the cluster in" : "add --data DIR with";
+    refuse(
+      `${shortPath(dataDirectory)} cannot be locked: ${
+        reasonOf(cause)
+      }; ${way} a directory of your own on a local disk`,
+    );
+  }
+  throw new Error(
+    `cannot start: another command is starting or running a cluster in ${shortPath(dataDirectory)}`,
+  );
+}
+
+async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly wanted: Place[] }> {
+  const file = await parseConfigFile(setup.configFile);
+  if (!file.ok) throw new Error(file.failure[0]!.message);
+  const wanted = placesOf(file.value.members);
+  const reservation = await reservePorts(wanted, lastOffset(setup.configFile));
+  refuse(secondClusterProblem(setup));
+  writeRecord(setup, wanted, reservation.offset);
+  return { ...reservation, wanted };
+}
+
+/** A second cluster from one file would start on other ports, and draw the clients of the first one to its empty data. */
+function secondClusterProblem({ config, configFile, dataDirectory }: ClusterSetup): string | undefined {
+  const file = realFile(configFile);
+  const running = `the cluster of ${shortPath(configFile)} is already running`;
+  const way = "stop it first, or start from a copy of the file";
+  const last = findRecord(configFile)?.record;
+  if (last !== undefined && last.account === ownAccount() && last.data !== dataDirectory) {
+    const other = attempt(() => findCluster(last.data));
+    if (other?.supervisor && other.file && realFile(other.file.configFile) === file) {
+      return `${running} with --data ${typedPath(last.data)}; ${way}`;
+    }
+  }
+  const byHand = Deno.build.os !== "linux" ? undefined : listProcesses().find(({ pid, command }) => {
+    const [, id] = / replica .*--id[ =](\S+)/.exec(command) ?? [];
+    if (!config.members.some((member) => member.id === id)) return false;
+    const [, path = "cluster.toml"] = / --config[ =](.+?)(?: --|$)/.exec(command) ?? [];
+    // The working directories of other accounts cannot be read.
+    return attempt(() => realFile(resolve(Deno.readLinkSync(`/proc/${pid}/cwd`), path))) === file;
+  });
+  return byHand && `${running} (process ${byHand.pid}); ${way}`;
+}
+
+function openProblem({ config, configFile, isPrivate }: ClusterSetup): string | undefined {
+  const open = openAddressProblem(config);
+  if (open === undefined || (isPrivate && isOnLoopback(config))) return undefined;
+  return `${open}; all replicas run on this machine: set addresses such as 127.0.0.1 in ${
+    shortPath(configFile)
+  }, ` +
+    "or set a secret of at least 16 characters there";
+}
+
+/** The reasons why replicas cannot listen on their addresses. */
+function addressProblems({ config, configFile }: ClusterSetup): string[] {
+  const problem = (id: string, key: string, place?: Place): string[] => {
+    const why = place && whyTaken(place.host, place.port);
+    if (why === undefined) return [];
+    const name = key === "http" ? `${id} (http)` : id;
+    const way = `unless you can free it, set another ${key} for ${id} in ${shortPath(configFile)}`;
+    return [`${placeText(place!)} of ${name} ${why}; ${way}`];
+  };
+  return config.members.flatMap((member) => [
+    ...problem(member.id, "address", member),
+    ...problem(member.id, "http", member.http),
+  ]);
+}
+
+/** A replica that the newest configuration lacks was removed, unless an edit of the file is just adding it. */
+async function removedMembers(setup: ClusterSetup): Promise<string[]> {
+  // A replica reports a damaged file itself.
+  const all = await Promise.all(
+    replicaDirectories(setup).map((directory) => readStored(siteAt(directory)).catch(() => undefined)),
+  );
+  const [newest] = all.flatMap((each) => each ?? []).sort((a, b) =>
+    b.vote.chosen.number - a.vote.chosen.number
+  );
+  if (newest === undefined) return [];
+  return setup.config.members.map(({ id }) => id).filter((id) =>
+    isWithout(newest.vote.chosen.value, id) && !isWithout({ content: newest.file }, id)
+  );
+}

@@ -1,0 +1,52 @@
+/** What the start of a local cluster tells its owner: what to type, where the cluster is, and who can reach it. @module */
+import { join } from "@std/path";
+import { placeText } from "../../config/cluster.ts";
+import { findRecord, SECRET_FILE } from "../../config/file/local_record.ts";
+import { WIRE_PORT } from "../cluster/new_file.ts";
+import type { Claim } from "./claim.ts";
+import type { ClusterSetup } from "./data_directory.ts";
+import { placesOf } from "./ports.ts";
+import { typedPath } from "./program.ts";
+
+export function nextSteps(claim: Claim): string[] {
+  const { config, clientCommand } = claim.setup;
+  const place = config.members.find(({ id, http }) => http !== undefined && !claim.removed.includes(id))
+    ?.http;
+  const scheme = config.settings.tls === "required" ? "https" : "http";
+  return [
+    `  ${clientCommand} put 7 hello\n  ${clientCommand} get 7\n`,
+    ...portWarning(claim),
+    ...place === undefined ? [] : [`${scheme}://${placeText(place)}/ shows the cluster in a browser.`],
+    ...accessLines(claim.setup),
+  ];
+}
+
+function portWarning({ left, setup: { config, isGenerated } }: Claim): string[] {
+  const own = placesOf(config.members.slice(0, 1));
+  // A generated file keeps the ports to which an earlier start has moved it.
+  const isAway = isGenerated && own[0]!.port !== WIRE_PORT;
+  if (left.length === 0 && !isAway) return [];
+  const usual = left.length === 0 ? `127.0.0.1:${WIRE_PORT}` : placeText(left[0]!);
+  return [
+    `warning: this cluster has other ports, because its usual ones were taken. Fixed addresses such as ${usual},\n` +
+    `in the README or in a program, may now reach somebody else; use ${own.map(placeText).join(" and ")}.`,
+  ];
+}
+
+/** The file with the secret of `--private`; undefined if the cluster has none, or another one. */
+export function privateSecretFile({ config, configFile }: ClusterSetup): string | undefined {
+  const directory = findRecord(configFile)?.directory;
+  return directory && config.secretFile === join(directory, SECRET_FILE) ? config.secretFile : undefined;
+}
+
+function accessLines(setup: ClusterSetup): string[] {
+  if (setup.config.secret === undefined) {
+    return [
+      "Every account on this machine can read and change this cluster; a start with --private prevents that.",
+    ];
+  }
+  const file = privateSecretFile(setup);
+  return file === undefined
+    ? []
+    : [`The cluster is private. The browser asks for the secret in ${typedPath(file)}`];
+}

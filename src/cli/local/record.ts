@@ -1,0 +1,87 @@
+/** Writes the record of a local cluster, which `config/file/local_record.ts` reads. @module */
+import { userInfo } from "node:os";
+import { dirname, join } from "@std/path";
+import { splitAddress } from "../../base/address.ts";
+import { attempt } from "../../base/attempt.ts";
+import { type Place, placeText } from "../../config/cluster.ts";
+import {
+  findRecord,
+  type LocalRecord,
+  ownAccount,
+  RECORD_FILE,
+  recordDirectories,
+  SECRET_FILE,
+} from "../../config/file/local_record.ts";
+import { isWriteRefused, reasonOf } from "../../host/disk_error.ts";
+import type { ClusterSetup } from "./data_directory.ts";
+import { shortPath } from "./program.ts";
+
+/** How far the last start has moved the ports of the cluster file. */
+export function lastOffset(configFile: string): number {
+  const [pair] = Object.entries(findRecord(configFile)?.record.moved ?? {});
+  return pair === undefined ? 0 : splitAddress(pair[1]).port - splitAddress(pair[0]).port;
+}
+
+/** Records the owner, the ports, and with `--private` a secret. Throws an error with a message for the user. */
+export function writeRecord(setup: ClusterSetup, wanted: readonly Place[], offset: number): void {
+  const { configFile, dataDirectory, isGenerated, isPrivate } = setup;
+  const last = findRecord(configFile);
+  const moved = Object.fromEntries(
+    (offset === 0 ? [] : wanted).map((
+      each,
+    ) => [placeText(each), placeText({ ...each, port: each.port + offset })]),
+  );
+  const account = ownAccount() ?? "";
+  const record: LocalRecord = {
+    user: attempt(() => userInfo().username) ?? `user ${account}`,
+    account,
+    data: dataDirectory,
+    ...((offset !== 0 || last?.record.moved) && { moved: isGenerated ? {} : moved }),
+  };
+  const { beside, home } = recordDirectories(configFile);
+  const directories = home === undefined ? [beside] : last?.directory === home ? [home] : [beside, home];
+  const isWritten = directories.some((directory) => writeIn(directory, record, setup));
+  if (!isWritten && (offset !== 0 || isPrivate)) {
+    throw new Error(
+      `cannot start: ${
+        shortPath(beside)
+      } cannot be written; copy the cluster file to a directory of your own`,
+    );
+  }
+  // Our own file gets the new ports itself, because clients of earlier releases read nothing else.
+  if (isGenerated && offset !== 0) {
+    const text = Deno.readTextFileSync(configFile).replaceAll(
+      /[\w.:[\]]+:\d+/g,
+      (each) => moved[each] ?? each,
+    );
+    replaceFile(configFile, text, Deno.statSync(configFile).mode ?? 0o600);
+  }
+}
+
+/** Returns false if this user may not write there. */
+function writeIn(directory: string, record: LocalRecord, { isPrivate, config }: ClusterSetup): boolean {
+  try {
+    Deno.mkdirSync(directory, { recursive: true, mode: 0o755 });
+    Deno.writeTextFileSync(join(dirname(directory), ".gitignore"), "*\n");
+    if (isPrivate && config.secret === undefined) {
+      const secret = crypto.getRandomValues(new Uint8Array(24)).toHex();
+      replaceFile(join(directory, SECRET_FILE), `${secret}\n`, 0o600);
+    }
+    replaceFile(join(directory, RECORD_FILE), `${JSON.stringify(record, undefined, 2)}\n`, 0o644);
+    return true;
+  } catch (cause) {
+    if (isWriteRefused(cause)) return false;
+    throw new Error(`cannot start: ${shortPath(directory)} cannot be written: ${reasonOf(cause)}`);
+  }
+}
+
+/** Neither a reader nor a power cut finds half of the text. */
+function replaceFile(path: string, text: string, mode: number): void {
+  const draft = `${path}.new`;
+  {
+    using file = Deno.openSync(draft, { write: true, create: true, mode });
+    Deno.writeTextFileSync(draft, text);
+    file.syncDataSync();
+  }
+  Deno.renameSync(draft, path);
+}

@@ -1,0 +1,40 @@
+/**
+ * Tells local clusters apart, which `quartet replica --local` starts. On a shared machine they have the same name, ids
+ * and first ports, so their replicas also show a mark in each hello. The mark prevents mistakes; only a secret keeps
+ * others out.
+ * @module
+ */
+import { printable } from "../base/printable.ts";
+import { isFields } from "../protocol/fields.ts";
+
+/** Who has started a local cluster, and where. It stays the same if the data is wiped. Wire format: only append. */
+export interface LocalMark {
+  /** The owner's name, for messages. */
+  readonly user: string;
+  /** The owner's user id; on Windows, the name. */
+  readonly account: string;
+  /** The real path of the cluster file. */
+  readonly file: string;
+}
+
+/** What a hello says about its sender. */
+export interface Sender {
+  readonly id: string;
+  readonly epoch: string;
+  readonly local?: LocalMark | undefined;
+}
+
+export function isLocalMark(value: unknown): value is LocalMark {
+  return isFields(value) && [value.user, value.account, value.file].every((each) => typeof each === "string");
+}
+
+export function isSameMark(one: LocalMark, other: LocalMark): boolean {
+  return one.account === other.account && one.file === other.file;
+}
+
+/** Names the cluster of a replica that is not the expected one. */
+export function markText(mark: LocalMark | undefined): string {
+  return mark === undefined
+    ? "another cluster"
+    : printable(`the local cluster of ${mark.user} (${mark.file})`);
+}
