@@ -36,7 +36,7 @@ export class Draft implements Disposable {
     );
     // The lock may be that of a file that its previous owner has just renamed.
     // deno-lint-ignore no-boolean-literal-for-arguments
-    if (!file.tryLockSync(true) || file.statSync().ino !== statOf(path)?.ino) {
+    if (!attempt(path, () => file.tryLockSync(true)) || file.statSync().ino !== statOf(path)?.ino) {
       file.close();
       throw new InputError(`another process is writing ${path}`);
     }
