@@ -180,6 +180,7 @@ const onNode = {
   realPathSync: realpathSync.native,
   statSync,
   uid: (): number | null => process.getuid?.() ?? null,
+  permissions: { querySync: (): { state: string } => ({ state: "granted" }) },
   env: { get: (name: string): string | undefined => process.env[name] },
   errors: { NotFound, InvalidData },
   build: { os: process.platform === "win32" ? "windows" : process.platform },

@@ -21,11 +21,17 @@ export class KnownCluster {
     this.#needsIdentity = needsIdentity;
   }
 
-  /** Keeps the first name, mark and identity. Requires: the replica has passed the handshake. */
+  /** Keeps the first name and the first identity. Requires: the replica has passed the handshake. */
   learn({ cluster, identity = "", local }: Claim): void {
-    this.#mark ??= local;
+    if (this.#isWiped(local)) this.#identity = "";
+    this.#mark = local ?? this.#mark;
     this.#name ??= cluster;
     this.#identity ||= identity;
+  }
+
+  /** Whether the owner has started this local cluster anew. Their programs go on with it. */
+  #isWiped(local: LocalMark | undefined): boolean {
+    return this.#mark !== undefined && local !== undefined && local.generation !== this.#mark.generation;
   }
 
   /** The failure if the server at the address `at` belongs to another cluster. */
@@ -40,6 +46,7 @@ export class KnownCluster {
         `${at} belongs to ${markText(local)}, but this client began with ${markText(this.#mark)}`,
       );
     }
+    if (this.#isWiped(local)) return undefined;
     // A replica of 0.2.0 does not tell its identity.
     if (this.#identity === "" || identity === undefined || identity === this.#identity) return undefined;
     if (identity !== "") {

@@ -125,6 +125,8 @@ const LOCAL_KEYS = [
 export interface LocalCluster {
   /** Absent if no local cluster was ever started from the cluster file. */
   readonly mark?: LocalMark | undefined;
+  /** Without a mark, a replica shows only this part of one. */
+  readonly account?: string | undefined;
   /** The members whose ports a start has chosen. These count even before the replicas have agreed on them. */
   readonly chosen: readonly Member[];
   readonly isStranger: (sender: Sender) => boolean;

@@ -7,7 +7,7 @@
 import { printable } from "../base/printable.ts";
 import { isFields } from "../protocol/fields.ts";
 
-/** Who has started a local cluster, and where. It stays the same if the data is wiped. Wire format: only append. */
+/** Who has started a local cluster, and where. Wire format: only append. */
 export interface LocalMark {
   /** The owner's name, for messages. */
   readonly user: string;
@@ -15,6 +15,8 @@ export interface LocalMark {
   readonly account: string;
   /** The real path of the cluster file. */
   readonly file: string;
+  /** Changes when the cluster starts without any data. It is still the same local cluster then. */
+  readonly generation?: string | undefined;
 }
 
 /** What a hello says about its sender. */
@@ -22,6 +24,7 @@ export interface Sender {
   readonly id: string;
   readonly epoch: string;
   readonly local?: LocalMark | undefined;
+  readonly account?: string | undefined;
 }
 
 export function isLocalMark(value: unknown): value is LocalMark {

@@ -41,6 +41,8 @@ export interface ProcessClaim {
   readonly uptime_ms?: number;
   /** Present if the process belongs to a local cluster. */
   readonly local?: LocalMark;
+  /** Otherwise, on loopback and without a secret: the user id of the process. */
+  readonly account?: string;
 }
 
 /** The versions of the replica protocol that a replica supports. */
@@ -224,12 +226,12 @@ function standingIn({ standing }: Fields): { readonly standing?: Standing } {
   return { standing: { number: standing.number, upgraded: standing.upgraded === true } };
 }
 
-function parseClaim({ run_id, address, uptime_ms, local }: Fields): Result<ProcessClaim, Failure> {
+function parseClaim({ run_id, address, uptime_ms, local, account }: Fields): Result<ProcessClaim, Failure> {
   if (!isOptional(run_id, isNonce)) return refuseField("run_id", run_id, NONCE_ALLOWED);
   if (!isOptional(address, isPlain)) return refuseField("address", address, "HOST:PORT");
   if (!isOptional(uptime_ms, isCount)) return refuseField("uptime_ms", uptime_ms, "a number of milliseconds");
   if (!isOptional(local, isLocalMark)) return refuseField("local", local, "user, account and file");
-  return ok(present({ run_id, address, uptime_ms, local }));
+  return ok(present({ run_id, address, uptime_ms, local, ...(typeof account === "string" && { account }) }));
 }
 
 /** Parses a welcome from JSON; undefined if the JSON is malformed. */

@@ -17,7 +17,7 @@ import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
 import { ownAccount } from "../../config/file/local_record.ts";
-import { isSameMark, markText, type Sender } from "../../config/local.ts";
+import { isSameMark, type LocalMark, markText, type Sender } from "../../config/local.ts";
 import { type Output, writeNote } from "../text/output.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { withoutQuotes } from "../../protocol/secret_text.ts";
@@ -114,23 +114,29 @@ export async function accessOf(
   };
 }
 
-/** A file from which no cluster was started may lead to its owner's cluster in another directory. */
+/** Says whose cluster a file leads to, unless this user has started that cluster from it. */
 function withGuessNoted(
   local: LocalCluster | undefined,
   path: string,
   output: Output,
 ): LocalCluster | undefined {
-  if (local === undefined || local.mark !== undefined) return local;
+  if (local === undefined || local.mark?.account === ownAccount()) return local;
   let isNoted = false;
   const isStranger = (sender: Sender): boolean => {
     if (local.isStranger(sender)) return true;
     if (sender.local !== undefined && !isNoted) {
       isNoted = true;
-      output.note(`using ${markText(sender.local)}; none was started from ${path}`);
+      noteGuess(`using ${markText(sender.local)}; you have started none from ${path}`, sender.local, output);
     }
     return false;
   };
   return { ...local, isStranger };
+}
+
+/** Not even `--json` hides that a cluster is somebody else's. */
+function noteGuess(note: string, mark: LocalMark | undefined, output: Output): void {
+  if (mark !== undefined && mark.account !== ownAccount()) writeNote(note);
+  else output.note(note);
 }
 
 /** The current members of the cluster; the members in the cluster file if no replica answers. */
@@ -174,9 +180,7 @@ async function runningAccess(
   const note = `using ${
     mark ? markText(mark) : `cluster "${cluster}"`
   }, found on ${at}; there is no ${DEFAULT_FILE} here`;
-  // Not even --json hides that the cluster is somebody else's.
-  if (mark !== undefined && mark.account !== ownAccount()) writeNote(note);
-  else output.note(note);
+  noteGuess(note, mark, output);
   const isStranger = ({ local }: Sender): boolean => !!local && !!mark && !isSameMark(local, mark);
   return {
     options: {

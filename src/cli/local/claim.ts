@@ -16,7 +16,9 @@ import {
   elsewhereText,
   findCluster,
   isInUse,
+  isNewCluster,
   leftoverText,
+  replicaDirectories,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
 import { ignoreMissing, listProcesses } from "./os_process.ts";
@@ -41,8 +43,7 @@ export interface Claim {
 export async function claim(given: ClusterSetup, report: (line: string) => void): Promise<Claim> {
   const lock = await claimDirectory(given, report);
   refuse(openProblem(given));
-  const isNew = replicaDirectories(given).every((each) => attempt(() => Deno.statSync(each)) === undefined);
-  if (isNew) refuse(roomProblem(given));
+  if (isNewCluster(given)) refuse(roomProblem(given));
   const ports = isOnLoopback(given.config) ? await claimPorts(given) : undefined;
   const config = await readConfigFile(given.configFile);
   if (!config.ok) throw new Error(config.failure.join("\n"));
@@ -62,10 +63,6 @@ export async function claim(given: ClusterSetup, report: (line: string) => void)
 function refuse(...obstacles: (string | undefined)[]): void {
   const lines = obstacles.flatMap((line) => line === undefined ? [] : [`cannot start: ${line}`]);
   if (lines.length > 0) throw new Error(lines.join("\n"));
-}
-
-function replicaDirectories({ config, dataDirectory }: ClusterSetup): string[] {
-  return config.members.map(({ id }) => join(dataDirectory, id));
 }
 
 /** Returns the locked file that keeps other supervisors out. */

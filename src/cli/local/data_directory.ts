@@ -60,6 +60,14 @@ export interface FoundCluster {
   readonly replicas: ClusterFile["replicas"];
 }
 
+export function replicaDirectories({ config, dataDirectory }: ClusterSetup): string[] {
+  return config.members.map(({ id }) => join(dataDirectory, id));
+}
+
+export function isNewCluster(setup: ClusterSetup): boolean {
+  return replicaDirectories(setup).every((each) => attempt(() => Deno.statSync(each)) === undefined);
+}
+
 /** The path of `cluster.json`. */
 export function clusterFilePath(dataDirectory: string): string {
   return join(dataDirectory, "cluster.json");

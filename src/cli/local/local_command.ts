@@ -137,7 +137,7 @@ function countOf(word: string | undefined, words: readonly string[]): number | u
 }
 
 async function configIn(path: string): Promise<ClusterConfig> {
-  const config = await readConfigFile(path);
+  const config = await readConfigFile(path, { isOwnOnly: true });
   if (config.ok) return config.value;
   throw new ClusterFileError(config.failure.join("\n       "));
 }

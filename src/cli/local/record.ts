@@ -13,7 +13,7 @@ import {
   SECRET_FILE,
 } from "../../config/file/local_record.ts";
 import { isWriteRefused, reasonOf } from "../../host/disk_error.ts";
-import type { ClusterSetup } from "./data_directory.ts";
+import { type ClusterSetup, isNewCluster } from "./data_directory.ts";
 import { shortPath } from "./program.ts";
 
 /** How far the last start has moved the ports of the cluster file. */
@@ -35,6 +35,7 @@ export function writeRecord(setup: ClusterSetup, wanted: readonly Place[], offse
   const record: LocalRecord = {
     user: attempt(() => userInfo().username) ?? `user ${account}`,
     account,
+    generation: isNewCluster(setup) ? crypto.randomUUID() : last?.record.generation,
     data: dataDirectory,
     ...((offset !== 0 || last?.record.moved) && { moved: isGenerated ? {} : moved }),
   };

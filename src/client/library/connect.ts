@@ -77,7 +77,7 @@ interface Cluster {
  * client stays with the first cluster that it meets: it skips addresses at which another cluster answers, and
  * fails with `wrong_cluster` if none is left. It recognizes a cluster by its name and, after the first change
  * of the configuration, by a random identity. So give each cluster its own name, and connect again after you
- * have replaced a cluster.
+ * have replaced a cluster. A local cluster stays the same when its owner wipes and restarts it.
  */
 export async function connect(options: ConnectOptions): Promise<KvClient> {
   const problem = optionsProblem(options);

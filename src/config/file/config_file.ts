@@ -33,19 +33,30 @@ export interface LoadedConfig {
   readonly secretFrom?: string;
 }
 
+interface Reading {
+  /** Ignores the local cluster that another account has started from this file. */
+  readonly isOwnOnly?: boolean;
+}
+
 /** Reads the cluster file and the secret. A failure has one line for each problem. */
-export async function readConfigFile(path: string): Promise<Result<ClusterConfig, readonly string[]>> {
-  const loaded = await loadConfigFile(path);
+export async function readConfigFile(
+  path: string,
+  reading?: Reading,
+): Promise<Result<ClusterConfig, readonly string[]>> {
+  const loaded = await loadConfigFile(path, reading);
   return loaded.ok ? ok(loaded.value.config) : fail(loaded.failure.map(({ message }) => message));
 }
 
 /** Reads the cluster file and the secret like `readConfigFile`, and also returns the source of the secret. */
-export async function loadConfigFile(path: string): Promise<Result<LoadedConfig, readonly Problem[]>> {
+export async function loadConfigFile(
+  path: string,
+  { isOwnOnly = false }: Reading = {},
+): Promise<Result<LoadedConfig, readonly Problem[]>> {
   const parsed = await parseConfigFile(path);
   if (!parsed.ok) return fail(parsed.failure.map(problemWithoutSecrets));
   const given = await findSecret(parsed.value, path);
   if (!given.ok) return fail([given.failure]);
-  const config = withRecord(parsed.value, path, { hasSecret: given.value !== undefined });
+  const config = withRecord(parsed.value, path, { hasSecret: given.value !== undefined, isOwnOnly });
   const secret = given.value === undefined ? await findSecret(config, path) : given;
   if (!secret.ok) return fail([secret.failure]);
   const { oldSecret, oldSecretFile, tlsFiles } = config;

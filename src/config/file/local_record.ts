@@ -3,7 +3,7 @@
  * `--private`. Replicas, commands and the library read the record with the file, which may be tracked or read-only.
  * @module
  */
-import { basename, dirname, join } from "@std/path";
+import { basename, dirname, join, resolve } from "@std/path";
 import { splitAddress } from "../../base/address.ts";
 import { contentHash, memberTables } from "../agreed.ts";
 import { type ClusterConfig, isLoopback, parseClusterConfig, placeText } from "../cluster.ts";
@@ -24,7 +24,7 @@ export const SECRET_FILE = "secret";
 /** The directories for the record of a cluster file. The one in the user's home serves if the other is read-only. */
 export function recordDirectories(path: string): { readonly beside: string; readonly home?: string } {
   const file = realFile(path);
-  const home = attempt(() => Deno.env.get(Deno.build.os === "windows" ? "USERPROFILE" : "HOME"));
+  const home = variable(Deno.build.os === "windows" ? "USERPROFILE" : "HOME");
   return {
     beside: join(dirname(file), ".quartet", basename(file)),
     ...(home && { home: join(home, ".quartet", contentHash({ file })) }),
@@ -36,7 +36,10 @@ export function findRecord(
 ): { readonly directory: string; readonly record: LocalRecord } | undefined {
   const { home, beside } = recordDirectories(path);
   for (const directory of home === undefined ? [beside] : [home, beside]) {
-    const record = attempt(() => JSON.parse(Deno.readTextFileSync(join(directory, RECORD_FILE))));
+    const record = ifReadable(
+      directory,
+      () => JSON.parse(Deno.readTextFileSync(join(directory, RECORD_FILE))),
+    );
     if (typeof record?.data === "string") return { directory, record };
   }
   return undefined;
@@ -44,7 +47,8 @@ export function findRecord(
 
 /** See `LocalMark.account`. Undefined if the runtime does not tell it. */
 export function ownAccount(): string | undefined {
-  return attempt(() => Deno.uid()?.toString() ?? Deno.env.get("USERNAME"));
+  if (Deno.build.os === "windows") return variable("USERNAME");
+  return ifPermitted({ name: "sys", kind: "uid" }, () => Deno.uid()?.toString());
 }
 
 /** Other machines rely on the addresses in any other file, so such a file has no record. */
@@ -56,24 +60,25 @@ export function isOnLoopback({ members }: ClusterConfig): boolean {
 export function withRecord(
   config: ClusterConfig,
   path: string,
-  { hasSecret }: { readonly hasSecret: boolean },
+  { hasSecret, isOwnOnly }: { readonly hasSecret: boolean; readonly isOwnOnly: boolean },
 ): ClusterConfig {
   if (!isOnLoopback(config)) return config;
   const found = findRecord(path);
-  if (found === undefined) {
+  const own = ownAccount() ?? attempt(() => Deno.statSync(path).uid?.toString());
+  if (found === undefined || (isOwnOnly && found.record.account !== own)) {
     // The file may be a copy that an application uses to reach its owner's cluster.
     const isStranger = ({ local }: Sender): boolean =>
-      local !== undefined && local.account !== (ownAccount() ?? local.account);
-    return hasSecret ? config : { ...config, local: { chosen: [], isStranger } };
+      local !== undefined && local.account !== (own ?? local.account);
+    return hasSecret ? config : { ...config, local: { account: own, chosen: [], isStranger } };
   }
-  const { directory, record: { user, account, data, moved } } = found;
-  const mark = { user, account, file: realFile(path) };
+  const { directory, record: { user, account, generation, data, moved } } = found;
+  const mark = { user, account, generation, file: realFile(path) };
   const { members, content } = withMoved(config, moved);
   const isStranger = (sender: Sender): boolean => {
     if (sender.local !== undefined) return !isSameMark(sender.local, mark);
     // A replica has no mark if it runs an earlier release, or was started by hand with another file.
     const isAdded = !members.some(({ id }) => id === sender.id);
-    return !hasSecret && !isAdded && !hasDirectoryIn(data, sender);
+    return !hasSecret && !isAdded && sender.account !== account && !hasDirectoryIn(data, sender);
   };
   const secretFile = join(directory, SECRET_FILE);
   const isPrivate = !hasSecret && attempt(() => Deno.statSync(secretFile)) !== undefined;
@@ -101,10 +106,25 @@ function withMoved(config: ClusterConfig, moved: LocalRecord["moved"]): ClusterC
 }
 
 function hasDirectoryIn(data: string, { id, epoch }: Sender): boolean {
-  return attempt(() => Deno.readTextFileSync(join(data, id, "identity")))?.includes(`"${epoch}"`) ?? false;
+  return ifReadable(data, () => Deno.readTextFileSync(join(data, id, "identity")))?.includes(`"${epoch}"`) ??
+    false;
 }
 
 /** Resolves links only in the directory, because everybody's file may be a link to the same one. */
 export function realFile(path: string): string {
-  return join(attempt(() => Deno.realPathSync(dirname(path))) ?? dirname(path), basename(path));
+  const directory = resolve(dirname(path));
+  return join(ifReadable(directory, () => Deno.realPathSync(directory)) ?? directory, basename(path));
+}
+
+/** A program on Deno may be permitted to read only the cluster file, and must not stop at a prompt for more. */
+function ifPermitted<T>(permission: Deno.PermissionDescriptor, action: () => T): T | undefined {
+  return attempt(() => Deno.permissions.querySync(permission).state === "granted" ? action() : undefined);
+}
+
+function ifReadable<T>(path: string, action: () => T): T | undefined {
+  return ifPermitted({ name: "read", path }, action);
+}
+
+function variable(name: string): string | undefined {
+  return ifPermitted({ name: "env", variable: name }, () => Deno.env.get(name));
 }

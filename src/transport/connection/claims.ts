@@ -8,6 +8,7 @@
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Failure } from "../../protocol/failure.ts";
+import { present } from "../../protocol/fields.ts";
 import type { Caller, Hmac, Self } from "../handshake.ts";
 import { digestOf, standingOf } from "../../config/digest.ts";
 import type { LinkContext, PeerLink } from "../peer_link.ts";
@@ -58,7 +59,7 @@ export class Claims {
     this.#options = options;
     this.#connected = connected;
     const address = placeText(config.members.find((member) => member.id === selfId)!);
-    const whereabouts = { address, ...(config.local?.mark && { local: config.local.mark }) };
+    const whereabouts = present({ address, local: config.local?.mark, account: config.local?.account });
     const startedMs = nowMs();
     this.self = {
       id: selfId,

@@ -63,6 +63,10 @@ Deno.test("A file reaches no other account's local cluster, and after a start on
   assertEquals(strangers(await home.config()), [false, true, true, true]);
   assertEquals(strangers(await home.config(withSecret)), [false, true, true, false]);
   assertEquals(strangers(await home.config(), "r5"), [false, true, true, false], "a member added by hand");
+  assert(
+    !(await home.config()).local!.isStranger({ id: "r1", epoch: "9f", account: ownAccount() }),
+    "by hand",
+  );
   Deno.mkdirSync(join(home.directory, "r1"));
   Deno.writeTextFileSync(join(home.directory, "r1/identity"), '{"epoch":"9f3a07c2"}');
   assertEquals(strangers(await home.config()), [false, true, true, false], "an earlier release on our data");
@@ -113,4 +117,25 @@ Deno.test("Simultaneous starts get different ports, although nobody listens on t
   const reservations = await Promise.all([1, 2, 3].map(() => reservePorts(wanted, 0)));
   for (const each of reservations) await each.release();
   assertEquals(new Set([0, ...reservations.map(({ offset }) => offset)]).size, 4);
+});
+
+Deno.test("A client goes on with a local cluster that was wiped, but not with a single replica that was", () => {
+  const known = new KnownCluster({ needsIdentity: true });
+  const hello = (generation: string, identity: string) => ({
+    cluster: "lab",
+    identity,
+    local: { ...BOBS, generation },
+  });
+  known.learn(hello("first", "a.1"));
+  assertEquals(known.problem("there", hello("first", ""))?.code, "wrong_cluster");
+  assertEquals(known.problem("there", hello("second", "")), undefined);
+  known.learn(hello("second", ""));
+  assertEquals(known.problem("there", hello("second", "b.2")), undefined);
+});
+
+Deno.test("A program that may not ask for its user id still keeps away from other accounts", {
+  permissions: { read: true, write: true, env: true },
+}, async () => {
+  using home = new Home();
+  assert((await home.config()).local!.isStranger({ id: "r1", epoch: "9f", local: BOBS }));
 });
