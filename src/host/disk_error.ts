@@ -37,7 +37,7 @@ export function codeOf(cause: unknown): string | undefined {
   const { code } = cause as { readonly code?: unknown };
   if (typeof code === "string") return code;
   const [, number] = /\(os error (\d+)\)/.exec(cause.message) ?? [];
-  return number && (CODES[number] ?? `os error ${number}`);
+  return number && CODES[number];
 }
 
 /** Whether the disk is full or the user's quota is exceeded. */

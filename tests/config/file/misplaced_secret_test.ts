@@ -1,6 +1,7 @@
 /** A secret, a token or a private key that was given in the wrong place appears in no error. @module */
 import { assert, assertRejects } from "@std/assert";
 import { accessOf } from "../../../src/cli/cluster/access.ts";
+import { Output } from "../../../src/cli/text/output.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { parseConfigText } from "../../../src/config/file/config_file.ts";
 import { findSecret } from "../../../src/config/file/secret.ts";
@@ -36,7 +37,11 @@ Deno.test("A secret or a key under the wrong name in the cluster file is not pri
 Deno.test("A generated secret or a token in the wrong flag or option is not printed", async () => {
   for (const text of GENERATED) {
     for (const flag of ["config", "connect"]) {
-      assertHidden(await assertRejects(() => accessOf(new Map([[flag, text]]), undefined)));
+      assertHidden(
+        await assertRejects(() =>
+          accessOf(new Map([[flag, text]]), undefined, new Output({ isJson: false }))
+        ),
+      );
     }
     for (const option of ["config", "addresses"]) {
       assertHidden(await assertRejects(() => connect({ [option]: text })));

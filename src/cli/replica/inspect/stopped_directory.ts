@@ -78,7 +78,7 @@ export function refusalOf(cause: unknown, path: string): unknown {
   if (cause instanceof Deno.errors.NotADirectory) {
     return new InspectionRefusedError(`${path} is not a directory`, another, FAIL_EXIT.change);
   }
-  if (codeOf(cause) === undefined) return cause;
+  if (cause instanceof InspectionRefusedError || codeOf(cause) === undefined) return cause;
   const mend = cause instanceof Deno.errors.PermissionDenied
     ? "run this command as the user who runs the replica"
     : isOfNetworkDisk(cause)
