@@ -6,7 +6,7 @@
 import { dirname, join, resolve } from "@std/path";
 import deno from "../deno.json" with { type: "json" };
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
-import { Bundle, CompileError } from "./compile/binary.ts";
+import { Bundle, CompileError, writeScript } from "./compile/binary.ts";
 import { binaryName, type Target, targetName, targetOf, TARGETS } from "./compile/target.ts";
 import { writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
@@ -64,8 +64,11 @@ export function parseOrder(args: readonly string[]): Order {
 async function compileHere(kind: "here" | "script", binary: string): Promise<number> {
   await Deno.mkdir(dirname(binary), { recursive: true });
   const begin = performance.now();
-  await using bundle = await Bundle.make();
-  await (kind === "script" ? bundle.writeScript(binary) : bundle.compile(binary));
+  if (kind === "script") await writeScript(binary);
+  else {
+    await using bundle = await Bundle.make();
+    await bundle.compile(binary);
+  }
   const output = await checkVersion(binary);
   if (output !== undefined) {
     printError(`${binary} --version should print ${deno.version}, but printed:\n${output}`);

@@ -36,18 +36,53 @@ const REQUIRE = `const require = (name) => {
  * the top, and each command would load them all, which doubles the time that Deno needs to start.
  */
 export async function bundleProgram(output: string): Promise<void> {
-  const args = ["bundle", "--quiet", "--platform", "deno", "--format", "cjs", "--output", output, "main.ts"];
+  await runBundler(["--format", "cjs", "--output", output]);
+  await finish(output, commitLine() + REQUIRE);
+}
+
+/**
+ * Bundles `main.ts` into `main.js` and a file for each dynamic import, so that a command parses only the code that
+ * it needs. A binary has no code cache, and parsing everything would nearly double the time of `client get`.
+ */
+async function bundleInParts(directory: string): Promise<void> {
+  await runBundler(["--code-splitting", "--outdir", directory]);
+  const head = commitLine();
+  for (const { name } of [...Deno.readDirSync(directory)]) await finish(join(directory, name), head);
+}
+
+async function runBundler(flags: string[]): Promise<void> {
+  const args = ["bundle", "--quiet", "--platform", "deno", ...flags, "main.ts"];
   const problem = await runDeno(args, ROOT, Deno.env.toObject());
   if (problem !== undefined) throw new CompileError(`deno bundle failed:\n${problem}`);
-  // `src/host/commit.ts` reads the commit.
-  const commit = `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
+}
+
+/** `src/host/commit.ts` reads the commit. */
+function commitLine(): string {
+  return `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
+}
+
+/** Puts `head` in front of a file from the bundler, and makes the file ASCII. */
+async function finish(output: string, head: string): Promise<void> {
   // V8 needs half the memory for a source in ASCII, and loads it faster. The bundler escapes strings, but not comments
   // and regular expressions. It also leaves `String.raw` alone, whose text must therefore be ASCII.
   const code = (await Deno.readTextFile(output)).replaceAll(
     /[\u0080-\uffff]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
-  await Deno.writeTextFile(output, commit + REQUIRE + code);
+  await Deno.writeTextFile(output, head + code);
+}
+
+/** Writes the program as one executable file that runs on the `deno` in PATH. Throws `CompileError`. */
+export async function writeScript(output: string): Promise<void> {
+  const bundle = await Deno.makeTempFile({ prefix: "quartet-compile-", suffix: ".js" });
+  try {
+    await bundleProgram(bundle);
+    // The old file may be a binary that is running, which cannot be overwritten.
+    ignoreMissing(() => Deno.removeSync(output));
+    await Deno.writeTextFile(output, `${SHEBANG}\n${await Deno.readTextFile(bundle)}`, { mode: 0o755 });
+  } finally {
+    await Deno.remove(bundle);
+  }
 }
 
 /** One bundle, from which any number of binaries can be made. Disposing removes the bundle. */
@@ -62,23 +97,12 @@ export class Bundle implements AsyncDisposable {
   static async make(): Promise<Bundle> {
     const bundle = new Bundle(await Deno.makeTempDir({ prefix: "quartet-compile-" }));
     try {
-      await bundleProgram(bundle.#path);
+      await bundleInParts(bundle.#directory);
       return bundle;
     } catch (cause) {
       await bundle[Symbol.asyncDispose]();
       throw cause;
     }
-  }
-
-  get #path(): string {
-    return join(this.#directory, "quartet.js");
-  }
-
-  /** Writes the bundle as an executable file that runs on the `deno` in PATH. */
-  async writeScript(output: string): Promise<void> {
-    // The old file may be a binary that is running, which cannot be overwritten.
-    ignoreMissing(() => Deno.removeSync(output));
-    await Deno.writeTextFile(output, `${SHEBANG}\n${await Deno.readTextFile(this.#path)}`, { mode: 0o755 });
   }
 
   /** Builds `output` for this machine, using the runtime in `DENORT_BIN` if set. Throws `CompileError`. */
@@ -127,11 +151,13 @@ export class Bundle implements AsyncDisposable {
       "--quiet",
       "-A",
       "--no-check",
+      // Deno would load bytecode from a fixed name in the shared temporary directory, whoever owns that file.
+      "--no-code-cache",
       V8_FLAGS,
       ...flags,
       "--output",
       output,
-      this.#path,
+      "main.js",
     ];
     // Deno runs in the directory of the bundle. Why: without a deno.json and a lock file, Deno embeds only
     // the bundle.

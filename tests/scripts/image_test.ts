@@ -47,6 +47,25 @@ function hostsFile(names: readonly string[]): string {
 Deno.test({
   ...unless(
     WHY_NOT,
+    "The binary keeps no code cache in the temporary directory, where others could replace it",
+  ),
+  async fn(): Promise<void> {
+    const TMPDIR = await Deno.makeTempDir({ prefix: "quartet-test-" });
+    try {
+      const { stderr } = await runCommand(binaryUnderTest()!, ["client", "backup", "verify", "nothing"], "", {
+        TMPDIR,
+      });
+      assertMatch(stderr, /cannot be read/);
+      assertEquals([...Deno.readDirSync(TMPDIR)], []);
+    } finally {
+      await Deno.remove(TMPDIR, { recursive: true });
+    }
+  },
+});
+
+Deno.test({
+  ...unless(
+    WHY_NOT,
     "The files of the image run members with VIEW, IPPORT and K, and a replica alone with PORT",
   ),
   async fn(): Promise<void> {
