@@ -173,6 +173,7 @@ const EDGES = [
   "transport/connection/tcp_connect.ts",
   "transport/secret_proof.ts",
   "transport/tls",
+  "transport/repeat.ts",
   "transport/tcp_transport.ts",
   "sim/world/settle.ts",
 ];

@@ -15,6 +15,12 @@ import type { ReadRounds, ReadTicket } from "./read_rounds.ts";
 const HEARTBEATS_PER_TIMEOUT = 3;
 
 /**
+ * The pause between the heartbeats of an idle group, as a fraction of the election timeout. Two pauses fit into one
+ * timeout. With the default settings, the failure detector then sends its heartbeats at the same moments.
+ */
+const IDLE_PAUSE_SHARE = 0.45;
+
+/**
  * After a failed leadership transfer, the leader starts no automatic transfer for this many election
  * timeouts, counted from the start of the failed transfer.
  */
@@ -167,7 +173,8 @@ export class Leadership<C> {
       if (!hasNews && nowMs - progress.sentMs >= heartbeatMs) silent.push(name);
     }
     if (nowMs >= this.#choiceMs) this.#chooseSpares();
-    this.#ask(silent);
+    if (!this.#isIdle) this.#ask(silent);
+    else if (nowMs >= this.deadlineMs) this.#ask([...this.#progress.keys()]);
     return true;
   }
 
@@ -179,7 +186,18 @@ export class Leadership<C> {
       sentMs = Math.min(sentMs, progress.sentMs);
     }
     const isBusy = this.isTransferring || this.#options.reads.isWaiting;
-    return isBusy ? 0 : sentMs + this.#options.timeoutMs / HEARTBEATS_PER_TIMEOUT;
+    const share = this.#isIdle ? IDLE_PAUSE_SHARE : 1 / HEARTBEATS_PER_TIMEOUT;
+    return isBusy ? 0 : sentMs + share * this.#options.timeoutMs;
+  }
+
+  /** Whether all members answer and have all entries, none was sent for an election timeout, and nothing waits. */
+  get #isIdle(): boolean {
+    const { timeoutMs, nowMs, reads } = this.#options;
+    for (const { match, entriesMs, heardMs } of this.#progress.values()) {
+      if (match < this.#log.lastIndex || nowMs() - entriesMs < timeoutMs) return false;
+      if (nowMs() - heardMs >= timeoutMs) return false;
+    }
+    return !this.isTransferring && !reads.isWaiting;
   }
 
   read(ticket: ReadTicket): void {

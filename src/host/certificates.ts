@@ -8,6 +8,7 @@ import { ancestorsOf, runtimeProblem } from "../transport/tls/authority.ts";
 import { parseCertificate } from "../transport/tls/certificate.ts";
 import { authorityCertificate, replicaCertificate } from "../transport/tls/issue.ts";
 import { checkFiles, type Papers, readFiles } from "./certificate_files.ts";
+import type { Repeat } from "../transport/repeat.ts";
 
 const CHECK_MS = 2000;
 
@@ -83,9 +84,8 @@ export class Certificates {
   }
 
   /** Refreshes now and then, and calls `onChecked` each time. Returns the function that stops this. */
-  watch(onChecked: () => void): () => void {
-    const timer = setInterval(() => this.refresh().then(onChecked), CHECK_MS);
-    return () => clearInterval(timer);
+  watch(repeat: Repeat, onChecked: () => void): () => void {
+    return repeat(CHECK_MS, () => this.refresh().then(onChecked));
   }
 
   /** Takes a new certificate if one is due. After a problem, the old one stays. Never rejects. */

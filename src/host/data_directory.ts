@@ -8,6 +8,7 @@ import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
 import type { Log } from "../ports.ts";
 import { LOCK_FILE } from "../storage/identity.ts";
+import type { Repeat } from "../transport/repeat.ts";
 import { DenoDisk, type DirectoryLostError } from "./deno_disk.ts";
 
 /** Interval between two checks of the directory. */
@@ -43,19 +44,24 @@ export async function warnOfLooseMode(directory: string, log: Log): Promise<void
  * Checks the directory periodically and calls `onLost` once if the directory is lost. The returned function
  * stops the checks.
  */
-export function watchDirectory(disk: DenoDisk, onLost: (loss: DirectoryLostError) => void): () => void {
+export function watchDirectory(
+  disk: DenoDisk,
+  repeat: Repeat,
+  onLost: (loss: DirectoryLostError) => void,
+): () => void {
   let isStopped = false;
-  const check = async (): Promise<void> => {
+  let mayCheck = true;
+  const stop = repeat(CHECK_MS, async () => {
+    // Checks must not pile up when the disk hangs.
+    if (!mayCheck) return;
+    mayCheck = false;
     const loss = await disk.findLoss();
-    if (isStopped) return;
-    if (loss !== undefined) return onLost(loss);
-    // Each check schedules the next check. Why: with an interval, checks would pile up when the disk hangs.
-    timer = setTimeout(check, CHECK_MS);
-  };
-  let timer = setTimeout(check, CHECK_MS);
+    if (loss === undefined) mayCheck = true;
+    else if (!isStopped) onLost(loss);
+  });
   return () => {
     isStopped = true;
-    clearTimeout(timer);
+    stop();
   };
 }
 

@@ -28,6 +28,7 @@ import { digestOf } from "../config/digest.ts";
 import { OldSecretUsers } from "../transport/secret_users.ts";
 import { TcpTransport } from "../transport/tcp_transport.ts";
 import { Certificates } from "./certificates.ts";
+import { Chores } from "./chores.ts";
 import { runningCommit } from "./commit.ts";
 import { checkKeys, watchDirectory } from "./data_directory.ts";
 import { DenoClock, DenoEntropy } from "./deno_clock.ts";
@@ -83,6 +84,7 @@ export class Host {
     tick: (count) => this.#guard(() => this.#tick(count)),
     restMs: () => this.#isPaused ? 0 : this.#replica.restMs(),
   });
+  readonly #chores = new Chores();
   readonly #members: MemberClient;
   readonly #certificates: Certificates;
   readonly #gate: Gate;
@@ -126,9 +128,12 @@ export class Host {
       undefined
     );
     for (const fault of options.faults ?? []) this.#faults?.set(fault, fault.left_ms);
-    this.#stops.push(() => this.#ticker.stop(), certificates.watch(() => this.#onCertificate()));
+    this.#stops.push(
+      () => this.#ticker.stop(),
+      certificates.watch(this.#chores.repeat, () => this.#onCertificate()),
+    );
     this.#onCertificate();
-    this.#ticker.tick();
+    this.#ticker.start();
   }
 
   /**
@@ -147,7 +152,7 @@ export class Host {
       await host.stop();
       throw new HttpAddressError("cannot listen on the HTTP address", { cause });
     }
-    host.#stops.push(watchDirectory(host.#store.disk, lost.resolve));
+    host.#stops.push(watchDirectory(host.#store.disk, host.#chores.repeat, lost.resolve));
     lost.promise.then((loss) => host.#stopServing(loss)).catch(given.halt);
     return host;
   }
@@ -282,6 +287,7 @@ export class Host {
       place: this.#options.listening.wire,
       certificates: this.#certificates,
       oldSecretUsers: this.#oldSecretUsers,
+      repeat: this.#chores.repeat,
       connectionsMax: this.#places.wire,
       socketsMax: this.#places.sockets,
       onShortage: () => this.#http?.onShortage(),
@@ -310,6 +316,8 @@ export class Host {
     this.#http = await HttpServer.start({
       place: local,
       ...{ refusal, halt, connectionsMax: this.#places.http, turns: this.#transport.turns },
+      // A replica that has stopped serving gets no more ticks.
+      ...(!this.#isOver && { repeat: this.#chores.repeat }),
       get valueBytesMax() {
         return config.settings.valueBytesMax;
       },
@@ -370,6 +378,7 @@ export class Host {
     });
 
   #tick(count: number): void {
+    this.#chores.tick(performance.now());
     if (this.#isPaused) return;
     this.#runner.feed({ kind: "tick" });
     for (let i = 0; i < count; i++) this.#store.engine.tick();

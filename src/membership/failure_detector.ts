@@ -45,6 +45,15 @@ const QUIET_FACTOR = 16;
 const CARRIED_MAX = 2;
 const CARRIED_TOTAL_MAX = 16;
 
+/**
+ * In small clusters, one side of an idle link sets the pace. If it is awake anyway, it sends its heartbeat early by
+ * up to this fraction of the interval, so the heartbeats of all links come together, and members wake less often.
+ */
+const EARLY_SHARE = 0.2;
+
+/** The other side waits longer by this fraction. Otherwise both would ask at the same time, and both answer. */
+const LATE_SHARE = 0.1;
+
 /** The longest time for which a live member normally sends nothing to a peer. */
 export function quietMsMax(peerCount: number, intervalMs: number): number {
   if (peerCount <= DIRECT_PEERS_MAX) return intervalMs;
@@ -59,6 +68,8 @@ interface Peer {
   sentMs: number;
   /** The time of the last heartbeat of any kind, including answers and carried ones. */
   toldMs: number;
+  /** The time of the last Raft message from the peer. */
+  raftMs: number;
   /** Whether the peer takes part in gossip. If not, its idle link carries regular heartbeats. */
   isGossiping: boolean;
   /** The time since which the peer has been silent while an answer is pending; otherwise undefined. */
@@ -101,6 +112,7 @@ export class FailureDetector {
           heardMs: undefined,
           sentMs: -Infinity,
           toldMs: -Infinity,
+          raftMs: -Infinity,
           isGossiping: false,
           owesSinceMs: undefined,
         };
@@ -163,6 +175,12 @@ export class FailureDetector {
     this.#carriedMs = nowMs;
   }
 
+  /** Called when a Raft message has arrived from the peer. */
+  onRaft(id: string, nowMs: number): void {
+    const peer = this.#peers.get(id);
+    if (peer) peer.raftMs = nowMs;
+  }
+
   /** Whether a message to the peer should carry a heartbeat. */
   shouldCarry(id: string, nowMs: number): boolean {
     const share = Math.max(1 / CARRIED_MAX, this.#peers.size / CARRIED_TOTAL_MAX);
@@ -195,7 +213,9 @@ export class FailureDetector {
     const due = new Set(partners?.filter((id) => !this.#hasJustTalked(id, nowMs)));
     if (isPaused) this.#gossip!.skip(nowMs);
     for (const [id, peer] of this.#peers) {
-      if (peer.isLinked && nowMs >= this.#dueMs(id, peer, nowMs, { isPaused, isUninformed })) due.add(id);
+      if (!peer.isLinked) continue;
+      const earlyMs = this.#setsPace(id, peer, nowMs) ? EARLY_SHARE * this.#settings.intervalMs : 0;
+      if (nowMs + earlyMs >= this.#dueMs(id, peer, nowMs, { isPaused, isUninformed })) due.add(id);
     }
     return due;
   }
@@ -249,6 +269,12 @@ export class FailureDetector {
     return this.#peers.get(id)?.isLinked ?? false;
   }
 
+  /** Without gossip the lower id sets the pace of a link, unless the heartbeats of a Raft group do. */
+  #setsPace(id: string, { isGossiping, raftMs }: Peer, nowMs: number): boolean {
+    const { selfId, intervalMs } = this.#settings;
+    return !isGossiping && selfId < id && nowMs - raftMs >= 2 * intervalMs;
+  }
+
   #isPartner(id: string): boolean {
     const peer = this.#peers.get(id);
     return peer !== undefined && peer.isLinked && peer.isGossiping;
@@ -289,7 +315,10 @@ export class FailureDetector {
     const { intervalMs, timeoutMs } = this.#settings;
     const { sentMs, toldMs, owesSinceMs = Infinity } = peer;
     const [newsMs, rareMs] = [this.#newsMs(id, peer), RARE_FACTOR * intervalMs];
-    if (!peer.isGossiping) return Math.min(Math.max(newsMs, sentMs) + intervalMs, toldMs + rareMs);
+    if (!peer.isGossiping) {
+      const lateMs = this.#setsPace(id, peer, nowMs) ? 0 : LATE_SHARE * intervalMs;
+      return Math.min(Math.max(newsMs + lateMs, sentMs) + intervalMs, toldMs + rareMs);
+    }
     // Each round of gossip includes a dead peer too, which finds the end of a partition.
     if (nowMs - newsMs >= timeoutMs) return isPaused ? sentMs + rareMs : Infinity;
     if (nowMs - owesSinceMs >= timeoutMs) return sentMs + rareMs;

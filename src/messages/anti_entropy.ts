@@ -25,6 +25,9 @@ function hashes(max: number): Shape<string> {
   return where(text(), (all) => all.length <= 11 * max && /^(?:[A-Za-z0-9_-]{11})*$/.test(all));
 }
 
+/** The most root hashes that one comparison takes along. */
+export const ROOTS_MAX = 16;
+
 const HASH = where(hashes(1), (hash) => hash !== "");
 const DIGEST = guarded((value): value is readonly [key: WireKey, stamp: number, digest: string] =>
   Array.isArray(value) && value.length === 3 && key.is(value[0]) && stamp.is(value[1]) && HASH.is(value[2])
@@ -48,6 +51,8 @@ const COMPARE = record({
   ranges: upTo(REPAIR_RANGES_MAX, count()),
   /** The concatenated hashes of all parts of the ranges, eleven characters each. */
   hashes: hashes(REPAIR_COMPARISONS_MAX),
+  /** In the first request of a pass: the root hashes of its next keyspaces. Releases up to 0.3.0 ignore them. */
+  "roots?": upTo(ROOTS_MAX, record({ keyspace: name, placed: view, hash: HASH })),
 });
 
 /** The indexes of the parts that differ. `lacking` lists the differing parts that are empty on the sender. */
@@ -56,6 +61,8 @@ const COMPARED = record({
   ...head("compared"),
   differ: upTo(REPAIR_COMPARISONS_MAX, count()),
   lacking: upTo(REPAIR_COMPARISONS_MAX, count()),
+  /** The keyspaces among `roots` whose copies are equal, so that the pass can skip them. */
+  "equal?": upTo(ROOTS_MAX, name),
   /** The epoch of the sender's data directory. */
   "epoch?": epoch,
   /** The sender's lowest position (`FloorReport`); absent if the sender has none or is recovering. */

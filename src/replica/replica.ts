@@ -299,6 +299,7 @@ export class Replica {
       case "forward":
         return requests.onForward(from, message);
       case "group":
+        peers.onRaft(from);
         // Group messages are ignored until the replica is ready. Why: the votes and logs on the local disk
         // must be read first.
         if (this.#isReady) groups.onMessage(from, message);

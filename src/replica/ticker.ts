@@ -21,6 +21,9 @@ export interface TickerOptions {
 export class Ticker {
   readonly #options: TickerOptions;
   #cancel = (): void => {};
+  /** When the timer fires; `Infinity` if there is none. */
+  #timerMs = Infinity;
+  #restEndMs = 0;
   #tickedMs = 0;
   #hasTicked = false;
   #isResting = false;
@@ -31,26 +34,17 @@ export class Ticker {
   }
 
   /** Ticks now, and from then on. */
-  readonly tick = (): void => {
-    const { tickMs, nowMs, tick } = this.#options;
-    const restedMs = this.#isResting ? Math.min(nowMs() - this.#tickedMs, REST_MS_MAX + tickMs) : tickMs;
-    this.#tickedMs = nowMs();
-    this.#hasTicked = true;
-    this.#isResting = false;
-    this.#arm(tickMs);
-    tick(Math.round(restedMs / tickMs));
-  };
+  start(): void {
+    this.#onTimer();
+  }
 
   /** Ends a turn with `flush`. */
   endTurn(flush: () => void): void {
-    if (this.#isResting) this.tick();
+    if (this.#isResting && !this.#hasTicked) this.#tick();
     flush();
-    if (!this.#hasTicked || this.#isStopped) return;
+    if (!this.#hasTicked) return;
     this.#hasTicked = false;
-    const { tickMs, restMs } = this.#options;
-    const count = Math.ceil(Math.min(restMs(), REST_MS_MAX) / tickMs);
-    this.#isResting = count > 1;
-    if (this.#isResting) this.#arm(count * tickMs);
+    this.#plan();
   }
 
   stop(): void {
@@ -59,8 +53,38 @@ export class Ticker {
     this.#cancel();
   }
 
-  #arm(delayMs: number): void {
+  readonly #onTimer = (): void => {
+    this.#timerMs = Infinity;
+    const leftMs = this.#restEndMs - this.#options.nowMs();
+    if (leftMs > 0) return this.#arm(leftMs);
+    this.#tick();
+    // The tick of a paused replica starts no turn.
+    this.#plan();
+  };
+
+  #tick(): void {
+    const { tickMs, nowMs, tick } = this.#options;
+    const before = Math.floor(this.#tickedMs / tickMs);
+    this.#tickedMs = nowMs();
+    this.#hasTicked = true;
+    const passed = Math.floor(this.#tickedMs / tickMs) - before;
+    tick(this.#isResting ? Math.min(passed, Math.ceil(REST_MS_MAX / tickMs) + 1) : 1);
+  }
+
+  #plan(): void {
+    if (this.#isStopped) return;
+    const restMs = Math.max(0, Math.min(this.#options.restMs(), REST_MS_MAX));
+    this.#isResting = restMs > 0;
+    this.#restEndMs = this.#tickedMs + restMs;
+    // Most events only extend the rest. The timer then stays, because replacing it costs an extra turn.
+    if (this.#timerMs > this.#options.nowMs() + restMs + this.#options.tickMs) this.#arm(restMs);
+  }
+
+  #arm(restMs: number): void {
+    const { tickMs, nowMs, after } = this.#options;
+    const delayMs = tickMs * Math.max(1, Math.ceil(restMs / tickMs));
     this.#cancel();
-    this.#cancel = this.#options.after(delayMs, this.tick);
+    this.#timerMs = nowMs() + delayMs;
+    this.#cancel = after(delayMs, this.#onTimer);
   }
 }

@@ -31,6 +31,7 @@ import { bearerOf, drawNonce, hmacOf } from "./secret_proof.ts";
 import { secure } from "./tls/dial.ts";
 import { AcceptedSocket } from "./tls/sockets.ts";
 import type { TransportCounters, TransportOptions } from "./transport_options.ts";
+import { repeatByTimer } from "./repeat.ts";
 import { WarningLog } from "./warning_log.ts";
 
 /** A request that has no reply yet. */
@@ -80,7 +81,7 @@ export class TcpTransport {
   readonly #heardMs = new Map<ReplicaId, number>();
   readonly #unflushed = new Set<InboundConnection | PeerLink>();
   readonly #tasks = new Set<Promise<void>>();
-  readonly #sweepTimer: ReturnType<typeof setInterval>;
+  readonly #stopSweeps: () => void;
   /** Dials in progress, so that `stop` can abort them. */
   readonly #dials = new Dials();
   readonly #warningLog: WarningLog;
@@ -102,7 +103,8 @@ export class TcpTransport {
       warningLog: this.#warningLog,
     });
     this.#beyondMax = Math.min(CONNECTIONS_BEYOND_MAX, this.#room.max);
-    this.#sweepTimer = setInterval(() => this.#sweep(performance.now()), SWEEP_INTERVAL_MS);
+    const { repeat = repeatByTimer } = options;
+    this.#stopSweeps = repeat(SWEEP_INTERVAL_MS, () => this.#sweep(performance.now()));
     this.#claims = new Claims(
       { options, hmacOf, runId: drawNonce(), nowMs: () => performance.now() },
       { links: this.#links, inbound: this.#inboundPeers, heardMs: this.#heardMs },
@@ -291,7 +293,7 @@ export class TcpTransport {
     const clients = [...this.#connections].filter((connection) => connection.peerId === "");
     await Promise.race([isLate, Promise.all(clients.map((connection) => connection.drain()))]);
     clearTimeout(timer);
-    clearInterval(this.#sweepTimer);
+    this.#stopSweeps();
     for (const link of this.#links.values()) link.stop();
     this.#dials.abort();
     for (const connection of this.#connections) connection.close("stopped");

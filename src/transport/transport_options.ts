@@ -11,6 +11,7 @@ import type { LineFaults } from "./connection/obstruction.ts";
 import type { TlsOffer } from "./hello.ts";
 import type { OldSecretUsers } from "./secret_users.ts";
 import type { SecureContext } from "./tls/stream.ts";
+import type { Repeat } from "./repeat.ts";
 
 /** The options of a transport, including its callbacks to the host. */
 export interface TransportOptions {
@@ -31,6 +32,8 @@ export interface TransportOptions {
   readonly faults?: LineFaults;
   /** The scheduler that decides which client's request starts next. By default the transport creates one. */
   readonly turns?: AnswerTurns;
+  /** Schedules the checks of timeouts. By default they have a timer of their own. */
+  readonly repeat?: Repeat;
   /** Limit on served connections: at most `CONNECTIONS_MAX`, and less if the process may open fewer files. */
   readonly connectionsMax?: number;
   /** Limit on sockets, including those that were closed but are still open in the operating system. */

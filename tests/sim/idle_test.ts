@@ -1,4 +1,4 @@
-/** Five idle replicas with a strong keyspace and the default settings: their messages, and what they notice. @module */
+/** Idle replicas with a strong keyspace and the default settings: their messages, and what they notice. @module */
 import { assert, assertEquals } from "@std/assert";
 import { parseScenario } from "../../src/sim/scenario/document.ts";
 import { SimRun } from "../../src/sim/sim_run.ts";
@@ -9,7 +9,7 @@ interface Idle {
   readonly sent: { count: number };
 }
 
-async function idleCluster(seed: number, lossPerMille = 0): Promise<Idle> {
+async function idleCluster(seed: number, lossPerMille = 0, cluster = {}): Promise<Idle> {
   const scenario = parseScenario({
     name: "idle",
     seed,
@@ -18,6 +18,7 @@ async function idleCluster(seed: number, lossPerMille = 0): Promise<Idle> {
       keyspace: { main: { mode: "strong", replication: 5 } },
       // Small log files, because the simulator copies them.
       settings: { segment_bytes: 65_536, value_bytes_max: 1000 },
+      ...cluster,
     },
     network: { loss_per_mille: lossPerMille },
   });
@@ -46,6 +47,13 @@ Deno.test("Five idle replicas send at most 50 messages a second together", async
   const { run, sent } = await idleCluster(1);
   await run.world.runUntil(25_000);
   assert(sent.count / 20 <= 50, `${sent.count / 20} messages a second`);
+});
+
+Deno.test("Four idle replicas with five keyspaces send at most 65 messages a second together", async () => {
+  const keyspace = { main: { mode: "strong", replication: 3 }, a: {}, b: {}, c: {}, d: {} };
+  const { run, sent } = await idleCluster(1, 0, { replicas: 4, keyspace });
+  await run.world.runUntil(15_000);
+  assert(sent.count / 10 <= 65, `${sent.count / 10} messages a second`);
 });
 
 Deno.test("An idle leader and its followers need no ticks for most of the time", async () => {

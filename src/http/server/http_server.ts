@@ -13,6 +13,7 @@ import { AnswerTurns } from "../../transport/connection/answer_turns.ts";
 import { type ConnectionContext, HttpConnection, type Timeouts } from "./connection.ts";
 import { errorResponse, type HttpHead, type HttpRequest, type HttpResponse } from "./exchange.ts";
 import { Listener } from "./listener.ts";
+import { type Repeat, repeatByTimer } from "../../transport/repeat.ts";
 
 /** Options of `HttpServer`. */
 export interface HttpServerOptions {
@@ -28,6 +29,8 @@ export interface HttpServerOptions {
   readonly timeouts?: Partial<Timeouts>;
   /** Decides which client is answered next. HTTP clients and wire protocol clients share this scheduler. */
   readonly turns?: AnswerTurns;
+  /** Schedules the checks of timeouts. By default they have a timer of their own. */
+  readonly repeat?: Repeat;
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
   refusal?(head: HttpHead): HttpResponse | undefined;
   readonly secureContext?: ConnectionContext["secureContext"];
@@ -79,7 +82,7 @@ export class HttpServer {
   readonly #refusedMax: number;
   readonly #heldBytesMax: number;
   readonly #displaceMs: number;
-  readonly #sweepTimer: ReturnType<typeof setInterval>;
+  readonly #stopSweeps: () => void;
   #heldBytes = 0;
   #isEvicting = false;
   #isPaused = false;
@@ -92,7 +95,8 @@ export class HttpServer {
     this.#heldBytesMax = options.heldBytesMax ?? HTTP_HELD_BYTES_MAX;
     this.#displaceMs = options.timeouts?.displaceMs ?? TIMEOUTS.displaceMs;
     this.#context = this.#makeContext();
-    this.#sweepTimer = setInterval(() => this.#sweep(), SWEEP_MS);
+    const { repeat = repeatByTimer } = options;
+    this.#stopSweeps = repeat(SWEEP_MS, () => this.#sweep());
   }
 
   /** Starts listening. Usually throws the same errors as `Deno.listen`. */
@@ -105,7 +109,7 @@ export class HttpServer {
       });
       return server;
     } catch (cause) {
-      clearInterval(server.#sweepTimer);
+      server.#stopSweeps();
       throw cause;
     }
   }
@@ -155,7 +159,7 @@ export class HttpServer {
     const timer = setTimeout(empty.resolve, drainMs);
     await empty.promise;
     clearTimeout(timer);
-    clearInterval(this.#sweepTimer);
+    this.#stopSweeps();
     for (const connection of [...this.#connections, ...this.#refused]) connection.close();
     await closed;
   }

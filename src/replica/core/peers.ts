@@ -316,6 +316,11 @@ export class Peers {
     this.#detector.onCarried(this.#queue.now.monotonicMs);
   }
 
+  /** Called when a Raft message has arrived. */
+  onRaft(id: ReplicaId): void {
+    this.#detector.onRaft(id, this.#queue.now.monotonicMs);
+  }
+
   /** Lets the messages of a step carry the heartbeats that their recipients should get soon. */
   withHeartbeats(effects: readonly Effect[]): readonly Effect[] {
     if (!this.#isRecovered || !effects.some(this.#mayCarry)) return effects;

@@ -175,6 +175,10 @@ export class MerkleTree {
     return hashes;
   }
 
+  get rootHash(): string {
+    return this.hashOf(spanOf(0, this.cellCount));
+  }
+
   /**
    * Compares a peer's hashes with the local hashes. Returns undefined if the split or the hashes are invalid
    * for this tree.

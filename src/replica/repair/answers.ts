@@ -47,9 +47,17 @@ export class RepairAnswers {
       type: "compared",
       round: message.round,
       ...comparison,
+      ...(message.roots && { equal: this.#equalAmong(from, message.roots) }),
       epoch,
       promise: floors.closing.until || undefined,
     });
+  }
+
+  #equalAmong(from: ReplicaId, roots: NonNullable<CompareMessage["roots"]>): string[] {
+    return roots.filter(({ keyspace: name, placed, hash }) => {
+      const keyspace = this.#keyspaces.get(name);
+      return keyspace?.placementHash === placed && this.#repair.treeWith(from, keyspace).rootHash === hash;
+    }).map(({ keyspace }) => keyspace);
   }
 
   /**

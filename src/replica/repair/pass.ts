@@ -11,14 +11,15 @@ import type { ByteString } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import { ANSWER_TIMEOUT_MS } from "../../config/staleness.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import type {
-  Closing,
-  ComparedMessage,
-  CompareMessage,
-  GiveMessage,
-  GivenMessage,
-  ListedMessage,
-  ListMessage,
+import {
+  type Closing,
+  type ComparedMessage,
+  type CompareMessage,
+  type GiveMessage,
+  type GivenMessage,
+  type ListedMessage,
+  type ListMessage,
+  ROOTS_MAX,
 } from "../../messages/anti_entropy.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import { lacksRoom } from "../../protocol/error_codes.ts";
@@ -107,7 +108,8 @@ export class RepairPass {
   readonly peer: ReplicaId;
   readonly #options: PassOptions;
   readonly #repair: RepairCore;
-  readonly #keyspaces: Keyspace[];
+  /** The keyspaces that the pass has not begun. */
+  #keyspaces: Keyspace[];
   readonly #beganMs: number;
   /** The part of the gaps that this pass can close. */
   #closing: Closing;
@@ -173,6 +175,7 @@ export class RepairPass {
     this.#bytes += bytesOf(message);
     if (!this.#isSameDirectory(message)) return this.end("failed", `${this.peer} has a new data directory`);
     if (message.type === "compared") {
+      this.#keyspaces = this.#keyspaces.filter(({ name }) => !message.equal?.includes(name));
       this.#stage!.walk.onCompared(message);
       this.#advance();
     } else if (message.type === "listed") this.#onListed(message);
@@ -248,7 +251,14 @@ export class RepairPass {
     if (split !== undefined) {
       if (split.parts > 1) this.#hasSplit = true;
       const hashes = this.#repair.treeWith(this.peer, stage.keyspace).hashesOf(split);
-      return this.#ask({ type: "compare", round: 0, ...named(stage.keyspace), ...split, hashes });
+      return this.#ask({
+        type: "compare",
+        round: 0,
+        ...named(stage.keyspace),
+        ...split,
+        hashes,
+        ...this.#roots(),
+      });
     }
     if (stage.listed === undefined) this.#sortFound(stage, stage.walk.found());
     // The rate limit is checked only after the walk. Why: the limit applies to keys, not to the comparison of
@@ -267,6 +277,16 @@ export class RepairPass {
     } else if (this.#storingCount > 0) return;
     else this.#stage = undefined;
     this.#advance();
+  }
+
+  /** The first request also compares the next keyspaces, so a pass over equal copies takes one round trip. */
+  #roots(): Pick<CompareMessage, "roots"> {
+    if (this.#epoch !== undefined || this.#keyspaces.length === 0) return {};
+    const roots = this.#keyspaces.slice(0, ROOTS_MAX).map((keyspace) => ({
+      ...named(keyspace),
+      hash: this.#repair.treeWith(this.peer, keyspace).rootHash,
+    }));
+    return { roots };
   }
 
   #isOver({ toSend, page, listed, lacked }: Stage): boolean {

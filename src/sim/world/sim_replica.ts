@@ -631,7 +631,7 @@ export class SimReplica implements SimEndpoint {
     this.#flags = {};
     this.#damage.onStarted();
     store.judgeAll();
-    ticker.tick();
+    ticker.start();
   }
 
   /** What the replica starts with; undefined if the directory says that it was removed. */

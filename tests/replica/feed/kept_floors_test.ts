@@ -237,7 +237,9 @@ Deno.test("H14: a pass closes gaps up to the lower position at its start, and no
   cluster.carry();
   cluster.tick(2 * LONG_MS);
   assertEquals(cluster.values(7), ["r1=deleted", "r2=deleted"]);
-  cluster.isCarried = ({ message }) => message.type !== "compare" || message.keyspace !== "items";
+  cluster.isCarried = ({ message }) =>
+    message.type !== "compare" ||
+    [message, ...message.roots ?? []].every(({ keyspace }) => keyspace !== "items");
   for (let count = 0; count < 5; count++) {
     cluster.stage("r1").request({ op: "repair", keyspace: "main" });
     cluster.tick(LONG_MS);

@@ -107,6 +107,19 @@ for (const [differing, buckets] of [[1, 65_536], [1000, 65_536], [20_000, 65_536
   });
 }
 
+Deno.test("A pass skips the keyspaces whose roots were equal in its first request, and repairs the others", () => {
+  const cluster = new StagedCluster({ memberCount: 2, main: ALONE, others: { same: ALONE, unequal: ALONE } });
+  cluster.stage("r2").plant(1, [version(1, "v")], "unequal");
+  const compared = new Set<string>();
+  cluster.isCarried = ({ message }) => {
+    if (message.type === "compare") compared.add(message.keyspace);
+    return true;
+  };
+  cluster.tick(3000);
+  assertEquals([...compared], ["main", "unequal"]);
+  assertEquals(cluster.values(1, "unequal"), ["r1=v", "r2=v"]);
+});
+
 Deno.test("Equal copies are compared with one hash per keyspace, in a few hundred bytes", () => {
   const cluster = new StagedCluster({ memberCount: 2, main: TEXT });
   plantAll(cluster, ["r1", "r2"], names(0, 500));
