@@ -9,7 +9,7 @@ const LEADERSHIP = "consensus/leadership.ts";
 /** The bugs, by name. */
 export const STRONG_BUGS = {
   vote_twice: {
-    seed: 28,
+    seed: 31,
     changes: [{
       file: RAFT,
       find: "const isFree = this.#vote === undefined || this.#vote === from;",
