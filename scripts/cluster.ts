@@ -5,7 +5,7 @@ import { LOCAL_FLAGS } from "../src/cli/local/help.ts";
 import { typedDeno } from "../src/cli/local/program.ts";
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { printError } from "./print.ts";
-import { quartetProgram } from "./quartet_command.ts";
+import { quartetProgram } from "../src/testing/quartet_command.ts";
 import { ROOT } from "./repository.ts";
 
 if (import.meta.main) {

@@ -24,7 +24,7 @@ const HELP = `Makes the npm package: the client library with its types, and the 
 /** The programs beside `main.js`: the path in the package, the source, and the text before the code. */
 const PROGRAMS = [
   { path: "bin/quartet.js", source: "scripts/package/command.ts", head: "#!/usr/bin/env node\n" },
-  { path: "bin/watchdog.js", source: "tests/harness/watchdog_main.ts", head: "" },
+  { path: "bin/watchdog.js", source: "src/testing/watchdog_main.ts", head: "" },
 ];
 
 /** The content of `package.json`. */

@@ -19,7 +19,7 @@ interface Module {
 /** The modules in the order of the page. Without `names`, all exports are shown. */
 const SOURCES: readonly { heading?: string; path: string; names?: string[] }[] = [
   { heading: "quartet-kv", path: "src/client/library/exports.ts" },
-  { heading: "quartet-kv/testing", path: "tests/harness/exports.ts" },
+  { heading: "quartet-kv/testing", path: "src/testing/exports.ts" },
   {
     heading: "Types that are not exported",
     path: "src/protocol/request.ts",

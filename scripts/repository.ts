@@ -6,9 +6,6 @@ import { commitOf } from "../src/host/commit.ts";
 /** The path of the repository, with a separator at its end. */
 export const ROOT = fromFileUrl(new URL("..", import.meta.url));
 
-/** The path of the main module: `main.ts` in the repository, `main.js` in the npm package. */
-export const PROGRAM = `${ROOT}main.${import.meta.url.endsWith(".js") ? "js" : "ts"}`;
-
 /**
  * Returns the short commit hash, or `unknown`. Appends `+` if tracked files other than `except` may have
  * changed.

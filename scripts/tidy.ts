@@ -1,9 +1,9 @@
 /** `deno task tidy`: checks the structure of the code base. The tests run the same checks. @module */
-import { fromFileUrl } from "@std/path";
+import { fromFileUrl, join } from "@std/path";
 import { print, printError } from "./print.ts";
 import { answerWords } from "./task.ts";
 import { checkFile, checkTopLevel } from "./tidy/file_rules.ts";
-import { checkImports, type ImportTable, matches } from "./tidy/import_rules.ts";
+import { checkEntries, checkImports, type ImportTable, matches } from "./tidy/import_rules.ts";
 import { checkCircles } from "./tidy/circle_rules.ts";
 import { checkMarks } from "./tidy/mark_rules.ts";
 import { describeProblem, type Problem } from "./tidy/problem.ts";
@@ -149,7 +149,24 @@ const IMPORTS: ImportTable = {
     "checker",
     "view",
   ],
+  "view/ask_statuses.ts": ["client"],
+  start: [
+    "base",
+    "ports",
+    "protocol",
+    "membership",
+    "config",
+    "messages",
+    "placement",
+    "storage",
+    "replica",
+    "client",
+    "host",
+    "http",
+    "view",
+  ],
   cli: ["*"],
+  testing: ["*"],
   main: ["cli"],
 };
 
@@ -176,6 +193,8 @@ const EDGES = [
   "transport/repeat.ts",
   "transport/tcp_transport.ts",
   "sim/world/settle.ts",
+  "start",
+  "testing",
 ];
 
 /** All violations in these files. Paths are relative to the root of the repository, with `/`. */
@@ -209,7 +228,8 @@ export function checkTree(files: readonly { readonly path: string; readonly text
 /** Checks the source files of the repository at `root`, and the files and directories at its top level. */
 export async function checkRepository(root: string): Promise<Problem[]> {
   const files = await readSources(root, ["main.ts", "src", "scripts", "tests"]);
-  return [...checkTree(files), ...checkTopLevel(await trackedPaths(root))];
+  const { exports = {} } = JSON.parse(await Deno.readTextFile(join(root, "deno.json")));
+  return [...checkTree(files), ...checkEntries(exports), ...checkTopLevel(await trackedPaths(root))];
 }
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 import { linesOf } from "../../src/cli/console/script.ts";
-import type { Place } from "../../tests/harness/cluster_toml.ts";
+import type { Place } from "../../src/testing/cluster_toml.ts";
 import { print } from "../print.ts";
 import { keyName, quartetDialect, redisDialect, type Run } from "./dialects.ts";
 import { Histogram } from "./histogram.ts";

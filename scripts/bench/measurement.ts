@@ -2,7 +2,7 @@
  * Measures quartet and another store alternately, so that background load affects both stores similarly.
  * @module
  */
-import type { Place } from "../../tests/harness/cluster_toml.ts";
+import type { Place } from "../../src/testing/cluster_toml.ts";
 import { SystemCallTrace } from "../../tests/harness/system_calls.ts";
 import { type ProcessUsage, usageOf } from "../../src/cli/local/os_process.ts";
 import { operationName, type Run } from "./dialects.ts";

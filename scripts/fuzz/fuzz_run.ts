@@ -10,7 +10,7 @@ import { Caller } from "../../src/client/caller.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { authorityCertificate } from "../../src/transport/tls/issue.ts";
-import type { ClusterOptions } from "../../tests/harness/cluster_toml.ts";
+import type { ClusterOptions } from "../../src/testing/cluster_toml.ts";
 import { LocalCluster } from "../../tests/harness/processes.ts";
 import { disposable } from "../bench/interrupt.ts";
 import { fillKeys, findDamage } from "./aftermath.ts";

@@ -6,7 +6,7 @@ import { runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
 
 /** The sources that `deno pack` reads. */
-const SOURCES = ["src", "tests", "scripts", "main.ts"];
+const SOURCES = ["src", "main.ts"];
 
 /** The files of `src/protocol` whose public types follow from shapes. */
 const DESCRIBED = ["agreed.ts", "reply.ts", "status.ts"];

@@ -7,7 +7,7 @@
  * - `esm/` has ES modules, for bundlers, which cannot put `require("node:net")` into an ES module.
  * @module
  */
-import { dirname, join } from "@std/path";
+import { dirname, join, relative } from "@std/path";
 import deno from "../../deno.json" with { type: "json" };
 import { CompileError, runDeno } from "../compile/binary.ts";
 import { ROOT } from "../repository.ts";
@@ -68,7 +68,7 @@ async function writeEntries(esm: string): Promise<void> {
     await bundle("--code-splitting", "--outdir", split, ...Object.values(ENTRIES));
     const chunks = [...Deno.readDirSync(split)].filter(({ isFile }) => isFile).map(({ name }) => name);
     const files = [
-      ...Object.entries(ENTRIES),
+      ...Object.entries(ENTRIES).map(([name, source]) => [name, relative("src", source)] as const),
       ...chunks.map((name) => [name.replace(/\.js$/, ""), name] as const),
     ];
     for (const [name, source] of files) {

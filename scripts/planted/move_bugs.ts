@@ -105,7 +105,7 @@ export const MOVE_BUGS = {
   },
   /** Without a file, a server that has data is taken for an empty one. */
   data_taken_for_empty: {
-    changes: [{ file: "cli/replica/live_members.ts", find: " || held.value.entries.length > 0", put: "" }],
+    changes: [{ file: "start/live_members.ts", find: " || held.value.entries.length > 0", put: "" }],
     test: "tests/cluster/live_members_test.ts",
     testName: "Only an empty server",
   },

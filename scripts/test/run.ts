@@ -37,7 +37,7 @@ const SHARED_PER_CORE = 4;
 const LEAVES_WORK = "sanitizeOps: false";
 
 /** A slow file that imports these mostly waits for processes, which other files can do meanwhile. */
-const WAITS = /harness\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
+const WAITS = /(harness|testing)\/(processes|real_cluster|namespaces|view_members|lone_machine)\.ts/;
 
 const PROGRESS_LINES = 8;
 const PROGRESS_MS = 90_000;

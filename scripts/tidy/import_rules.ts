@@ -57,6 +57,18 @@ export function checkImports(file: SourceText, table: ImportTable, edges: readon
   return problems;
 }
 
+/** No file of `src/` imports from outside it, so all that is published is there if the entries of the package are. */
+export function checkEntries(exports: Readonly<Record<string, string>>): Problem[] {
+  return Object.values(exports).filter((path) => !resolvePath("deno.json", path).startsWith("src/")).map((
+    path,
+  ) => ({
+    path: "deno.json",
+    line: 1,
+    rule: `publishes ${path}, which is outside src`,
+    wayOut: "move it to src, with all that it imports",
+  }));
+}
+
 function isAllowed(owner: string, target: string, table: ImportTable): boolean {
   if (target.startsWith("../")) return false;
   if (isWithin(target, homeOf(owner, table))) return true;

@@ -1,8 +1,8 @@
 /** Tests of `quartet client`: errors of the command line and of connections. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {

@@ -1,7 +1,8 @@
 /** Tests of what a command loads before it runs. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { PROGRAM, ROOT } from "../../scripts/repository.ts";
+import { ROOT } from "../../scripts/repository.ts";
+import { PROGRAM } from "../../src/testing/quartet_command.ts";
 
 Deno.test("client get loads neither the replica, nor the simulator, nor the table of all verbs", async () => {
   const directory = await Deno.makeTempDir({ prefix: "quartet-loading-" });

@@ -2,12 +2,12 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
 import { StartError } from "../../src/cli/local/replica_process.ts";
-import { readStored } from "../../src/cli/replica/find_cluster.ts";
-import { siteAt } from "../../src/cli/replica/site.ts";
+import { readStored } from "../../src/start/find_cluster.ts";
+import { siteAt } from "../../src/start/site.ts";
 import { isUnjoined } from "../../src/replica/configuration/stored.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
-import type { Place } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
+import type { Place } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../harness/processes.ts";
 
 const SECRET = "a secret of more than sixteen characters";

@@ -5,7 +5,7 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { dirname, join } from "@std/path";
-import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { manualPage, manualTopics } from "../../src/manual/manual.ts";
 import { ROLES } from "../../src/sim/faults/roles.ts";

@@ -1,7 +1,7 @@
 /** Tests of changes of the agreed configuration while the cluster runs, on real processes. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const RING = { main: { keys: "text", replication: 2, partitioner: "consistent-hash" } };

@@ -4,11 +4,11 @@ import { gunzipSync } from "node:zlib";
 import { decodeText } from "../../src/base/bytes.ts";
 import { parseClusterConfig } from "../../src/config/cluster.ts";
 import { parse } from "smol-toml";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
 import { runInProcess } from "../harness/command_line.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
-import type { ReplicaSet } from "../harness/replica_set.ts";
+import type { ReplicaSet } from "../../src/testing/replica_set.ts";
 
 const KEYSPACES = {
   main: { keys: "text", replication: 3, default_level: "QUORUM" },

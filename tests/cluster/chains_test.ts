@@ -9,8 +9,8 @@ import type { Result } from "../../src/base/failure.ts";
 import type { Failure } from "../../src/protocol/failure.ts";
 import type { Receipt, Reply } from "../../src/protocol/reply.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 /** `QUARTET_CHAINS=1000` makes the long run. */

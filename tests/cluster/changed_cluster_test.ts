@@ -1,10 +1,10 @@
 /** Tests of commands for a cluster that has changed since the cluster file was written. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { CONFIG } from "../../src/cli/verbs/config.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 
 const TEXT = { main: { keys: "text" }, carts: { keys: "text" } };

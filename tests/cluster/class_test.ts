@@ -10,7 +10,7 @@ import { ROOT } from "../../scripts/repository.ts";
 import { Random } from "../../src/base/random.ts";
 import { findCluster } from "../../src/cli/local/data_directory.ts";
 import { requiredInCi, whyNoProgram } from "../harness/abilities.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest, type CommandResult, runCommand } from "../harness/processes.ts";

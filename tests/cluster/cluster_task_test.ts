@@ -7,8 +7,8 @@ import { askSupervisor } from "../../src/cli/local/control.ts";
 import { findProcess, isRunning } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import { unless, WHY_NOT_LINUX } from "../harness/abilities.ts";
-import { type Place, writeClusterToml } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { type Place, writeClusterToml } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 /** The secret of every cluster here: no command may print it. */

@@ -1,9 +1,9 @@
 /** Tests of the completion scripts in real shells. @module */
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { hasProgram, unless } from "../harness/abilities.ts";
-import { writeClusterToml } from "../harness/cluster_toml.ts";
+import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, runCommand, runQuartet } from "../harness/processes.ts";
 import { KEYS, Terminal } from "../harness/terminal.ts";
 

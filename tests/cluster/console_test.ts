@@ -1,7 +1,7 @@
 /** Tests of the console of `quartet client` in a pseudo-terminal. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { binaryUnderTest, LocalCluster } from "../harness/processes.ts";
 import { KEYS, Terminal } from "../harness/terminal.ts";

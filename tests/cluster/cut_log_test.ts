@@ -4,7 +4,7 @@ import { basename } from "@std/path";
 import { StartError } from "../../src/cli/local/replica_process.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { copyDirectory, newestLog } from "../harness/damage.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";
 

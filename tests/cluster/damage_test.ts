@@ -5,7 +5,7 @@ import { StartError } from "../../src/cli/local/replica_process.ts";
 import { Random } from "../../src/base/random.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { blankFrom, copyDirectory, flipBit, type LogFile, newestLog } from "../harness/damage.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";
 

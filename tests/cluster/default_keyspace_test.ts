@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { connect } from "../../src/client/library/connect.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 
 const STRONG = { mode: "strong", keys: "text" };
 

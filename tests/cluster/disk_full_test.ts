@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { StartError } from "../../src/cli/local/replica_process.ts";
 import { unless, whyNoMount } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { type CommandResult, LocalCluster } from "../harness/processes.ts";
 import { SmallDisks } from "../harness/small_disks.ts";
 

@@ -1,6 +1,6 @@
 /** Runs the experiments, the faults and the beginning of the tour in an empty directory. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { manualPage } from "../../src/manual/manual.ts";
 import { unless } from "../harness/abilities.ts";
 import { consoleExamplesOf, type Example, patternOf, spaced } from "../harness/examples.ts";

@@ -1,7 +1,7 @@
 /** Tests of `client fault` on real replicas: the effect, the display and the end of each fault. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type CommandResult, type LocalCluster } from "../harness/processes.ts";
 
 /** Longer than any of these tests, so that faults end only by `heal`. */

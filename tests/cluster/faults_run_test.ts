@@ -6,7 +6,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { join } from "@std/path";
 import { runFaults, SEED } from "../harness/fault_run.ts";
 import { runQuartet, withLogs } from "../harness/processes.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 import {
   historyLines,
   historyText,

@@ -13,8 +13,8 @@ import { connect } from "../../src/client/library/connect.ts";
 import type { KvClient } from "../../src/client/library/kv_client.ts";
 import { QuartetError } from "../../src/client/library/quartet_error.ts";
 import { unless } from "../harness/abilities.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { type CommandResult, LocalCluster, runQuartet } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";
 

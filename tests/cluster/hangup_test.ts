@@ -1,7 +1,7 @@
 /** Tests of SIGHUP, which reopens the log file. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { unless } from "../harness/abilities.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LocalCluster } from "../harness/processes.ts";
 
 Deno.test({

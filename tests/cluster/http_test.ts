@@ -1,7 +1,7 @@
 /** Tests of the HTTP API of real replicas, with valid and invalid requests. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { PATIENT, type Place } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT, type Place } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster, runQuartet } from "../harness/processes.ts";
 import { parsePrometheus } from "../http/prometheus_text.ts";
 import { RawHttp } from "../http/raw_http.ts";

@@ -8,7 +8,7 @@ import { join } from "@std/path";
 import { ENTRIES_KEPT_MAX } from "../../src/protocol/limits.ts";
 import { leaderOf } from "../harness/fault_run.ts";
 import { withLogs } from "../harness/processes.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 import { untilMoreWritten, WorkloadProcess } from "../harness/workload_process.ts";
 
 /** `QUARTET_SNAPSHOT_KEYS=100000` makes the long run. */

@@ -1,6 +1,6 @@
 /** Tests of the client's verbs for strong keyspaces, on real replicas. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const OPTIONS = {

@@ -1,9 +1,9 @@
 /**
- * Tests of `src/cli/replica/live_members.ts`: membership changes without a restart, on real processes.
+ * Tests of `src/start/live_members.ts`: membership changes without a restart, on real processes.
  * @module
  */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import {
   ask,
   idOfAddress,

@@ -8,7 +8,7 @@ import { print } from "../../scripts/print.ts";
 import { pause } from "../../src/cli/local/os_process.ts";
 import { connect } from "../../src/client/library/connect.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const CHANGES = Number(Deno.env.get("QUARTET_SETTING_CHANGES") ?? 17);

@@ -1,6 +1,6 @@
 /** Tests of the cluster in `tests/harness/processes.ts`, and of `eventually`. @module */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 clusterTest("A test cluster answers requests, and its replicas can be killed, paused, stopped and started", {

@@ -5,8 +5,8 @@ import { ROOT } from "../../scripts/repository.ts";
 import { readClusterFile } from "../../src/cli/local/data_directory.ts";
 import { isRunning } from "../../src/cli/local/os_process.ts";
 import { unless } from "../harness/abilities.ts";
-import { writeClusterToml } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 /** A replica checks its directory once a second. On a busy machine, commands take time too. */

@@ -1,6 +1,6 @@
 /** Tests of a replica that has lost its data directory, and still runs. @module */
 import { assertEquals, assertMatch } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LocalCluster } from "../harness/processes.ts";
 import { RawClient } from "../transport/fake_replica.ts";
 

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
 import { requiredInCi } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT } from "../harness/cluster_toml.ts";
+import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { MemoryGroups, whyNoMemoryGroup } from "../harness/memory_groups.ts";
 import { LocalCluster } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";

@@ -1,8 +1,8 @@
 /** Tests of a real replica with a low `ulimit -n`. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest } from "../harness/processes.ts";
 import { freePorts, RawClient } from "../transport/fake_replica.ts";
 

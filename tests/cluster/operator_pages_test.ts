@@ -5,13 +5,13 @@
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { manualPage } from "../../src/manual/manual.ts";
 import type { Health } from "../../src/view/health.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { AUTHORITY, Openssl } from "../harness/certificate_sets.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LoneMachine, type RunningCommand } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest } from "../harness/processes.ts";

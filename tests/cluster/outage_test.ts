@@ -1,8 +1,8 @@
 /** Tests of requests while real replicas are down, and of the repair of their copies afterwards. @module */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, type LocalCluster } from "../harness/processes.ts";
 
 const ALL_IDS = ["r1", "r2", "r3", "r4"];

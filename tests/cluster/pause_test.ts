@@ -1,7 +1,7 @@
 /** Tests of a cluster with a paused replica. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 clusterTest("A paused replica does not block the others, and receives the missed writes when it continues", {

@@ -1,11 +1,11 @@
 /**
- * Tests of `tests/harness/real_cluster.ts`, and of the methods that it shares with the simulated cluster.
+ * Tests of `src/testing/real_cluster.ts`, and of the methods that it shares with the simulated cluster.
  * @module
  */
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { RequestFailedError, SimCluster } from "../../src/sim/sim_cluster.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
-import { REAL_FAULT_KINDS } from "../harness/real_fault.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
+import { REAL_FAULT_KINDS } from "../../src/testing/real_fault.ts";
 
 const PAGE = new URL("../../src/manual/proving.md", import.meta.url);
 const EXAMPLE = new URL("real_cluster_example_test.ts", import.meta.url);

@@ -7,8 +7,8 @@ import { assert, assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
 import { unless } from "../harness/abilities.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { NamespaceCluster, whyNoNamespaces } from "../harness/namespaces.ts";
 import { clusterTest } from "../harness/processes.ts";
 

@@ -1,6 +1,6 @@
 /** Tests of agreed configurations with which some replicas cannot start. @module */
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { assertEquals, assertMatch } from "@std/assert";
 

@@ -7,7 +7,7 @@ import { TcpLink } from "../../src/client/tcp_link.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { REQUEST_RIGHTS, routeRight } from "../../src/protocol/rights.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
-import { PATIENT, type Place } from "../harness/cluster_toml.ts";
+import { PATIENT, type Place } from "../../src/testing/cluster_toml.ts";
 import { clusterTest, type LocalCluster, runQuartet } from "../harness/processes.ts";
 
 const SECRET = generateSecret();

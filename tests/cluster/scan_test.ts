@@ -1,11 +1,11 @@
 /** Tests of scans, and of `client keys` and `client scan`, on real replicas. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import type { Page } from "../../src/protocol/reply.ts";
 import type { Request, WireKey } from "../../src/protocol/request.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, clusterTest } from "../harness/processes.ts";
 
 const ITEMS = { keys: "text", partitioner: "consistent-hash", replication: 3, default_level: "QUORUM" };

@@ -1,7 +1,7 @@
 /** Tests of the cluster's secret and of file modes, on real processes. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import type { Place } from "../harness/cluster_toml.ts";
+import type { Place } from "../../src/testing/cluster_toml.ts";
 import { clusterTest, type CommandResult, LocalCluster, runQuartet } from "../harness/processes.ts";
 
 const SECRET = "9f8e7d6c correct horse battery";

@@ -1,6 +1,6 @@
 /** Tests of sessions over several real replicas. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 clusterTest(

@@ -1,7 +1,7 @@
 /** A local cluster in a lab's home directory, which is shared, small, or without locks. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { join } from "@std/path";
-import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { unless, whyNoMount, whyNoProgram, whyNoStrace } from "../harness/abilities.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Connection } from "../../src/client/connection.ts";
 import { isDefinite } from "../../src/protocol/failure.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 const STOPPED_WITHIN_MS = 3000;

@@ -4,7 +4,7 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 import { ask, idOfAddress, Members, met, pickView, WITHIN_MS } from "../harness/view_members.ts";
 import { parsePrometheus } from "../http/prometheus_text.ts";

@@ -1,6 +1,6 @@
 /** Tests of the output of `quartet client` on a terminal. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { widthOf } from "../../src/cli/text/table.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { binaryUnderTest, LocalCluster, runQuartet } from "../harness/processes.ts";

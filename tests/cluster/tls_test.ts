@@ -9,8 +9,8 @@ import type { SecurityStatus } from "../../src/protocol/status.ts";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { requiredInCi, whyNoProgram } from "../harness/abilities.ts";
-import { PATIENT_PEERS } from "../harness/cluster_toml.ts";
-import { eventually } from "../harness/eventually.ts";
+import { PATIENT_PEERS } from "../../src/testing/cluster_toml.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest, LocalCluster, runCommand, runQuartet, withLogs } from "../harness/processes.ts";
 
 const SECRET = generateSecret();

@@ -1,6 +1,6 @@
 /** Tests of real replicas that are configured by environment variables (VIEW, IPPORT, K, PORT). @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { pickPort } from "../harness/ports.ts";
 import {
   ask,

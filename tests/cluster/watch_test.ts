@@ -8,7 +8,7 @@ import { TcpLink } from "../../src/client/tcp_link.ts";
 import { type WatchBatch, watchKeys, type WatchOptions } from "../../src/client/watch.ts";
 import type { ClusterConfig } from "../../src/config/cluster.ts";
 import { runFaults, SEED } from "../harness/fault_run.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 import { Watcher } from "../harness/watcher.ts";
 
 const KEYSPACES = {

@@ -1,8 +1,8 @@
 /** Runs the steps of a test on the machines r1 to r4 of the simulated operator. @module */
 import { assertEquals } from "@std/assert";
-import type { Lab, Plan } from "../../scripts/operator/lab.ts";
-import type { Machine } from "../../scripts/operator/machine.ts";
-import { runOperator } from "../../scripts/operator/run.ts";
+import type { Lab, Plan } from "../../src/testing/operator/lab.ts";
+import type { Machine } from "../../src/testing/operator/machine.ts";
+import { runOperator } from "../../src/testing/operator/run.ts";
 
 type Machines = readonly [Machine, Machine, Machine, Machine];
 

@@ -1,7 +1,7 @@
 /** Builds a release from the history, for clusters in which it runs beside the present code. @module */
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
-import { quartetProgram } from "../../scripts/quartet_command.ts";
+import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { type Program, programOf } from "../../src/cli/local/program.ts";
 import { binaryUnderTest, runCommand } from "./processes.ts";
 

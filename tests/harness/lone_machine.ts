@@ -4,8 +4,8 @@
  * @module
  */
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { eventually } from "./eventually.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, type CommandResult, runCommand } from "./processes.ts";
 
 /** Longer than the start of a cluster takes on a busy machine. */

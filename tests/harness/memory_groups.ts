@@ -4,7 +4,7 @@
  * @module
  */
 import { join } from "@std/path";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { attempt } from "../../src/base/attempt.ts";
 import { binaryUnderTest } from "./processes.ts";
 

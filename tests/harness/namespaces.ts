@@ -6,9 +6,9 @@
  */
 import { join } from "@std/path";
 import { lastLines } from "../../src/cli/local/log_file.ts";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { whyNoProgram } from "./abilities.ts";
-import { type ClusterOptions, type Place, writeClusterToml } from "./cluster_toml.ts";
+import { type ClusterOptions, type Place, writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, type CommandResult, runCommand } from "./processes.ts";
 
 const UP_WITHIN = "30s";

@@ -4,13 +4,18 @@
  * program only for the replicas and commands that are processes anyway.
  * @module
  */
-import { quartetCommand } from "../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import type { ClusterOptions } from "./cluster_toml.ts";
+import type { ClusterOptions } from "../../src/testing/cluster_toml.ts";
 import { runInProcess } from "./command_line.ts";
-import { eventually } from "./eventually.ts";
-import { HostedReplica } from "./hosted_replica.ts";
-import { binaryUnderTest, type CommandResult, type MakeReplica, ReplicaSet } from "./replica_set.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { HostedReplica } from "../../src/testing/hosted_replica.ts";
+import {
+  binaryUnderTest,
+  type CommandResult,
+  type MakeReplica,
+  ReplicaSet,
+} from "../../src/testing/replica_set.ts";
 
 export { binaryUnderTest, type CommandResult };
 

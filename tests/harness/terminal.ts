@@ -1,6 +1,6 @@
 /** Runs a command in a pseudo-terminal, types keys, and reads the screen output. @module */
 import { ROOT } from "../../scripts/repository.ts";
-import { eventually } from "./eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 
 /** Long enough for a busy machine. Only a failed test waits this long. */
 const SHOWN_WITHIN_MS = 20_000;

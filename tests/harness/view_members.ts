@@ -2,9 +2,9 @@
  * Starts members as real processes that are configured by environment variables (VIEW, IPPORT, K).
  * @module
  */
-import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { idOf } from "../../src/cli/replica/view_start.ts";
-import { eventually } from "./eventually.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { idOf } from "../../src/start/view_start.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest } from "./processes.ts";
 
 /** Environment variables by name. */

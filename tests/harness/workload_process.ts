@@ -2,8 +2,8 @@
 import { assertEquals } from "@std/assert";
 import { print } from "../../scripts/print.ts";
 import { ROOT } from "../../scripts/repository.ts";
-import { quartetCommand } from "../../scripts/quartet_command.ts";
-import { eventually } from "./eventually.ts";
+import { quartetCommand } from "../../src/testing/quartet_command.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { binaryUnderTest, type CommandResult, runQuartet } from "./processes.ts";
 
 /** Longer than any test takes. */

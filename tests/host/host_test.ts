@@ -5,7 +5,7 @@ import { Connection } from "../../src/client/connection.ts";
 import { Host } from "../../src/host/host.ts";
 import { isDefinite } from "../../src/protocol/failure.ts";
 import { unless } from "../harness/abilities.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { configOf, freePorts } from "../transport/fake_replica.ts";
 
 const NOTICED_WITHIN_MS = 10_000;

@@ -4,7 +4,7 @@ import { readConfigFile } from "../../src/config/file/config_file.ts";
 import { Host } from "../../src/host/host.ts";
 import { HostLog } from "../../src/host/log.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
-import { writeClusterToml } from "../harness/cluster_toml.ts";
+import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
 

@@ -1,6 +1,6 @@
 /** Tests of `/items` and `/kv-store` over a real replica, without sockets. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { parseView, type ViewStart } from "../../src/cli/replica/view_start.ts";
+import { parseView, type ViewStart } from "../../src/start/view_start.ts";
 import { STAGE_WALL_MS } from "../harness/replica_stage.ts";
 import { StagedApi } from "./staged_api.ts";
 

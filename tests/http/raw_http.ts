@@ -3,7 +3,7 @@ import { assert } from "@std/assert";
 import type { Timeouts } from "../../src/http/server/connection.ts";
 import { type HttpRequest, type HttpResponse, jsonResponse } from "../../src/http/server/exchange.ts";
 import { HttpServer, type HttpServerOptions } from "../../src/http/server/http_server.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

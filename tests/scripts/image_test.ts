@@ -9,7 +9,7 @@ import { join } from "@std/path";
 import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { hasProgram, unless, whyNoProgram } from "../harness/abilities.ts";
 import { collect, type Container, Containers, instruction, LAB, shell } from "../harness/containers.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
 import { binaryUnderTest, runCommand } from "../harness/processes.ts";

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { ROOT } from "../../scripts/repository.ts";
 import { parseConfigText } from "../../src/config/file/config_file.ts";
 import { unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
-import { writeClusterToml } from "../harness/cluster_toml.ts";
+import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
 const LAB = join(ROOT, "scripts", "lab");

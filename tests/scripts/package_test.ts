@@ -9,8 +9,8 @@ import { buildText } from "../../src/base/quartet_version.ts";
 import { findProcess } from "../../src/cli/local/os_process.ts";
 import { commitOf } from "../../src/host/commit.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
-import { eventually } from "../harness/eventually.ts";
-import { RealCluster } from "../harness/real_cluster.ts";
+import { eventually } from "../../src/testing/eventually.ts";
+import { RealCluster } from "../../src/testing/real_cluster.ts";
 
 const APPLICATION = `
 import process from "node:process";

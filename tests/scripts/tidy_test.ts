@@ -3,6 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fromFileUrl } from "@std/path";
 import { checkRepository, checkTree } from "../../scripts/tidy.ts";
 import { checkTopLevel } from "../../scripts/tidy/file_rules.ts";
+import { checkEntries } from "../../scripts/tidy/import_rules.ts";
 import { describeProblem } from "../../scripts/tidy/problem.ts";
 import { SourceText } from "../../scripts/tidy/source_text.ts";
 
@@ -16,6 +17,14 @@ function broken(path: string, code: string): string[] {
 Deno.test("Tidy finds no problem in this repository", async () => {
   const problems = await checkRepository(fromFileUrl(new URL("../..", import.meta.url)));
   assertEquals(problems.map(describeProblem), []);
+});
+
+Deno.test("Tidy keeps all that is published inside src", () => {
+  const entries = { ".": "./src/client/library/exports.ts", "./testing": "./tests/exports.ts" };
+  assertEquals(checkEntries(entries).map(({ rule }) => rule), [
+    "publishes ./tests/exports.ts, which is outside src",
+  ]);
+  assertEquals(broken("src/testing/a.ts", 'import { ROOT } from "../../scripts/repository.ts";').length, 1);
 });
 
 Deno.test("Tidy rejects every kind of import that the table does not allow", () => {

@@ -4,11 +4,11 @@
  * @module
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { fileOf, type Lab, type Plan } from "../../scripts/operator/lab.ts";
-import type { Machine } from "../../scripts/operator/machine.ts";
-import { runOperator } from "../../scripts/operator/run.ts";
-import { changePeers, replaceDirectory, restoreAll, startWith } from "../../scripts/operator/steps.ts";
-import { runClient } from "../../scripts/operator/terminal.ts";
+import { fileOf, type Lab, type Plan } from "../../src/testing/operator/lab.ts";
+import type { Machine } from "../../src/testing/operator/machine.ts";
+import { runOperator } from "../../src/testing/operator/run.ts";
+import { changePeers, replaceDirectory, restoreAll, startWith } from "../../src/testing/operator/steps.ts";
+import { runClient } from "../../src/testing/operator/terminal.ts";
 import { withMember } from "../../src/cli/cluster/edits.ts";
 import { memberTables } from "../../src/config/agreed.ts";
 import { withEdits } from "../../src/config/edits.ts";

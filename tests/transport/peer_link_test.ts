@@ -5,7 +5,7 @@ import { REPLICA_PROTOCOL_VERSION, VALUE_BYTES_CEILING } from "../../src/protoco
 import { encodeMessage } from "../../src/transport/codec/message.ts";
 import type { Message } from "../../src/messages/envelope.ts";
 import type { ForwardedMessage } from "../../src/messages/copies.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import { SlowLine } from "./connection/slow_line.ts";
 import { configOf, FakeReplica, freePorts, RawClient } from "./fake_replica.ts";
 

@@ -8,7 +8,7 @@ import {
 import { clientHello } from "../../src/transport/handshake.ts";
 import { encodeHello, parseServerHello } from "../../src/transport/hello.ts";
 import { hmacOf } from "../../src/transport/secret_proof.ts";
-import { eventually } from "../harness/eventually.ts";
+import { eventually } from "../../src/testing/eventually.ts";
 import {
   configOf,
   type ConfigOptions,

@@ -33,7 +33,7 @@ import { answered, askConfigurations, newestConfiguration, newestOf } from "./ne
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
 import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
-import { askStatuses } from "../view/cluster.ts";
+import { askStatuses } from "../../view/ask_statuses.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
 import { missingForUp } from "../verbs/wait.ts";
 

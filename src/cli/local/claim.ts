@@ -7,8 +7,8 @@ import { parseConfigFile, readConfigFile } from "../../config/file/config_file.t
 import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
 import { openAddressProblem } from "../../config/file/secret.ts";
 import { reasonOf } from "../../host/disk_error.ts";
-import { readStored } from "../replica/find_cluster.ts";
-import { siteAt } from "../replica/site.ts";
+import { readStored } from "../../start/find_cluster.ts";
+import { siteAt } from "../../start/site.ts";
 import {
   clusterFilePath,
   type ClusterSetup,

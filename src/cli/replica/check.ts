@@ -16,14 +16,13 @@ import {
 import { isNoFile, loadConfigFile } from "../../config/file/config_file.ts";
 import { Certificates } from "../../host/certificates.ts";
 import { isOpenToOthers, modeText, openAddressProblem, secretProblem } from "../../config/file/secret.ts";
-import { UsageError } from "../text/arguments.ts";
 import { clockFindings } from "./clock_check.ts";
 import { checkDirectory, writeFinding } from "./directory_check.ts";
-import { findStart } from "./find_cluster.ts";
+import { DamagedConfigurationError, findStart } from "../../start/find_cluster.ts";
 import { causeAndFix, FAIL_EXIT, failing, type Finding, fine, warning } from "./finding.ts";
 import { checkListen, type ListenAddress, listenAddresses, missingFinding } from "./listen_check.ts";
 import { checkPeer, type PeerCheck, STOP_ONCE } from "./peer_check.ts";
-import { siteAt } from "./site.ts";
+import { siteAt } from "../../start/site.ts";
 
 /** The startup options to check. */
 export interface StartOptions {
@@ -53,7 +52,7 @@ export async function checkReplica(options: StartOptions): Promise<Finding[]> {
   const dataDirectory = options.dataDirectory(id);
   const start = await findStart({ id, file, site: siteAt(dataDirectory), isRebuilt: false, onWait: () => {} })
     .catch((cause) => {
-      if (cause instanceof UsageError) return fail(cause);
+      if (cause instanceof DamagedConfigurationError) return fail(cause);
       throw cause;
     });
   const config = start.ok ? runningConfig(start.value) : file;

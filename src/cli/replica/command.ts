@@ -40,7 +40,7 @@ import { Output, writeNote } from "../text/output.ts";
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
-import type { Consents } from "./consent.ts";
+import type { Consents } from "../../start/consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
@@ -52,12 +52,12 @@ import {
   listenIn,
   tryListen,
 } from "./listen_check.ts";
-import { readStored } from "./find_cluster.ts";
-import { finishEmptying, setAside } from "./set_aside.ts";
-import { siteAt } from "./site.ts";
-import { prepareStart, type StartPorts } from "./start.ts";
-import { type Launch, openView } from "./view.ts";
-import { hasView } from "./view_start.ts";
+import { DamagedConfigurationError, readStored } from "../../start/find_cluster.ts";
+import { finishEmptying, setAside } from "../../start/set_aside.ts";
+import { siteAt } from "../../start/site.ts";
+import { prepareStart, type StartPorts } from "../../start/start.ts";
+import { type Launch, openView } from "../../start/view.ts";
+import { hasView } from "../../start/view_start.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
@@ -300,7 +300,9 @@ async function runReplica(
       },
     });
   } catch (cause) {
-    if (cause instanceof UsageError) return await refuse(cause.message, EXIT_MISUSE);
+    if (cause instanceof UsageError || cause instanceof DamagedConfigurationError) {
+      return await refuse(cause.message, EXIT_MISUSE);
+    }
     if (addresses.length === 0) throw cause;
     const { text, exitCode } = startFailure(cause, {
       addresses,

@@ -4,7 +4,7 @@ import type { Flags } from "../text/arguments.ts";
 import { exitRows, REPLICA_EXITS } from "../text/exit_codes.ts";
 import { flagLines, rowLines } from "../text/help_text.ts";
 import { INSPECTORS } from "./inspect/inspectors.ts";
-import { VIEW_ENVIRONMENT } from "./view_start.ts";
+import { VIEW_ENVIRONMENT } from "../../start/view_start.ts";
 
 /** Flags of `quartet replica`. */
 export const REPLICA_FLAGS: Flags = {

@@ -6,7 +6,8 @@ import { Screen, stopAtQ } from "../text/screen.ts";
 import { pauseFor, StopSignal } from "../text/stop_signal.ts";
 import { durationFlag, type FlagValues } from "../text/syntax.ts";
 import type { Call } from "../text/verb.ts";
-import { askStatuses, explainSilence } from "../view/cluster.ts";
+import { explainSilence } from "../view/cluster.ts";
+import { askStatuses } from "../../view/ask_statuses.ts";
 import type { StatusView } from "../../view/statuses.ts";
 
 /** Default time between two refreshes. */

@@ -10,7 +10,6 @@ import type { Failure } from "../../protocol/failure.ts";
 import { PAGE_COUNT_MAX } from "../../protocol/limits.ts";
 import type { Held } from "../../protocol/reply.ts";
 import type { WireKey } from "../../protocol/request.ts";
-import { isLimited } from "../../protocol/rights.ts";
 import type { StatusView } from "../../view/statuses.ts";
 import { UsageError } from "../text/arguments.ts";
 import type { Asking, Call } from "../text/verb.ts";
@@ -60,25 +59,6 @@ export function idsIn(word: string, members: readonly string[]): string[] {
     throw new UsageError(`"${unknown}" is not a replica of this cluster; known: ${members.join(",")}`);
   }
   return members.filter((id) => wanted.includes(id));
-}
-
-/** Asks each replica for its status. One that is out of reach is asked through the replica of `--connect`. */
-export function askStatuses(
-  caller: Caller,
-  replicas: readonly ReplicaAddress[],
-  timeoutMs?: number,
-): Promise<StatusView[]> {
-  return Promise.all(replicas.map(async (replica): Promise<StatusView> => {
-    let result = await ask(caller, replica.id, { op: "status" }, timeoutMs);
-    const { entry = replica.id } = caller;
-    if (!result.ok && entry !== replica.id && ["unavailable", "timeout"].includes(result.failure.code)) {
-      const relayed = await ask(caller, entry, { op: "status", of: replica.id }, timeoutMs);
-      if (relayed.ok && relayed.value.status.id === replica.id) result = relayed;
-    }
-    if (!result.ok) return { replica, result };
-    const { status } = result.value;
-    return { replica, result: ok(status), ...(isLimited(status) && { isLimited: true }) };
-  }));
 }
 
 /**

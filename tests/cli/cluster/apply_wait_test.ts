@@ -1,7 +1,7 @@
 /** `apply` says ok if, and only if, the cluster runs what the file says. @module */
 import { assertEquals } from "@std/assert";
-import { fileOf } from "../../../scripts/operator/lab.ts";
-import { runClient } from "../../../scripts/operator/terminal.ts";
+import { fileOf } from "../../../src/testing/operator/lab.ts";
+import { runClient } from "../../../src/testing/operator/terminal.ts";
 import { memberTables } from "../../../src/config/agreed.ts";
 import { inLab } from "../../harness/lab.ts";
 

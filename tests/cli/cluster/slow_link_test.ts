@@ -1,8 +1,8 @@
 /** Verbs work over a slow link if `--timeout` allows for it. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { Lab } from "../../../scripts/operator/lab.ts";
-import { findStart } from "../../../src/cli/replica/find_cluster.ts";
-import { siteAt } from "../../../src/cli/replica/site.ts";
+import type { Lab } from "../../../src/testing/operator/lab.ts";
+import { findStart } from "../../../src/start/find_cluster.ts";
+import { siteAt } from "../../../src/start/site.ts";
 import { parseArguments } from "../../../src/cli/text/arguments.ts";
 import { Output } from "../../../src/cli/text/output.ts";
 import { COUNT } from "../../../src/cli/verbs/backup/count.ts";

@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { followLogs, lastLines, mergedLines } from "../../../src/cli/local/log_file.ts";
-import { eventually } from "../../harness/eventually.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 
 function withDirectory(body: (directory: string) => void): void {
   const directory = Deno.makeTempDirSync({ prefix: "quartet-logs-" });

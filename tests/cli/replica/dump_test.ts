@@ -1,7 +1,7 @@
 /** Tests of `quartet replica dump`: what it shows of each kind of entry. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
-import { quartetCommand } from "../../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { type ByteString, encodeText, utf8ByteString } from "../../../src/base/bytes.ts";
 import { widthOf } from "../../../src/cli/text/table.ts";
 import {

@@ -1,9 +1,9 @@
 /** Tests of `quartet replica verify`, on intact, damaged and foreign directories. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
 import { fromFileUrl, join } from "@std/path";
-import { quartetCommand } from "../../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { type ByteString, encodeText } from "../../../src/base/bytes.ts";
-import { ReadOnlyDisk } from "../../../src/cli/replica/inspect/read_only_disk.ts";
+import { ReadOnlyDisk } from "../../../src/host/read_only_disk.ts";
 import {
   InspectionRefusedError,
   lockHolder,

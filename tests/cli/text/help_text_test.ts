@@ -1,7 +1,7 @@
 /** Tests of the help pages and their format. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import pc from "picocolors";
-import { quartetCommand } from "../../../scripts/quartet_command.ts";
+import { quartetCommand } from "../../../src/testing/quartet_command.ts";
 import { CLIENT_FLAGS } from "../../../src/cli/verb_run.ts";
 import { clientPage, verbPage } from "../../../src/cli/console/client_help.ts";
 import { LOCAL_VERBS } from "../../../src/cli/console/completion.ts";

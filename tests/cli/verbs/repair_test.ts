@@ -5,7 +5,7 @@ import { fail, ok } from "../../../src/base/failure.ts";
 import { UsageError } from "../../../src/cli/text/arguments.ts";
 import { REPAIR, type RepairAnswer, repairLines } from "../../../src/cli/verbs/repair.ts";
 import type { RepairedPeer } from "../../../src/protocol/reply.ts";
-import { PATIENT } from "../../harness/cluster_toml.ts";
+import { PATIENT } from "../../../src/testing/cluster_toml.ts";
 import { clusterTest } from "../../harness/processes.ts";
 
 // deno-lint-ignore no-boolean-literal-for-arguments

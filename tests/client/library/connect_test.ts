@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { eventually } from "../../harness/eventually.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { clusterTest } from "../../harness/processes.ts";
 
 const secret = "a secret of the lab";

@@ -14,7 +14,7 @@ import { TcpLink } from "../../../src/client/tcp_link.ts";
 import type { Operation, Request } from "../../../src/protocol/request.ts";
 import { encodeSession, parseSession } from "../../../src/protocol/tokens.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
-import { eventually } from "../../harness/eventually.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 
 const VERSION = RECEIPT.version;
 

@@ -7,8 +7,8 @@ import { Client } from "../../../src/client/client.ts";
 import { Connection } from "../../../src/client/connection.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
-import { PATIENT } from "../../harness/cluster_toml.ts";
-import { eventually } from "../../harness/eventually.ts";
+import { PATIENT } from "../../../src/testing/cluster_toml.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { LocalCluster } from "../../harness/processes.ts";
 import { errorOf, RECEIPT, ScriptedReplica } from "./scripted_replica.ts";
 

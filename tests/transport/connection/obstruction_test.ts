@@ -8,7 +8,7 @@ import type { Message } from "../../../src/messages/envelope.ts";
 import { settle } from "../../../src/sim/world/settle.ts";
 import { LineChannel } from "../../../src/transport/connection/line_channel.ts";
 import type { LineFaults, Obstacle } from "../../../src/transport/connection/obstruction.ts";
-import { eventually } from "../../harness/eventually.ts";
+import { eventually } from "../../../src/testing/eventually.ts";
 import { configOf, FakeReplica, freePorts, RawClient } from "../fake_replica.ts";
 
 /** Longer than any test, so that no link times out by itself. */

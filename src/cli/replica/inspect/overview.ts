@@ -20,7 +20,7 @@ import { printable } from "../../../base/printable.ts";
 import { formatTable, wrapLine } from "../../text/table.ts";
 import { bytesText } from "../../../view/machines.ts";
 import { CONFIGURATION_FILE } from "../../../replica/configuration/stored.ts";
-import { VIEW_FILE } from "../view.ts";
+import { VIEW_FILE } from "../../../start/view.ts";
 import { readKinds } from "./entry_source.ts";
 import { keyView, type Kinds } from "./entry_view.ts";
 import type { Finding } from "../finding.ts";

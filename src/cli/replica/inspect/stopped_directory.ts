@@ -12,7 +12,7 @@ import { MANIFEST } from "../../../storage/manifest.ts";
 import { tableName, tableNumbers } from "../../../storage/table/table_writer.ts";
 import { logNumbers } from "../../../storage/log/wal.ts";
 import { FAIL_EXIT, failing, type Finding } from "../finding.ts";
-import { ReadOnlyDisk } from "./read_only_disk.ts";
+import { ReadOnlyDisk } from "../../../host/read_only_disk.ts";
 
 /** Maximum number of file names listed in a message. */
 const NAMES_SHOWN = 3;

@@ -1,0 +1,88 @@
+/**
+ * The flags that accept a loss act once. They are easily left in a unit file, and the next start may come months
+ * later, unattended. So the directory keeps those of its last start, and a flag that is among them is ignored.
+ * @module
+ */
+import { fail, ok, type Result } from "../base/failure.ts";
+import { configOf, isWithout } from "../config/agreed.ts";
+import { type ConfigurationStart, encodeStored } from "../replica/configuration/stored.ts";
+import { readStored, type StartProblem } from "./find_cluster.ts";
+import { isIntact } from "./last_copy.ts";
+import type { Site } from "./site.ts";
+import { keepConfiguration, readConfiguration } from "../replica/configuration_file.ts";
+import type { Disk } from "../ports.ts";
+
+export interface Consents {
+  readonly isRebuilt: boolean;
+  readonly acceptLoss: readonly string[];
+}
+
+/** The flags that act at this start, all that were given, and those that are ignored. */
+export interface Sifted extends Consents {
+  readonly given: readonly string[];
+  readonly spent: readonly string[];
+  /** The flags of the last start. */
+  readonly earlier: readonly string[];
+  /** The keyspaces of the directory. */
+  readonly known: readonly string[];
+}
+
+const REBUILD = "--rebuild";
+
+export async function siftConsents(
+  { isRebuilt, acceptLoss }: Consents,
+  id: string,
+  site: Site,
+): Promise<Sifted> {
+  const flagOf = (keyspace: string): string => `--accept-loss ${keyspace}`;
+  const given = [...isRebuilt ? [REBUILD] : [], ...acceptLoss.map(flagOf)];
+  // A damaged file is reported later, unless the directory is set aside.
+  const stored = await readStored(site).catch(() => undefined);
+  const config = stored && configOf(stored.vote.chosen.value);
+  const known = config?.ok
+    ? [...config.value.keyspaces.keys(), ...Object.keys(config.value.dropped ?? {})]
+    : [];
+  const spent = given.filter((flag) => stored?.consents?.includes(flag));
+  // A directory with which the replica cannot start could never forget the flag.
+  const isUseless = spent.includes(REBUILD) &&
+    (isWithout(stored!.vote.chosen.value, id) || !await isIntact(site));
+  const ignored = isUseless ? spent.filter((flag) => flag !== REBUILD) : spent;
+  return {
+    ...{ given, known, spent: ignored, earlier: stored?.consents ?? [] },
+    isRebuilt: isRebuilt && !ignored.includes(REBUILD),
+    acceptLoss: acceptLoss.filter((name) => !ignored.includes(flagOf(name))),
+  };
+}
+
+/** Forgets the other flags before the store is opened, so that a start that fails renews them too. */
+export async function keepOnly(given: readonly string[], locked: Disk): Promise<void> {
+  const stored = await readConfiguration(locked);
+  const consents = stored.consents?.filter((flag) => given.includes(flag));
+  await keepConfiguration(locked, encodeStored({ ...stored, consents }));
+}
+
+/** Checks the keyspaces of `--accept-loss`, and makes the replica store the flags. */
+export function withConsents(
+  start: ConfigurationStart,
+  { isRebuilt, acceptLoss, given, spent, known }: Sifted,
+): Result<ConfigurationStart, StartProblem> {
+  const config = configOf(start.stored.vote.chosen.value);
+  const keyspaces = config.ok ? [...config.value.keyspaces.values()] : [];
+  const named = keyspaces.filter(({ mode }) => isRebuilt || mode === "strong").map(({ name }) => name);
+  const allowed = [
+    ...new Set([
+      ...named,
+      ...isRebuilt ? [...known, ...Object.keys(start.stored.vote.chosen.value.dropped ?? {})] : [],
+    ]),
+  ];
+  const wrong = acceptLoss.find((name) => !allowed.includes(name));
+  if (wrong === undefined) {
+    return ok({
+      ...start,
+      spent,
+      stored: { ...start.stored, consents: given.length > 0 ? given : undefined },
+    });
+  }
+  const names = allowed.length === 0 ? "the cluster has none" : `known: ${allowed.join(" ")}`;
+  return fail({ message: `--accept-loss ${wrong}: not a ${isRebuilt ? "" : "strong "}keyspace; ${names}` });
+}

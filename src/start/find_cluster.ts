@@ -1,0 +1,180 @@
+/** Finds out what a replica starts with. @module */
+import { advised, type Problem, ProblemError } from "../base/problem.ts";
+import { join } from "@std/path";
+import { fail, ok, type Result } from "../base/failure.ts";
+import type { Caller } from "../client/caller.ts";
+import { pause } from "../client/clock.ts";
+import { isWithout, memberTables } from "../config/agreed.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import { configIn, knownIn } from "../host/member_client.ts";
+import type { ReplicaId } from "../membership/replica_id.ts";
+import { rebuild, type Remedy, useAgreedFile } from "../protocol/remedy.ts";
+import {
+  CONFIGURATION_FILE,
+  type ConfigurationStart,
+  isUnjoined,
+  startOf,
+  type StoredConfiguration,
+} from "../replica/configuration/stored.ts";
+import type { Known } from "../messages/configuration.ts";
+import { readConfiguration } from "../replica/configuration_file.ts";
+import { CorruptionError } from "../storage/corruption.ts";
+import { MANIFEST } from "../storage/manifest.ts";
+import { statusesIn } from "../view/statuses.ts";
+import { askStatuses } from "../view/ask_statuses.ts";
+import type { Site } from "./site.ts";
+
+/** Delay between requests to a cluster that does not know the replica yet. */
+const ASK_INTERVAL_MS = 500;
+
+/** Timeout for a configuration request to another member before the replica starts. */
+const JOIN_MS = 1000;
+
+/** Timeout for the second try of a replica that cannot start without an answer. The members may be far away or busy. */
+const SLOW_JOIN_MS = 10_000;
+
+/** Approximate time limit for a replica that is not yet a member to wait for `member add`. */
+const ADDED_WITHIN_MS = 10_000;
+
+/** Why a replica cannot start. With `mayPass`, a later attempt may succeed. */
+export interface StartProblem extends Problem {
+  readonly mayPass?: true;
+  readonly remedy?: Remedy | undefined;
+}
+
+export class DamagedConfigurationError extends ProblemError {}
+
+/** A replica that is about to start. */
+export interface Starting {
+  readonly id: ReplicaId;
+  readonly file: ClusterConfig;
+  readonly site: Site;
+  /** Whether the directory will be new. */
+  readonly isRebuilt: boolean;
+  /** Called when the replica begins to wait for `member add`. */
+  readonly onWait: (forMs: number) => void;
+  /** Without a cluster file: the members that version 0.1.0 has stored, or why they cannot be used. */
+  readonly oldView?: Result<Known, string> | undefined;
+}
+
+/** The stored configuration; undefined if the file is missing or unreadable. Throws `DamagedConfigurationError`. */
+export async function readStored({ directory, disk }: Site): Promise<StoredConfiguration | undefined> {
+  try {
+    return (await disk.list()).includes(CONFIGURATION_FILE) ? await readConfiguration(disk) : undefined;
+  } catch (cause) {
+    // An unreadable directory is reported later during startup.
+    if (!(cause instanceof CorruptionError)) return undefined;
+    throw new DamagedConfigurationError(
+      advised(
+        `${join(directory, CONFIGURATION_FILE)} is damaged`,
+        "remove it to start with the cluster file, and to learn later changes from the other replicas",
+      ),
+    );
+  }
+}
+
+/** Whether a directory has a store. What else lies in it means nothing. */
+function hasStore({ disk }: Site): Promise<boolean> {
+  return disk.list().then((names) => names.includes(MANIFEST), () => false);
+}
+
+/**
+ * Reads the stored configuration. A new directory asks the members in the file first, because the cluster may have
+ * changed since the file was written.
+ */
+export async function findStart(
+  { id, file, site, isRebuilt, onWait, oldView }: Starting,
+): Promise<Result<ConfigurationStart, StartProblem>> {
+  const stored = isRebuilt ? undefined : await readStored(site);
+  const isNew = isRebuilt || !await hasStore(site);
+  if (file.isFromEnvironment) {
+    // A configuration that version 0.1.0 has outlived, after a step back to it, is still number 0.
+    const view = (stored?.vote.chosen.number ?? 0) === 0 ? oldView : undefined;
+    if (view?.ok === false) return fail({ message: view.failure });
+    return startOf({ id, file, isNew, stored: view ? undefined : stored, joined: view?.value });
+  }
+  const isListed = file.members.some((member) => member.id === id);
+  const joined = isUnjoined(stored) && (isNew || stored !== undefined || !isListed)
+    ? await findCluster(id, file, site, onWait)
+    : ok(undefined);
+  if (!joined.ok) return joined;
+  const start = startOf({ id, file, stored, isNew, ...joined.value });
+  const isRemoved = stored !== undefined && isWithout(stored.vote.chosen.value, id);
+  return start.ok ? start : fail({ ...start.failure, remedy: isRemoved ? rebuild(id) : undefined });
+}
+
+/**
+ * The newest changed configuration with this replica that the members in the file report; undefined if there is none,
+ * and the file lists the replica. Otherwise waits a limited time for `member add`.
+ */
+async function findCluster(
+  id: ReplicaId,
+  file: ClusterConfig,
+  site: Site,
+  onWait: (forMs: number) => void,
+): Promise<Result<{ readonly joined: Known; readonly isReaddressed: boolean } | undefined, StartProblem>> {
+  const members = site.callerOf(file);
+  const others = file.members.map((member) => member.id).filter((other) => other !== id);
+  const isListed = others.length < file.members.length;
+  const endMs = members.clock.nowMs() + ADDED_WITHIN_MS;
+  try {
+    for (let isFirst = true;; isFirst = false) {
+      const newest = await askNewest(members, others, JOIN_MS) ??
+        (isListed ? undefined : await askNewest(members, others, SLOW_JOIN_MS));
+      if (newest !== undefined && newest.number > 0 && !isWithout(newest.value, id)) {
+        return ok({ joined: newest, isReaddressed: await isReaddressed(id, file, newest, members) });
+      }
+      // The files of the others may be edited next; the replica is then told when that is agreed.
+      if (isListed) return ok(undefined);
+      if (newest === undefined) {
+        const problem = advised(
+          `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
+          `if ${id} is being added, start it again when the cluster runs`,
+        );
+        return fail({ ...problem, mayPass: true, remedy: useAgreedFile([id]) });
+      }
+      if (members.clock.nowMs() > endMs) {
+        const problem = advised(
+          `the cluster has no replica ${id}`,
+          `add it with quartet client member add ${id}, and start it again`,
+        );
+        return fail({ ...problem, mayPass: true });
+      }
+      if (isFirst) onWait(ADDED_WITHIN_MS);
+      await pause(members.clock, ASK_INTERVAL_MS);
+    }
+  } finally {
+    members.close();
+  }
+}
+
+/** The newest configuration that these members report; undefined if none answers in time. */
+async function askNewest(
+  members: Caller,
+  ids: readonly ReplicaId[],
+  timeoutMs: number,
+): Promise<Known | undefined> {
+  const replies = await Promise.all(
+    ids.map((id) => members.ask(id, { op: "config", whole: true }, timeoutMs)),
+  );
+  return replies.flatMap(({ result }) => configIn(result) ?? []).map(knownIn).sort((a, b) =>
+    b.number - a.number
+  )[0];
+}
+
+/** Whether the file has another address for this replica than the configuration, and the files of members have it too. */
+async function isReaddressed(
+  id: ReplicaId,
+  file: ClusterConfig,
+  { value }: Known,
+  members: Caller,
+): Promise<boolean> {
+  const [own, agreed] = [file.content, value.content].map((content) =>
+    memberTables(content).find((each) => each.id === id)?.address
+  );
+  if (own === undefined || own === agreed) return false;
+  const statuses = statusesIn(
+    await askStatuses(members, file.members.filter((each) => each.id !== id), JOIN_MS),
+  );
+  return statuses.some(({ peers }) => peers.some((peer) => peer.id === id && peer.address === own));
+}

@@ -1,0 +1,136 @@
+/** Keeps `--rebuild` from giving up the last copy of a key. @module */
+import { isWithout } from "../config/agreed.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
+import { dataRange, groupRange } from "../placement/store_keys.ts";
+import { startWith } from "../protocol/remedy.ts";
+import type { Status } from "../protocol/status.ts";
+import { runningConfig } from "../replica/configuration/stored.ts";
+import { mergeOf } from "../replica/merge.ts";
+import { readStore } from "../storage/recovery/inspection.ts";
+import { MANIFEST } from "../storage/manifest.ts";
+import { statusesIn } from "../view/statuses.ts";
+import { askStatuses } from "../view/ask_statuses.ts";
+import { readStored, type StartProblem } from "./find_cluster.ts";
+import type { Site } from "./site.ts";
+import { foreignProblem, ownerAt } from "./owner.ts";
+
+const ANSWER_MS = 2000;
+
+/**
+ * The refusal if a keyspace has data in the directory, and some of its keys are on no other replica that is up and
+ * complete. The keyspaces in `acceptLoss` are not checked.
+ */
+export async function lastCopyProblem(
+  { config: found, id: starting, site }: {
+    readonly config: ClusterConfig;
+    readonly id: string;
+    readonly site: Site;
+  },
+  acceptLoss: readonly string[],
+): Promise<StartProblem | undefined> {
+  // What counts is whose keys these are, also if --data names the wrong directory.
+  const owner = await ownerAt(site);
+  const id = owner?.cluster === found.cluster ? owner.id : starting;
+  // The cluster does without the copies of a replica that it has removed.
+  const stored = await readStored(site).catch(() => undefined);
+  if (stored !== undefined && isWithout(stored.vote.chosen.value, id)) return undefined;
+  // The file may lack keyspaces and members that commands have added.
+  const isKnown = stored !== undefined && stored.vote.chosen.number >= (found.agreement?.number ?? 0);
+  const config = isKnown ? runningConfig({ stored, file: found }) : found;
+  const peers = config.members.filter((member) => member.id !== id);
+  const caller = site.callerOf(config);
+  const statuses = statusesIn(await askStatuses(caller, peers, ANSWER_MS).finally(() => caller.close()))
+    .filter(({ identity = config.agreement?.identity }) =>
+      identity === (config.agreement?.identity ?? identity)
+    );
+  const bare = [...keyspacesOf(config).values()]
+    .filter((keyspace) => !acceptLoss.includes(keyspace.name) && !isCovered(keyspace, id, statuses));
+  // Nobody copies a dropped keyspace back, so rebuilding one replica after the other would lose it.
+  const dropped = Object.keys(config.dropped ?? {}).filter((name) =>
+    !acceptLoss.includes(name) && !config.purging?.includes(name)
+  );
+  const unsafe = [...bare.map(({ name }) => name), ...dropped];
+  const names = unsafe.length === 0 ? [] : await withData(site, unsafe);
+  if (names.length === 0) return undefined;
+  if (id !== starting) return await foreignProblem(site, { cluster: found.cluster, id: starting });
+  const needed = peers.map((peer) => peer.id).filter((peer) =>
+    bare.some((keyspace) =>
+      keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
+    )
+  );
+  const accepted = `--rebuild --accept-loss ${[...acceptLoss, ...names]}`;
+  const remedy = {
+    ...startWith([id], accepted, `${id} begins empty`),
+    loses: `the keys of ${names.join(", ")} on ${id}`,
+  };
+  return { message: refusal(names, { needed, dropped }), remedy };
+}
+
+/** `needed` are the peers that share these keyspaces, and have shown no copy. */
+function refusal(
+  keyspaces: readonly string[],
+  { needed, dropped }: Record<"needed" | "dropped", readonly string[]>,
+): string {
+  const [names, peers] = [keyspaces.join(", "), needed.join(" ")];
+  const why = keyspaces.every((name) => dropped.includes(name))
+    ? `${names} is dropped, and is not copied from the others`
+    : needed.length === 0
+    ? "no other replica stores these keys"
+    : `${peers} did not answer or lack data; start them and wait until they are up. ` +
+      "If all replicas were restored from copies, start each with --restore instead";
+  return `--rebuild would give up what may be the last copy of keys of ${names}, and has changed nothing: ` +
+    `${why}. To give up this copy anyway, add --accept-loss ${keyspaces.join(",")}`;
+}
+
+/** Whether each key of this replica is also on a replica that has its copy. */
+function isCovered(keyspace: Keyspace, id: string, statuses: readonly Status[]): boolean {
+  const whole = statuses.filter((status) => hasCopy(keyspace, status)).map((status) => status.id);
+  for (let place = 0; place < keyspace.placeCount; place++) {
+    const replicas = keyspace.replicasOfPlace(place);
+    if (replicas.includes(id) && !replicas.some((other) => whole.includes(other))) return false;
+  }
+  return true;
+}
+
+function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolean {
+  if (status === undefined || !status.ready) return false;
+  if (config.mode === "eventual") {
+    return !status.recovering && status.digest?.[`keyspace.${name}`] !== undefined;
+  }
+  return status.groups?.some(({ keyspace, voter }) => keyspace === name && voter) ?? false;
+}
+
+/** The keyspaces that have values or a Raft log in the directory; all of them if it cannot be read. */
+async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
+  try {
+    if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
+    const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));
+    try {
+      return keyspaces.filter((name) =>
+        [dataRange(name), groupRange(name, "l")].some((range) => {
+          const page = store.scan({ ...range, countMax: 1, bytesMax: 1 });
+          return page.entries.length > 0 || page.next !== undefined;
+        })
+      );
+    } finally {
+      for (const table of store.levels.all) table.close();
+    }
+  } catch {
+    // Damaged files may still be the best copy that there is.
+    return keyspaces;
+  }
+}
+
+/** Whether the identity and the store can be read. */
+export async function isIntact(site: Site): Promise<boolean> {
+  const { disk } = site;
+  if (await ownerAt(site) === undefined) return false;
+  try {
+    for (const table of (await readStore(disk, mergeOf({ keyspaces: new Map() }))).levels.all) table.close();
+    return true;
+  } catch {
+    // Whatever the cause, the replica would not start.
+    return false;
+  }
+}

@@ -1,0 +1,47 @@
+/** Moves the content of a data directory out of the way, so that its replica starts empty. @module */
+import { join } from "@std/path";
+import { codeOf } from "../host/disk_error.ts";
+import { LOCK_FILE } from "../storage/identity.ts";
+
+/** Prefix of the subdirectories that keep old content. */
+export const OLD = "old-";
+/** The name of such a subdirectory while files are being moved into it. */
+const INCOMPLETE = `${OLD}incomplete`;
+
+/**
+ * Renames the directory, and returns the new name. A mount point cannot be renamed, and a new directory in place of a
+ * link would be on another disk, so these are emptied instead.
+ */
+export async function setAside(directory: string): Promise<string> {
+  if ((await Deno.lstat(directory)).isSymlink) return await emptyOut(directory);
+  const aside = `${directory}.${timeText()}`;
+  try {
+    await Deno.rename(directory, aside);
+    return aside;
+  } catch (cause) {
+    if (codeOf(cause) === undefined) throw cause;
+    return await emptyOut(directory);
+  }
+}
+
+/** Moves all files except `kept` into a subdirectory, and returns its path. */
+export async function emptyOut(directory: string, kept: readonly string[] = []): Promise<string> {
+  const incomplete = join(directory, INCOMPLETE);
+  const names = (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name)
+    .filter((name) => ![...kept, LOCK_FILE, "lost+found"].includes(name) && !name.startsWith(OLD));
+  await Deno.mkdir(incomplete, { recursive: true });
+  for (const name of names) await Deno.rename(join(directory, name), join(incomplete, name));
+  const old = join(directory, OLD + timeText());
+  await Deno.rename(incomplete, old);
+  return old;
+}
+
+/** Moves the other files too if a process ended within `emptyOut`: a replica cannot start with a part of them. */
+export async function finishEmptying(directory: string, kept: readonly string[] = []): Promise<void> {
+  const moved = await Array.fromAsync(Deno.readDir(join(directory, INCOMPLETE))).catch(() => []);
+  if (moved.length > 0) await emptyOut(directory, kept);
+}
+
+function timeText(): string {
+  return new Date().toISOString().replaceAll(":", "-");
+}

@@ -1,0 +1,51 @@
+/** The steps before a replica opens its store, in their order, for real and simulated machines. @module */
+import { fail, ok, type Result } from "../base/failure.ts";
+import type { ClusterConfig } from "../config/cluster.ts";
+import type { Disk } from "../ports.ts";
+import { type ConfigurationStart, runningConfig } from "../replica/configuration/stored.ts";
+import { type Consents, keepOnly, siftConsents, withConsents } from "./consent.ts";
+import { findStart, type Starting, type StartProblem } from "./find_cluster.ts";
+import { lastCopyProblem } from "./last_copy.ts";
+import { foreignProblem } from "./owner.ts";
+
+/** The steps that differ between machines. Each may also end the start by throwing. */
+export interface StartPorts {
+  /** Called when the configuration is known, before anything is changed. */
+  onFound?(start: ConfigurationStart): Promise<void>;
+  /** Runs `action` while no replica can use the directory. */
+  whileLocked(action: (disk: Disk) => Promise<StartProblem | undefined>): Promise<StartProblem | undefined>;
+  tryAddresses(config: ClusterConfig): StartProblem | undefined;
+  /** Leaves the replica with an empty directory. */
+  setAside(): Promise<void>;
+}
+
+/** Returns what the replica starts with, and the keyspaces for which `--accept-loss` acts. Throws `DamagedConfigurationError`. */
+export async function prepareStart(
+  starting: Starting & Consents,
+  ports: StartPorts,
+): Promise<Result<{ readonly start: ConfigurationStart } & Pick<Consents, "acceptLoss">, StartProblem>> {
+  const { id, file, site } = starting;
+  const consents = await siftConsents(starting, id, site);
+  const { isRebuilt, acceptLoss, given, earlier } = consents;
+  const found = await findStart({ ...starting, isRebuilt });
+  const foreign = await foreignProblem(site, { cluster: file.cluster, id });
+  // Another replica's directory may hold a configuration that does not list this replica.
+  if (!found.ok) return fail(foreign ?? found.failure);
+  const start = withConsents(found.value, consents);
+  if (!start.ok) return start;
+  await ports.onFound?.(start.value);
+  const prepared = ok({ start: start.value, acceptLoss });
+  // A missing or unreadable directory is created or reported when the store is opened.
+  if (await site.disk.list().then(() => false, () => true)) return prepared;
+  const problem = await ports.whileLocked(async (disk) => {
+    // The flags in a foreign directory may still be on the command line of its owner.
+    if (foreign === undefined && earlier.some((flag) => !given.includes(flag))) await keepOnly(given, disk);
+    if (!isRebuilt) return foreign;
+    const config = runningConfig(start.value);
+    // If the port is in use, the start fails, and the data must stay in place.
+    const refusal = ports.tryAddresses(config) ?? await lastCopyProblem({ config, id, site }, acceptLoss);
+    if (refusal === undefined) await ports.setAside();
+    return refusal;
+  });
+  return problem === undefined ? prepared : fail(problem);
+}

@@ -1,0 +1,92 @@
+/** What a replica starts with when the environment takes the place of the cluster file. @module */
+import { join } from "@std/path";
+import { fail, ok, type Result } from "../base/failure.ts";
+import { REAL_CLOCK } from "../client/real_clock.ts";
+import { type ClusterConfig, placeText } from "../config/cluster.ts";
+import type { ProcessOptions } from "../host/process.ts";
+import { type ConfigurationStart, startOf } from "../replica/configuration/stored.ts";
+import type { Known } from "../messages/configuration.ts";
+import type { Starting } from "./find_cluster.ts";
+import { LiveMembers } from "./live_members.ts";
+import { emptyOut, finishEmptying } from "./set_aside.ts";
+import { findView } from "./view_directory.ts";
+import { parseView, SPELLINGS } from "./view_start.ts";
+import { overHttp, ViewRequests } from "./view_requests.ts";
+
+/** The file in which version 0.1.0 kept the members. It counts until the directory has a configuration. */
+export const VIEW_FILE = "view.json";
+
+/** The content of that file. */
+interface StoredView {
+  /** The members and `K` from the environment, as JSON. The file is void if they have changed. */
+  readonly configured: string;
+  readonly view: { readonly at_ms: number; readonly members: readonly string[]; readonly copies?: number };
+}
+
+/** What the flags, and the cluster file or the environment, say about a replica. */
+export type Launch =
+  & Pick<ProcessOptions, "id" | "dataDirectory" | "view" | "afterLeaving">
+  & Pick<Starting, "file" | "oldView">;
+
+/** Reads the environment and the directory. `data` is the value of `--data`. */
+export async function openView(
+  env: ReadonlyMap<string, string>,
+  { data, secret, oldSecret, onLeft }: {
+    readonly data: string | undefined;
+    readonly secret: string | undefined;
+    readonly oldSecret?: string | undefined;
+    /** Called with the directory that has the data of a removed member. */
+    readonly onLeft: (aside: string) => void;
+  },
+): Promise<Result<Launch, string>> {
+  const found = await findView(env, data);
+  if (!found.ok) return found;
+  const { id, dataDirectory, config } = found.value;
+  const file: ClusterConfig = {
+    ...config,
+    ...(secret !== undefined && { secret }),
+    ...(oldSecret !== undefined && { oldSecret }),
+  };
+  const addresses = config.members.map(({ http }) => placeText(http!));
+  const self = addresses[config.members.findIndex((member) => member.id === id)]!;
+  const copies = Number(env.get("K")) || undefined;
+  /** A first configuration with other members than those in the environment. */
+  const firstWith = (members: readonly string[]): Result<Known, string> => {
+    const changed = new Map([...env, ["VIEW", members.join()], ["IPPORT", self], ["PORT", ""]]);
+    const views = SPELLINGS.map((spell) => parseView(changed, spell));
+    const other = views.find((each) => each.ok && each.value.id === id) ?? views[0]!;
+    return other.ok ? ok({ number: 0, value: { content: other.value.config.content } }) : other;
+  };
+  const afterLeaving = async (): Promise<ConfigurationStart> => {
+    onLeft(await emptyOut(dataDirectory));
+    const first = firstWith([self]);
+    if (!first.ok) throw new TypeError(first.failure);
+    const alone = startOf({ id, file, stored: undefined, isNew: true, joined: first.value });
+    if (!alone.ok) throw new TypeError(alone.failure.message);
+    return alone.value;
+  };
+  await finishEmptying(dataDirectory);
+  const earlier = await readView(dataDirectory);
+  if (!earlier.ok) return earlier;
+  const view = earlier.value?.configured === JSON.stringify({ at_ms: 0, members: addresses, copies })
+    ? earlier.value.view
+    : undefined;
+  return ok({
+    ...{ id, dataDirectory, afterLeaving, file },
+    oldView: view && firstWith(view.members),
+    view: new LiveMembers({ self, copies, clock: REAL_CLOCK, requests: new ViewRequests(overHttp(secret)) }),
+  });
+}
+
+async function readView(directory: string): Promise<Result<StoredView | undefined, string>> {
+  const path = join(directory, VIEW_FILE);
+  try {
+    const stored = JSON.parse(await Deno.readTextFile(path));
+    if (stored.view.members.every((member: unknown) => typeof member === "string")) return ok(stored);
+  } catch (cause) {
+    if (cause instanceof Deno.errors.NotFound || cause instanceof Deno.errors.NotADirectory) {
+      return ok(undefined);
+    }
+  }
+  return fail(`${path} is damaged; remove it to start with the members in VIEW`);
+}

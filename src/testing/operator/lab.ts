@@ -1,0 +1,332 @@
+/** The machines of one run, what they have agreed on, and the ways to reach them. @module */
+import type { Random } from "../../base/random.ts";
+import type { Send } from "../../start/view_requests.ts";
+import { idOf, parseView } from "../../start/view_start.ts";
+import { Caller } from "../../client/caller.ts";
+import type { Attempt, AttemptEnd } from "../../client/client.ts";
+import { pause } from "../../client/clock.ts";
+import type { ReplicaAddress } from "../../client/tcp_link.ts";
+import { type ClusterTable, configOf, isWithout, membersOf } from "../../config/agreed.ts";
+import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
+import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
+import type { Known } from "../../messages/configuration.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
+import { Application } from "../../sim/clients/application.ts";
+import { RequestNumbers, SimLink } from "../../sim/world/sim_link.ts";
+import { SimNetwork } from "../../sim/world/sim_network.ts";
+import type { SimWorld } from "../../sim/world/sim_world.ts";
+import type { Directory } from "./directory.ts";
+import { LossJudge } from "./loss_judge.ts";
+import { Machine, type Surroundings } from "./machine.ts";
+
+/** The name of a keyspace says its kind. */
+export const KINDS: Readonly<Record<string, ClusterTable>> = {
+  items: { keys: "text" },
+  carts: { keys: "text", siblings: true },
+  ledger: { keys: "text", mode: "strong" },
+  locks: { keys: "text", mode: "strong" },
+  shelf: { keys: "text", partitioner: "all" },
+};
+
+const SETTINGS = { segment_bytes: 65_536, store_memory_bytes: 65_536, value_bytes_max: 1024 };
+const NETWORK = {
+  sites: [],
+  nearMs: 2,
+  farMs: 2,
+  lossPerMille: 0,
+  duplicatePerMille: 0,
+  stragglerPerMille: 0,
+};
+const SPARE_COUNT = 2;
+
+/** A replica that has stopped less than this time ago may just have answered. */
+const LATELY_MS = 2500;
+
+/** The cluster with which a run begins. */
+export interface Plan {
+  /** The numbers in the ids and addresses of the machines, the founders first. */
+  readonly ids: readonly number[];
+  readonly founderCount: number;
+  /** `K` of a cluster without a file. */
+  readonly copies?: number | undefined;
+  /** The keyspaces of a file, each with its number of copies. */
+  readonly keyspaces: Readonly<Record<string, number>>;
+}
+
+/** What the operator may do. A step may go on beside the next ones. */
+export type Step = (lab: Lab, random: Random) => unknown;
+
+export class Lab implements Surroundings {
+  readonly world: SimWorld;
+  readonly network: SimNetwork;
+  readonly judge: LossJudge;
+  /** The founders first. */
+  readonly machines: readonly Machine[];
+  readonly founderCount: number;
+  /** `K` of a cluster without a file; undefined for a cluster with one. */
+  readonly copies: number | undefined;
+  /** The kinds of step with which the operator changes the cluster in this run. */
+  changes: readonly Step[] = [];
+  /** The operator's own cluster file. */
+  file: ClusterConfig;
+  /** The newest configuration in any directory that is in place. */
+  newest: Known;
+  #placements: ReadonlyMap<string, Keyspace>;
+  readonly #numbers = new RequestNumbers();
+  readonly #upMs = new Map<string, number>();
+  /** The directories of members that a forced change has not known. Their writes are still owed. */
+  readonly #orphans = new Set<Directory>();
+  #callerCount = 0;
+
+  constructor(world: SimWorld, { ids, founderCount, copies, keyspaces }: Plan = drawPlan(world.draw("lab"))) {
+    this.world = world;
+    this.judge = new LossJudge(world, this);
+    this.founderCount = founderCount;
+    this.copies = copies;
+    const places = ids.map((n) => ({
+      host: `10.0.0.${n}`,
+      id: copies === undefined ? `r${n}` : idOf({ host: `10.0.0.${n}`, port: 8080 }),
+    }));
+    const founders = places.slice(0, founderCount);
+    this.file = copies === undefined ? firstFile(founders, keyspaces) : this.viewOf(founders[0]!, founders);
+    this.newest = { number: 0, value: { content: this.file.content } };
+    this.#placements = keyspacesOf(this.file);
+    this.network = new SimNetwork(world, NETWORK, this.file.settings);
+    this.machines = places.map((place) => new Machine(this, { ...place, file: this.file }));
+  }
+
+  machine(id: string): Machine | undefined {
+    return this.machines.find((machine) => machine.id === id);
+  }
+
+  /** The machines that the newest configuration lists, also lost ones. */
+  get members(): Machine[] {
+    return membersOf(this.newest.value).map((id) => this.machine(id)!);
+  }
+
+  directories(): Map<string, Directory> {
+    const isOwn = ({ directory: { chosen, foundedBeside = "" } }: Machine): boolean =>
+      chosen === undefined ||
+      isSameCluster(chosen, this.newest) && foundedBeside !== this.newest.value.identity;
+    const orphans = this.machines.filter(({ directory }) => this.#orphans.has(directory));
+    return new Map(
+      [...this.members, ...orphans].filter((machine) => !machine.isLost && isOwn(machine)).map((
+        { id, directory },
+      ) => [id, directory]),
+    );
+  }
+
+  placementOf(keyspace: string): Keyspace | undefined {
+    return this.#placements.get(keyspace);
+  }
+
+  get keyspaces(): string[] {
+    return [...this.#placements.keys()];
+  }
+
+  wasUpLately(id: string): boolean {
+    return this.machine(id)!.replica.isUp ||
+      this.world.queue.nowMs - (this.#upMs.get(id) ?? -Infinity) < LATELY_MS;
+  }
+
+  /** Called now and then. */
+  look(): void {
+    for (const machine of this.machines) {
+      if (machine.replica.isUp) this.#upMs.set(machine.id, this.world.queue.nowMs);
+      machine.look();
+    }
+  }
+
+  /** Called when a directory has stored a configuration, or was exchanged. */
+  onChosen(by: "product" | "operator"): void {
+    const before = this.newest;
+    const directories = this.machines.filter(({ isLost }) => !isLost).map(({ directory }) => directory);
+    const isSame = (known: Known | undefined): boolean => known !== undefined && isSameCluster(known, before);
+    // Once nothing is left of a cluster, whichever the operator founds next takes its place.
+    const hasRemains = directories.some(({ chosen, values }) => isSame(chosen) && values.length > 0) ||
+      this.members.some(({ directory }) => isSame(directory.chosen));
+    const candidates = directories.filter(({ chosen, hasJoined }) => hasRemains ? isSame(chosen) : hasJoined)
+      .map(({ chosen }) => chosen!);
+    const newest = candidates.reduce(
+      (one, other) => other.number > one.number ? other : one,
+      candidates[0] ?? before,
+    );
+    if (newest.number === before.number && isSame(newest)) return;
+    const [placements, former] = [this.#placements, this.directories()];
+    this.newest = newest;
+    const config = configOf(newest.value);
+    if (config.ok) this.#placements = keyspacesOf(config.value);
+    this.world.trace(`configuration ${newest.number}: `, JSON.stringify(summaryOf(newest.value)));
+    if (!isSame(newest)) {
+      this.judge.onTaken(this.judge.writes.keys(), "the operator has founded another cluster");
+    }
+    if (newest.number < before.number || !isSame(newest)) {
+      return this.judge.onWentBack(isSame(newest) ? newest.number : 0);
+    }
+    for (const [keyspace, { purge }] of Object.entries(newest.value.dropped ?? {})) {
+      if (purge) this.judge.purges.push({ keyspace, number: newest.number });
+    }
+    const { gone = [], absent = {} } = newest.value;
+    for (const id of membersOf(newest.value)) this.#orphans.delete(this.machine(id)!.directory);
+    for (const [id, directory] of former) {
+      const isUnknown = isWithout(newest.value, id) && !gone.includes(id) && !Object.hasOwn(absent, id);
+      if (isUnknown && by === "product" && !isWithout({ content: before.value.content }, id)) {
+        this.#orphans.add(directory);
+      }
+    }
+    const staying = this.directories();
+    for (const [id, { values }] of former) {
+      if (staying.has(id)) continue;
+      if (by === "operator") this.judge.onTaken(values, `a directory was put in place that knows no ${id}`);
+      else this.#onLeft(id, values, placements);
+    }
+  }
+
+  /** A person may give up what only one member has, but not keys that then have no replica. */
+  #onLeft(id: string, values: readonly string[], placements: ReadonlyMap<string, Keyspace>): void {
+    const { gone = [], absent = {} } = this.newest.value;
+    if (!gone.includes(id) && !Object.hasOwn(absent, id)) {
+      const kept = this.judge.owed(values).filter(({ keyspace }) => placements.has(keyspace));
+      this.judge.onRemoved(kept.map(({ value }) => value), `${id} was removed before it had handed it over`);
+    }
+    const bare = this.judge.owed(values).filter((write) =>
+      this.judge.holdersOf(write)?.every((each) => gone.includes(each))
+    );
+    this.judge.onRemoved(
+      bare.map(({ value }) => value),
+      `all its replicas were declared gone: ${gone.join(" ")}`,
+    );
+    this.judge.onTaken(values, `${id} was given up`);
+  }
+
+  /** What a server without a file starts with, if its `VIEW` has these servers. */
+  viewOf(self: { readonly host: string }, servers: readonly { readonly host: string }[]): ClusterConfig {
+    const [IPPORT, VIEW] = [`${self.host}:8080`, servers.map(({ host }) => `${host}:8080`).join()];
+    const view = parseView(new Map(Object.entries({ IPPORT, VIEW, K: `${this.copies}` })));
+    if (!view.ok) throw new TypeError(view.failure);
+    return { ...fileOf({ ...view.value.config.content, settings: SETTINGS })!, isFromEnvironment: true };
+  }
+
+  /** A client. One that runs on a machine is cut off with it. */
+  callerOf({ members }: Pick<ClusterConfig, "members">, on?: string): Caller {
+    const name = `caller ${++this.#callerCount}`;
+    const replicas = this.machines.map(({ replica }) => replica);
+    const link = new SimLink({
+      world: this.world,
+      random: this.world.draw(name),
+      replicas,
+      numbers: this.#numbers,
+    });
+    const process = new Process(this, { name, link, on });
+    return new Caller({
+      link: process,
+      clock: process,
+      replicas: members,
+      areAllMembers: true,
+      timeoutMs: 3000,
+    });
+  }
+
+  /** The requests that servers without a file send each other. */
+  async sendHttp(address: string, { body }: Parameters<Send>[1], from: string): ReturnType<Send> {
+    await this.pause(2);
+    const { id, replica, members } = this.machines.find(({ host }) => address === `${host}:8080`)!;
+    if (!replica.isReady || this.network.isBlocked(from, id)) return undefined;
+    if (body === undefined) {
+      return { status: 200, json: await members!.describe() as Record<string, unknown> };
+    }
+    const added = await members!.add((body as { readonly ip_port: string }).ip_port);
+    return added.ok
+      ? { status: 200, json: { node_id: added.value.changed, number_of_nodes: added.value.aliveCount } }
+      : { status: added.failure.code === "conflict" ? 409 : 503, json: { msg: added.failure.message } };
+  }
+
+  pause(ms: number): Promise<void> {
+    const { queue } = this.world;
+    return pause({
+      after: (ms, run) => (queue.after(ms, () => (queue.needsSettling = true, run())), () => {}),
+    }, ms);
+  }
+
+  /** Lets work go on beside the caller. An exception is a violation. */
+  spawn(work: Promise<unknown>): void {
+    this.world.queue.needsSettling = true;
+    work.catch((error) => this.world.violate("throw", `uncaught error: ${error?.stack ?? error}`));
+  }
+}
+
+/** A client that reaches a replica only at its true address. */
+class Process extends Application {
+  readonly #lab: Lab;
+  readonly #on: string | undefined;
+  readonly #hosts = new Map<string, string>();
+
+  constructor(
+    lab: Lab,
+    { on, ...options }: { readonly name: string; readonly link: SimLink; readonly on?: string | undefined },
+  ) {
+    super(lab.world, { ...options, onBusy(): void {} });
+    this.#lab = lab;
+    this.#on = on;
+  }
+
+  override learn(replicas: readonly ReplicaAddress[] = []): void {
+    for (const { id, host } of replicas) this.#hosts.set(id, host);
+  }
+
+  override attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
+    const { replica } = attempt;
+    const isCut = this.#on !== undefined && this.#lab.network.isBlocked(this.#on, replica);
+    if (!isCut && this.#lab.machine(replica)?.host === this.#hosts.get(replica)) {
+      return super.attempt(attempt, done);
+    }
+    this.after(1, () => done(this.nowMs(), { kind: "unreachable", reason: "no route to the host" }));
+  }
+}
+
+/** Undefined if the content is invalid. */
+export function fileOf(content: ClusterTable): ClusterConfig | undefined {
+  const parsed = parseClusterConfig(content);
+  return parsed.ok ? parsed.value : undefined;
+}
+
+export function addressOf({ host }: { readonly host: string }): string {
+  return `${host}:7411`;
+}
+
+function drawPlan(random: Random): Plan {
+  const founderCount = random.pick([1, 1, 2, 2, 3, 3, 3, 3, 4, 5]);
+  const names = random.shuffle(Object.keys(KINDS)).slice(0, random.between(1, 3));
+  return {
+    founderCount,
+    copies: random.chance(200) ? random.between(1, 3) : undefined,
+    ids: random.shuffle(Array.from({ length: founderCount + SPARE_COUNT }, (_, index) => index + 1)),
+    keyspaces: Object.fromEntries(
+      names.map((name) => [name, Math.min(founderCount, random.pick([1, 2, 3, 3]))]),
+    ),
+  };
+}
+
+function firstFile(
+  founders: readonly { readonly id: string; readonly host: string }[],
+  keyspaces: Plan["keyspaces"],
+): ClusterConfig {
+  const names = Object.keys(keyspaces);
+  const tables = names.map((name) => [name, { ...KINDS[name], replication: keyspaces[name] }]);
+  return fileOf({
+    cluster: "lab",
+    ...(names.length > 1 && { default_keyspace: names[0] }),
+    replica: founders.map((each) => ({ id: each.id, address: addressOf(each) })),
+    keyspace: Object.fromEntries(tables),
+    settings: SETTINGS,
+  })!;
+}
+
+function isSameCluster({ value: one }: Known, { value: other }: Known): boolean {
+  if (one.identity !== undefined && other.identity !== undefined) return one.identity === other.identity;
+  return (one.founders ?? membersOf(one)).join() === (other.founders ?? membersOf(other)).join();
+}
+
+function summaryOf({ content, former: _former, ...rest }: Agreed): object {
+  return { members: membersOf({ content }), keyspace: content.keyspace, ...rest };
+}

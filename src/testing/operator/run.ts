@@ -1,0 +1,90 @@
+/** One run: an operator who does anything, and then only what the product advises. @module */
+import { contentHash } from "../../config/agreed.ts";
+import { type Complaint, SimWorld } from "../../sim/world/sim_world.ts";
+import { followAdvice } from "./advice.ts";
+import { Clients } from "./clients.ts";
+import { Lab, type Plan } from "./lab.ts";
+import { drawKinds } from "./steps.ts";
+
+const LOOK_MS = 250;
+const START_MS = 3000;
+
+export interface OperatorResult {
+  readonly seed: number;
+  /** The first violation. */
+  readonly violation: Complaint | undefined;
+  readonly acknowledged: number;
+  readonly trace: string;
+}
+
+export interface RunOptions {
+  readonly onTrace?: ((atMs: number, line: string) => void) | undefined;
+  /** A test gives the cluster and the steps, which are otherwise drawn. */
+  readonly plan?: Plan;
+  readonly story?: (lab: Lab) => Promise<void>;
+}
+
+export async function runOperator(
+  seed: number,
+  { onTrace, plan, story = drawSteps }: RunOptions = {},
+): Promise<OperatorResult> {
+  const world = new SimWorld({ seed, onTrace });
+  const lab = new Lab(world, plan);
+  let isOver = false;
+  lab.spawn(operate(lab, story).finally(() => isOver = true));
+  while (!isOver && world.complaints.length === 0) {
+    await world.runUntil(world.queue.nowMs + LOOK_MS);
+    lab.look();
+  }
+  const acknowledged = [...lab.judge.writes.values()].filter((write) => write.acknowledged).length;
+  return { seed, violation: world.complaints[0], acknowledged, trace: world.traceHash };
+}
+
+async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<void> {
+  const clients = new Clients(lab);
+  lab.world.trace("file: ", JSON.stringify(lab.file.content));
+  for (const machine of lab.machines.slice(0, lab.founderCount)) {
+    if (lab.copies !== undefined) machine.file = lab.viewOf(machine, lab.machines.slice(0, lab.founderCount));
+    machine.start();
+  }
+  lab.spawn(clients.run());
+  await lab.pause(START_MS);
+  await story(lab);
+  await lab.pause(1000);
+  clients.isOver = true;
+  lab.network.heal();
+  if (!await followAdvice(lab)) return;
+  expectOneOfEach(lab);
+  await clients.readAll();
+}
+
+async function drawSteps(lab: Lab): Promise<void> {
+  const random = lab.world.draw("operator");
+  const kinds = drawKinds(lab, random);
+  const steps: Promise<unknown>[] = [];
+  for (let count = random.between(2, 8); count > 0; count--) {
+    const [step, own] = [random.pick(kinds), random.fork()];
+    steps.push((async () => await step(lab, own))());
+    lab.spawn(steps.at(-1)!);
+    await lab.pause(random.pick([0, 200, 1500, 4000]) + random.below(200));
+  }
+  await Promise.allSettled(steps);
+}
+
+/** A healthy cluster has one configuration, and one group for each strong keyspace. */
+function expectOneOfEach({ members, keyspaces, world }: Lab): void {
+  const agreed = members.map(({ directory: { chosen } }) => chosen).filter((chosen) => chosen?.number);
+  if (new Set(agreed.map((chosen) => contentHash({ ...chosen }))).size > 1) {
+    world.violate(
+      "two_configurations",
+      `healthy with the configurations ${agreed.map((each) => each!.number).join(" ")}`,
+    );
+  }
+  for (const name of keyspaces) {
+    const voters = members.filter(({ replica }) => replica.groups.some(({ keyspace }) => keyspace === name));
+    const groups = new Set(voters.map(({ directory }) => directory.groupOf(name)?.group));
+    if (groups.size > 1) {
+      world.violate("two_groups", `healthy with the groups ${[...groups].join(" ")} of ${name}`);
+    }
+  }
+}

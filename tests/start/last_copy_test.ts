@@ -1,0 +1,38 @@
+/** Tests of `src/start/last_copy.ts`. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { join } from "@std/path";
+import { lastCopyProblem } from "../../src/start/last_copy.ts";
+import { parseClusterConfig } from "../../src/config/cluster.ts";
+import { CONFIGURATION_FILE, encodeStored } from "../../src/replica/configuration/stored.ts";
+import { MANIFEST } from "../../src/storage/manifest.ts";
+import { siteAt } from "../../src/start/site.ts";
+
+function contentOf(id: string): Record<string, unknown> {
+  return {
+    cluster: "lab",
+    replica: [{ id, address: "127.0.0.1:1" }],
+    keyspace: { main: { replication: 1 } },
+  };
+}
+
+Deno.test("--rebuild protects the only copy of a member, but not that of a replica that was removed", async () => {
+  const dataDirectory = await Deno.makeTempDir();
+  const config = parseClusterConfig(contentOf("r1"));
+  assert(config.ok);
+  const problemWith = async (member: string): Promise<string | undefined> => {
+    const vote = { chosen: { number: 4, value: { content: contentOf(member) } } };
+    await Deno.writeFile(
+      join(dataDirectory, CONFIGURATION_FILE),
+      encodeStored({ vote, file: contentOf("r1") }),
+    );
+    return (await lastCopyProblem({ config: config.value, id: "r1", site: siteAt(dataDirectory) }, []))
+      ?.message;
+  };
+  try {
+    await Deno.writeTextFile(join(dataDirectory, MANIFEST), "damaged");
+    assertStringIncludes(await problemWith("r1") ?? "", "last copy of keys of main");
+    assertEquals(await problemWith("r2"), undefined);
+  } finally {
+    await Deno.remove(dataDirectory, { recursive: true });
+  }
+});
