@@ -21,8 +21,8 @@ const STEPS = [
     advice: "each line above names a problem and its fix",
   },
   {
-    name: "quick tests",
-    args: ["run", "-A", "scripts/test.ts"],
+    name: "quick and dear tests",
+    args: ["run", "-A", "scripts/test.ts", "--dear"],
     advice: '`deno task test "part of the test\'s name"` runs a failing test alone',
   },
   {

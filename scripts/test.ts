@@ -7,9 +7,12 @@ import { parseArgs } from "@std/cli/parse-args";
 import { typedDeno } from "../src/cli/local/program.ts";
 import { UsageError } from "../src/cli/text/arguments.ts";
 import { print, printError } from "./print.ts";
+import { budgetLines, COSTS_FILE, writeCosts } from "./test/costs.ts";
+import { AFTER_FILE } from "./test/registration.ts";
+import { plainName, type TestResult } from "./test/results.ts";
 import { summaryLines, timeLines } from "./test/output.ts";
 import { InterruptedError, runTests } from "./test/run.ts";
-import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "./test/selection.ts";
+import { DEAR_LIST, pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "./test/selection.ts";
 import { testsOfUnchangedTools } from "./test/tools.ts";
 
 const HELP =
@@ -17,7 +20,8 @@ const HELP =
 
 A filter is a part of a test file's path, or a part of a test's name.
 
-  --all            also run the files in ${SLOW_LIST}, except those of tools that are unchanged since the last report
+  --dear           also run the tests in ${DEAR_LIST}, and compare the quick ones with their budget
+  --all            also run those and the files in ${SLOW_LIST}, except those of tools that are unchanged since the last report
   --shipped FILE   child processes run this program, and so do all commands in the files of ${SHIPPED_LIST}
   --times          print the seconds of each file
   --slowest N      print the seconds of the N slowest files
@@ -29,13 +33,14 @@ A filter is a part of a test file's path, or a part of a test's name.
   deno task test "a receipt is one line"
   deno task test hints -- --trace-leaks
 
-Some tests use random cases. A failure is printed with the command that repeats the same cases.`;
+Some tests use random cases. A failure is printed with the command that repeats the same cases.
+UPDATE=1 with --dear or --all renews ${COSTS_FILE}, by which the files are dealt to processes.`;
 
 /** Resolves to the exit code. Throws `UsageError` and `InterruptedError`. */
 async function run(args: readonly string[]): Promise<number> {
   const flags: string[] = [];
   const given = parseArgs(args, {
-    boolean: ["all", "times", "verbose", "help"],
+    boolean: ["all", "dear", "times", "verbose", "help"],
     string: ["_", "shipped", "slowest"],
     alias: { h: "help" },
     "--": true,
@@ -50,8 +55,10 @@ async function run(args: readonly string[]): Promise<number> {
   const texts = readTestFiles();
   const slow = filters.length === 0 ? readList(SLOW_LIST) : [];
   const skipped = given.all ? testsOfUnchangedTools(slow) : slow;
-  for (const path of skipped) texts.delete(path);
-  const selection = pickTests(filters, texts);
+  const isQuick = filters.length === 0 && !given.all && !given.dear;
+  const except = isQuick ? readList(DEAR_LIST) : undefined;
+  for (const path of [...skipped, ...except ?? []]) texts.delete(path);
+  const selection = { ...pickTests(filters, texts), except };
   const beganMs = performance.now();
   const results = await runTests(selection, texts, {
     shipped: given.shipped as string | undefined,
@@ -64,13 +71,33 @@ async function run(args: readonly string[]): Promise<number> {
     );
   }
   if (timesMax > 0) print(timeLines(results).slice(0, timesMax).join("\n"));
+  if (filters.length === 0 && !isQuick) reportCosts(results);
   if (given.all) {
     for (const path of skipped) print(`${path} did not run: its tool is unchanged since tests/REPORT.md`);
   } else if (skipped.length > 0) {
-    print(`${skipped.length} slow files did not run; ${typedDeno()} task test --all runs them too`);
+    print(
+      `${skipped.length} slow files${
+        isQuick ? " and the dear tests" : ""
+      } did not run; ${typedDeno()} task test --all runs them too`,
+    );
   }
   print(summaryLines(results, (performance.now() - beganMs) / 1000).join("\n"));
   return results.some(({ outcome }) => outcome === "failed") ? 1 : 0;
+}
+
+/** Requires: the quick and the dear tests have run. */
+function reportCosts(results: readonly TestResult[]): void {
+  const dear = readList(DEAR_LIST);
+  const listed = new Set([...dear, ...readList(SLOW_LIST)]);
+  const namesOf = (
+    result: TestResult,
+  ): string[] => [result.file, result.file + AFTER_FILE + plainName(result)];
+  const isQuick = (result: TestResult): boolean => !namesOf(result).some((name) => listed.has(name));
+  for (const line of new Set(dear).difference(new Set(results.flatMap(namesOf)))) {
+    print(`${DEAR_LIST} names no test with: ${line}`);
+  }
+  print(budgetLines(results.filter(isQuick)).join("\n"));
+  if (Deno.env.get("UPDATE")) writeCosts(results, isQuick, [...readTestFiles().keys()]);
 }
 
 try {

@@ -2,6 +2,7 @@
 import { join, toFileUrl } from "@std/path";
 import { attempt } from "../../src/base/attempt.ts";
 import { ROOT } from "../repository.ts";
+import { AFTER_FILE, type Registration } from "./registration.ts";
 import { parseTestResults, type TestResult } from "./results.ts";
 
 /** The files of one process, and how to run them. */
@@ -9,6 +10,8 @@ export interface Batch {
   readonly paths: readonly string[];
   /** Only tests whose names contain this text run. */
   readonly name: string | undefined;
+  /** See `Registration`. */
+  readonly except?: readonly string[] | undefined;
   /** More flags for `deno test`. */
   readonly flags: readonly string[];
   readonly env: Readonly<Record<string, string>>;
@@ -37,7 +40,8 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
   const directory = await Deno.makeTempDir({ prefix: "quartet-tests-" });
   try {
     const [module, junit] = [join(directory, "batch.js"), join(directory, "results.xml")];
-    await Deno.writeTextFile(module, moduleOf(batch));
+    const costsFile = join(directory, "costs.json");
+    await Deno.writeTextFile(module, moduleOf(batch, costsFile));
     const config = batch.paths[0]!.startsWith(BROWSER_TESTS) ? `${BROWSER_TESTS}deno.json` : "deno.json";
     const stream = batch.isVerbose ? "inherit" : "piped";
     const ended = await new Deno.Command(Deno.execPath(), {
@@ -54,7 +58,9 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
     }).output();
     const decoder = new TextDecoder();
     const output = batch.isVerbose ? "" : decoder.decode(ended.stdout) + decoder.decode(ended.stderr);
-    const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "");
+    const costs = attempt(() => JSON.parse(Deno.readTextFileSync(costsFile))) ?? {};
+    const results = parseTestResults(attempt(() => Deno.readTextFileSync(junit)) ?? "")
+      .map((each): TestResult => ({ ...each, cpuSeconds: costs[each.file + AFTER_FILE + each.name] }));
     if (!ended.success && results.every(({ outcome }) => outcome !== "failed")) {
       results.push({ file: batch.paths[0]!, name: "", outcome: "failed", seconds: 0 });
     }
@@ -64,11 +70,11 @@ export async function runBatch(batch: Batch, signal: AbortSignal): Promise<Batch
   }
 }
 
-function moduleOf({ paths, name }: Batch): string {
+function moduleOf({ paths, name = "", except = [] }: Batch, costsFile: string): string {
   const url = (path: string): string => JSON.stringify(toFileUrl(join(ROOT, path)).href);
   return `import { register } from ${url("scripts/test/registration.ts")};
 await register({
 ${paths.map((path) => `  ${JSON.stringify(path)}: () => import(${url(path)}),`).join("\n")}
-}, ${JSON.stringify(name ?? "")});
+}, ${JSON.stringify({ part: name, except, costsFile } satisfies Registration)});
 `;
 }

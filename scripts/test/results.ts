@@ -8,6 +8,8 @@ export interface TestResult {
   readonly name: string;
   readonly outcome: "passed" | "failed" | "ignored";
   readonly seconds: number;
+  /** Absent unless the test has passed. */
+  readonly cpuSeconds?: number | undefined;
   /** The errors of a failed test and of its steps. Absent if an uncaught error ended the process first. */
   readonly error?: string;
 }

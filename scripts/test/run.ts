@@ -3,6 +3,7 @@ import { resolve } from "@std/path";
 import { print } from "../print.ts";
 import { ROOT } from "../repository.ts";
 import { type Batch, runBatch } from "./batch.ts";
+import { costsOfFiles, deal } from "./costs.ts";
 import { describeFailures } from "./output.ts";
 import { runPool } from "./pool.ts";
 import type { TestResult } from "./results.ts";
@@ -29,7 +30,7 @@ export class InterruptedError extends Error {
 
 /**
  * Loading the sources and warming them up takes longer than most test files do, so files share a process. With fewer
- * processes, more cores would be idle at the end.
+ * processes, more cores would be idle at the end. The quick tests are even enough for one process on each core.
  */
 const SHARED_PER_CORE = 4;
 
@@ -77,9 +78,9 @@ function copyOf(shipped: string): string {
   return `${resolve(ROOT, shipped)}-for-tests`;
 }
 
-/** The files that wait come first and the quick ones last, so that all cores have work until the end. */
+/** The files that wait come first and the cheap ones last, so that all cores have work until the end. */
 function batchesOf(
-  { paths, name }: Selection,
+  { paths, name, except }: Selection,
   texts: ReadonlyMap<string, string>,
   { shipped, flags = [], isVerbose = false }: RunOptions,
 ): Batch[] {
@@ -90,22 +91,17 @@ function batchesOf(
   const alone = new Set(
     [...waiting, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
   );
-  const count = SHARED_PER_CORE * navigator.hardwareConcurrency;
-  // Neighbours test the same code. Slow files are dealt out in turn, since most are simulations, and neighbours too.
-  const others = paths.filter((path) => !alone.has(path));
-  const dealt = others.filter((path) => slow.includes(path));
-  const quick = others.filter((path) => !slow.includes(path));
-  const groups = [
-    ...Map.groupBy(dealt, (_, index) => index % count).values(),
-    ...Map.groupBy(quick, (_, index) => Math.floor(index * count / quick.length)).values(),
-  ];
+  const shared = paths.filter((path) => !alone.has(path));
+  const costOf = costsOfFiles({ isQuickOnly: except !== undefined });
+  const count = navigator.hardwareConcurrency * (except === undefined ? SHARED_PER_CORE : 1);
+  const groups = deal(shared, count, costOf);
   const seed = Deno.env.get("QUARTET_SEED") || String(Math.floor(Math.random() * 1e6));
   return [...[...alone].map((path) => [path]), ...groups].map((own) => {
     const binary = shippedPaths.includes(own[0]!) ? shipped : Deno.env.get("QUARTET_BINARY");
     const env: Record<string, string> = { QUARTET_SEED: seed };
     if (binary) env.QUARTET_BINARY = binary;
     else if (shipped) env.QUARTET_BUNDLE = copyOf(shipped);
-    return { paths: own, name, flags, env, isVerbose };
+    return { paths: own, name, except, flags, env, isVerbose };
   });
 }
 

@@ -6,6 +6,9 @@ import { ROOT } from "../repository.ts";
 /** The files that run only with `--all` or a filter. */
 export const SLOW_LIST = "tests/slow.txt";
 
+/** The files and single tests that run only with `--dear`, `--all` or a filter. */
+export const DEAR_LIST = "tests/dear.txt";
+
 /** The files that test the program of `--shipped`. */
 export const SHIPPED_LIST = "tests/shipped.txt";
 
@@ -13,6 +16,8 @@ export interface Selection {
   readonly paths: readonly string[];
   /** Part of a test's name. */
   readonly name?: string;
+  /** In a run of the quick tests: the lines of `DEAR_LIST`. */
+  readonly except?: readonly string[];
 }
 
 /** The text of each test file, by its `/`-separated path in the repository, in the order of the paths. */

@@ -78,7 +78,7 @@ clusterTest(
   { inProcess: true },
   async (cluster) => {
     for (const key of ["0", "255"]) {
-      await expectCode(0, cluster.client("put", key, `at ${key}`));
+      await expectCode(0, cluster.client("put", key, `at ${key}`, "ALL"));
       assertEquals((await expectCode(0, cluster.client("get", key))).stdout, `at ${key}\n`);
     }
     for (const key of ["256", "-1", "1.5", "x", ""]) {
@@ -112,7 +112,7 @@ clusterTest(
     ];
     for (const { value, words, stdin = "" } of puts) {
       await expectCode(0, cluster.clientWithInput(stdin, "put", ...words));
-      assertEquals((await expectCode(0, cluster.client("get", "1"))).stdout, `${value}\n`);
+      assertEquals((await expectCode(0, cluster.client("get", "1", "ALL"))).stdout, `${value}\n`);
     }
   },
 );

@@ -1,6 +1,7 @@
 /** Tests of `deno task test`: its filters, its lists, and what it prints. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
 import { runBatch } from "../../scripts/test/batch.ts";
+import { budgetLines, deal } from "../../scripts/test/costs.ts";
 import { describeFailures, summaryLines, timeLines } from "../../scripts/test/output.ts";
 import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "../../scripts/test/selection.ts";
 import { testsOfUnchangedTools } from "../../scripts/test/tools.ts";
@@ -15,6 +16,27 @@ Deno.test("Each file in the lists of slow and of shipped tests exists, and is li
     assertEquals(paths.filter((path) => !all.has(path)), []);
     assertEquals(paths, [...new Set(paths)]);
   }
+});
+
+Deno.test("Files are dealt by their cost, and neighbours stay together", () => {
+  const costs: Record<string, number> = { a: 1, b: 1, c: 1, d: 2, e: 6 };
+  assertEquals(deal(Object.keys(costs), 2, (path) => costs[path]!), [["e"], ["a", "b", "c", "d"]]);
+});
+
+Deno.test("A quick test that takes more than its share is named, and so is a sum over the budget", () => {
+  const cheap = {
+    file: "a_test.ts",
+    name: "cheap",
+    outcome: "passed",
+    seconds: 9,
+    cpuSeconds: 0.01,
+  } as const;
+  const many = Array(200).fill(cheap);
+  assertEquals(budgetLines(many), ["200 quick tests took 2.0 s of CPU time: within their budget of 25 s"]);
+  assertEquals(budgetLines([...many, { ...cheap, name: "dear", cpuSeconds: 30 }]).slice(1), [
+    " 30.00 s  a_test.ts :: dear",
+    "201 quick tests took 32.0 s of CPU time: OVER their budget of 25 s",
+  ]);
 });
 
 /** This test also runs by default, to notice a replica that does not start, answer or survive a kill. */
