@@ -1,0 +1,15 @@
+/** Tests of `src/replica/eventual/scan_digest.ts`. @module */
+import { assertEquals } from "@std/assert";
+import { utf8ByteString } from "../../../src/base/bytes.ts";
+import type { HeldEntry } from "../../../src/replica/core/pages.ts";
+import { withShared } from "../../../src/replica/eventual/scan_digest.ts";
+
+function entries(...keys: string[]): HeldEntry[] {
+  return keys.map((key) => ({ key: utf8ByteString(key), held: [] }));
+}
+
+Deno.test("A peer's page gets back the keys that it has left out, and is refused if one then comes twice", () => {
+  const page = { entries: entries("b", "d"), more: false };
+  assertEquals(withShared(page, entries("a", "c"))?.entries, entries("a", "b", "c", "d"));
+  assertEquals(withShared(page, entries("a", "d")), undefined);
+});
