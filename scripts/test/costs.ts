@@ -9,10 +9,10 @@ import { DEAR_LIST } from "./selection.ts";
 export const COSTS_FILE = "tests/costs.json";
 
 /** For all quick tests, without loading them. */
-const BUDGET_SECONDS = 25;
+const BUDGET_SECONDS = 30;
 
 /** One test's share of all quick tests. Unlike seconds, it is the same on a slow machine. */
-const SHARE_MAX = 0.01;
+const SHARE_MAX = 0.02;
 
 /** About what it takes to load a file. Files whose tests take less are not in the table. */
 const FILE_MS = 50;

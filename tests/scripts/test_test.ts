@@ -32,10 +32,10 @@ Deno.test("A quick test that takes more than its share is named, and so is a sum
     cpuSeconds: 0.01,
   } as const;
   const many = Array(200).fill(cheap);
-  assertEquals(budgetLines(many), ["200 quick tests took 2.0 s of CPU time: within their budget of 25 s"]);
+  assertEquals(budgetLines(many), ["200 quick tests took 2.0 s of CPU time: within their budget of 30 s"]);
   assertEquals(budgetLines([...many, { ...cheap, name: "dear", cpuSeconds: 30 }]).slice(1), [
     " 30.00 s  a_test.ts :: dear",
-    "201 quick tests took 32.0 s of CPU time: OVER their budget of 25 s",
+    "201 quick tests took 32.0 s of CPU time: OVER their budget of 30 s",
   ]);
 });
 
