@@ -169,7 +169,7 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
       recovering: false,
       hints: 0,
       hint_bytes: 0,
-      complete_told: (STAGE_WALL_MS + 800) * 2048 - 1,
+      complete_told: (STAGE_WALL_MS + 850) * 2048 - 1,
     },
   ]);
   assertEquals([counters.puts, counters.gets], [1, undefined]);
