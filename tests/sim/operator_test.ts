@@ -4,7 +4,8 @@
  * @module
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { fileOf, type Lab, type Plan } from "../../src/testing/operator/lab.ts";
+import type { Lab } from "../../src/testing/operator/lab.ts";
+import { fileOf, type Plan } from "../../src/testing/operator/plan.ts";
 import type { Machine } from "../../src/testing/operator/machine.ts";
 import { runOperator } from "../../src/testing/operator/run.ts";
 import { changePeers, replaceDirectory, restoreAll, startWith } from "../../src/testing/operator/steps.ts";

@@ -6,7 +6,8 @@
 import { configOf, isWithout } from "../../config/agreed.ts";
 import type { Remedy } from "../../protocol/remedy.ts";
 import type { Health } from "../../view/health.ts";
-import { addressOf, fileOf, type Lab } from "./lab.ts";
+import type { Lab } from "./lab.ts";
+import { addressOf, fileOf } from "./plan.ts";
 import type { Machine } from "./machine.ts";
 import { replaceDirectory, startWith, swapDisks } from "./steps.ts";
 import { runClient } from "./terminal.ts";

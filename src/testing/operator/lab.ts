@@ -6,8 +6,8 @@ import { Caller } from "../../client/caller.ts";
 import type { Attempt, AttemptEnd } from "../../client/client.ts";
 import { pause } from "../../client/clock.ts";
 import type { ReplicaAddress } from "../../client/tcp_link.ts";
-import { type ClusterTable, configOf, isWithout, membersOf } from "../../config/agreed.ts";
-import { type ClusterConfig, parseClusterConfig } from "../../config/cluster.ts";
+import { configOf, isWithout, membersOf } from "../../config/agreed.ts";
+import type { ClusterConfig } from "../../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { Known } from "../../messages/configuration.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
@@ -18,17 +18,8 @@ import type { SimWorld } from "../../sim/world/sim_world.ts";
 import type { Directory } from "./directory.ts";
 import { LossJudge } from "./loss_judge.ts";
 import { Machine, type Surroundings } from "./machine.ts";
+import { drawPlan, fileOf, firstFile, type Plan, SETTINGS } from "./plan.ts";
 
-/** The name of a keyspace says its kind. */
-export const KINDS: Readonly<Record<string, ClusterTable>> = {
-  items: { keys: "text" },
-  carts: { keys: "text", siblings: true },
-  ledger: { keys: "text", mode: "strong" },
-  locks: { keys: "text", mode: "strong" },
-  shelf: { keys: "text", partitioner: "all" },
-};
-
-const SETTINGS = { segment_bytes: 65_536, store_memory_bytes: 65_536, value_bytes_max: 1024 };
 const NETWORK = {
   sites: [],
   nearMs: 2,
@@ -37,21 +28,9 @@ const NETWORK = {
   duplicatePerMille: 0,
   stragglerPerMille: 0,
 };
-const SPARE_COUNT = 2;
 
 /** A replica that has stopped less than this time ago may just have answered. */
 const LATELY_MS = 2500;
-
-/** The cluster with which a run begins. */
-export interface Plan {
-  /** The numbers in the ids and addresses of the machines, the founders first. */
-  readonly ids: readonly number[];
-  readonly founderCount: number;
-  /** `K` of a cluster without a file. */
-  readonly copies?: number | undefined;
-  /** The keyspaces of a file, each with its number of copies. */
-  readonly keyspaces: Readonly<Record<string, number>>;
-}
 
 /** What the operator may do. A step may go on beside the next ones. */
 export type Step = (lab: Lab, random: Random) => unknown;
@@ -282,44 +261,6 @@ class Process extends Application {
     }
     this.after(1, () => done(this.nowMs(), { kind: "unreachable", reason: "no route to the host" }));
   }
-}
-
-/** Undefined if the content is invalid. */
-export function fileOf(content: ClusterTable): ClusterConfig | undefined {
-  const parsed = parseClusterConfig(content);
-  return parsed.ok ? parsed.value : undefined;
-}
-
-export function addressOf({ host }: { readonly host: string }): string {
-  return `${host}:7411`;
-}
-
-function drawPlan(random: Random): Plan {
-  const founderCount = random.pick([1, 1, 2, 2, 3, 3, 3, 3, 4, 5]);
-  const names = random.shuffle(Object.keys(KINDS)).slice(0, random.between(1, 3));
-  return {
-    founderCount,
-    copies: random.chance(200) ? random.between(1, 3) : undefined,
-    ids: random.shuffle(Array.from({ length: founderCount + SPARE_COUNT }, (_, index) => index + 1)),
-    keyspaces: Object.fromEntries(
-      names.map((name) => [name, Math.min(founderCount, random.pick([1, 2, 3, 3]))]),
-    ),
-  };
-}
-
-function firstFile(
-  founders: readonly { readonly id: string; readonly host: string }[],
-  keyspaces: Plan["keyspaces"],
-): ClusterConfig {
-  const names = Object.keys(keyspaces);
-  const tables = names.map((name) => [name, { ...KINDS[name], replication: keyspaces[name] }]);
-  return fileOf({
-    cluster: "lab",
-    ...(names.length > 1 && { default_keyspace: names[0] }),
-    replica: founders.map((each) => ({ id: each.id, address: addressOf(each) })),
-    keyspace: Object.fromEntries(tables),
-    settings: SETTINGS,
-  })!;
 }
 
 function isSameCluster({ value: one }: Known, { value: other }: Known): boolean {

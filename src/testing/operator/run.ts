@@ -3,7 +3,8 @@ import { contentHash } from "../../config/agreed.ts";
 import { type Complaint, SimWorld } from "../../sim/world/sim_world.ts";
 import { followAdvice } from "./advice.ts";
 import { Clients } from "./clients.ts";
-import { Lab, type Plan } from "./lab.ts";
+import { Lab } from "./lab.ts";
+import type { Plan } from "./plan.ts";
 import { drawKinds } from "./steps.ts";
 
 const LOOK_MS = 250;

@@ -9,7 +9,8 @@ import { withMember, withoutMember } from "../../cli/cluster/edits.ts";
 import { type ClusterTable, membersOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { withEdits } from "../../config/edits.ts";
-import { addressOf, fileOf, KINDS, type Lab, type Step } from "./lab.ts";
+import type { Lab, Step } from "./lab.ts";
+import { addressOf, fileOf, KINDS } from "./plan.ts";
 import type { CommandLine, Machine, Stowed } from "./machine.ts";
 import { runClient } from "./terminal.ts";
 

@@ -1,6 +1,6 @@
 /** `apply` says ok if, and only if, the cluster runs what the file says. @module */
 import { assertEquals } from "@std/assert";
-import { fileOf } from "../../../src/testing/operator/lab.ts";
+import { fileOf } from "../../../src/testing/operator/plan.ts";
 import { runClient } from "../../../src/testing/operator/terminal.ts";
 import { memberTables } from "../../../src/config/agreed.ts";
 import { inLab } from "../../harness/lab.ts";
