@@ -43,7 +43,11 @@ function unservedIn(
     .filter((each) => mode === "eventual" && each.alive && each.recovering).map((each) => each.id);
   // A large ring has thousands of lists, and many keyspaces may share it.
   const placement = `${mode} ${keyspace.config.keys} ${keyspace.countingName}`;
-  const isCounted = (each: string): boolean => !down.includes(each) && !lacking.includes(each);
+  const members = [id, ...peers.map((peer) => peer.id)];
+  // Until its keys have moved, a replica that was declared gone is in their placement, but is no peer.
+  const gone = keyspace.config.on?.filter((each) => !members.includes(each)) ?? [];
+  const isCounted = (each: string): boolean =>
+    !down.includes(each) && !lacking.includes(each) && !gone.includes(each);
   const counts = counted.get(placement) ??
     [...new Set(keyspace.replicasAfter(undefined).map((list) => list.filter(isCounted).length))];
   counted.set(placement, counts);
@@ -59,7 +63,11 @@ function unservedIn(
     const holders = ids.filter((each) => keyspace.isCountedOn(each));
     return holders.length === 0 ? [] : [`${listed(holders)} ${what}`];
   };
-  const reasons = [...named(down, "cannot be reached"), ...named(lacking, "must still catch up")];
+  const reasons = [
+    ...named(down, "cannot be reached"),
+    ...named(gone, gone.length === 1 ? "is gone" : "are gone"),
+    ...named(lacking, "must still catch up"),
+  ];
   return {
     keyspace: name,
     levels,

@@ -119,7 +119,7 @@ export class PeerLink {
   #wake: () => void = () => {};
   #lastReason = "";
   /** The time of the first failure since the link was last up; undefined if there was no failure. */
-  #failingSinceMs: number | undefined;
+  #failing: { readonly runId: string | undefined; readonly sinceMs: number } | undefined;
   /** The hello that the last dial received, if the hello came from the expected peer. */
   #server: ServerHello | undefined;
 
@@ -404,7 +404,7 @@ export class PeerLink {
     channel.limitInput(LINE_BYTES_CEILING);
     this.#isUp = true;
     this.#lastReason = "";
-    this.#failingSinceMs = undefined;
+    this.#failing = undefined;
     this.#context.onWarning(this.#warningName, undefined);
     this.#context.onState(this.#member, "up", this.#peerVersion);
     this.#endFirstDial();
@@ -482,15 +482,18 @@ export class PeerLink {
    */
   #watchAddress(): void {
     const { self, settings } = this.#context;
-    this.#failingSinceMs ??= this.#context.nowMs();
     const caller = this.#context.callerOf(this.#member);
+    // Dials that failed before this process of the peer connected say nothing about its address.
+    if (this.#failing === undefined || this.#failing.runId !== caller?.hello.run_id) {
+      this.#failing = { runId: caller?.hello.run_id, sinceMs: this.#context.nowMs() };
+    }
     const heardMs = caller?.heardMs ?? -Infinity;
     // If the peer itself answered the dial, the peer can be reached, and the log shows the reason for
     // the failure.
     const isUnreached = this.#server === undefined || this.#server.run_id !== caller?.hello.run_id;
     // Warns only after the failure timeout. Why: a peer that has just started, or is stopping, is connected
     // for a moment without listening.
-    if (caller !== undefined && isUnreached && heardMs - this.#failingSinceMs >= settings.failureTimeoutMs) {
+    if (caller !== undefined && isUnreached && heardMs - this.#failing.sinceMs >= settings.failureTimeoutMs) {
       this.#context.onWarning(this.#warningName, unreachableText(self.id, this.#member, caller));
     } else if (this.#context.nowMs() - heardMs >= Math.max(settings.failureTimeoutMs, this.#quietMsMax)) {
       this.#context.onWarning(this.#warningName, undefined);

@@ -1,5 +1,6 @@
 /** Tests of partitioners on real replicas. @module */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { eventually } from "../../src/testing/eventually.ts";
 import { clusterTest } from "../harness/processes.ts";
 
 clusterTest(
@@ -56,6 +57,10 @@ clusterTest(
     const put = await cluster.client("--json", "put", "a", "w");
     assertEquals([put.code, JSON.parse(put.stdout).acked], [0, ["r2", "r4"]], put.stdout);
     await cluster.stop("r2");
+    await eventually(async () => /1 is live/.test((await cluster.client("get", "a")).stderr), {
+      withinMs: 20_000,
+      what: "r1 has noticed both stops",
+    });
     const refused = await cluster.client("put", "a", "x");
     assertEquals(refused.code, 5);
     assertMatch(

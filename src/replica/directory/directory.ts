@@ -19,7 +19,7 @@ import {
   outdate,
 } from "../../placement/layout.ts";
 import type { Log, StoreWrite } from "../../ports.ts";
-import { rebuild, type Remedy } from "../../protocol/remedy.ts";
+import { rebuild, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { DirectoryState } from "../../protocol/status.ts";
 import { leftOut } from "../core/failures.ts";
 import type { FilledMessage } from "../../messages/copies.ts";
@@ -72,6 +72,8 @@ export class Directory {
   /** The peers that know neither another directory of this replica, nor a change of the cluster. */
   readonly #witnesses = new Set<ReplicaId>();
   #hasClusterChanged = false;
+  /** Whether it has warned that keys have lost their last copy. The warning lasts until a restart. */
+  #hasLostKeys = false;
 
   constructor(options: DirectoryOptions) {
     const { core, lineage } = this.#options = options;
@@ -139,7 +141,7 @@ export class Directory {
       !hasKeysOf(name, this.#before, this.#layout);
   }
 
-  /** What a peer that fetches a keyspace must know of this copy. Only version 0.2.0 reads `unknown` and `outdated`. */
+  /** What a peer that fetches a keyspace must know of this copy. Only version 0.2.0 reads `outdated`. */
   describe({ name }: Keyspace): Pick<FilledMessage, "unknown" | "outdated" | "whole"> {
     const before = this.#before?.keyspaces ?? {};
     return {
@@ -170,7 +172,10 @@ export class Directory {
   }
 
   get remedies(): Remedy[] {
-    return isFinal(this.#state) ? [rebuild(this.#core.selfId)] : [];
+    const { selfId } = this.#core;
+    if (isFinal(this.#state)) return [rebuild(selfId)];
+    const text = `ends the warning of ${selfId} about lost keys; it does not bring them back`;
+    return this.#hasLostKeys ? [startWith([selfId], "", text)] : [];
   }
 
   /** Requires: the lineage and the floors have been read. */
@@ -249,7 +254,9 @@ export class Directory {
     const { filling, isBehind } = this.#options;
     this.#foundIfConfirmed();
     if (this.#state === "complete") this.#stored.retry();
-    if (this.#state === "filling" && filling.isDone && !isBehind()) this.#complete("filling");
+    if (this.#state !== "filling" || !filling.isDone || isBehind()) return;
+    this.#warnOfLostKeys();
+    this.#complete("filling");
   }
 
   invariants(): void {
@@ -271,6 +278,7 @@ export class Directory {
     if (isFinal(this.#state)) return;
     assert(mayFollow(this.#state, state), () => `a directory that is ${this.#state} cannot become ${state}`);
     this.#state = state;
+    if (state === "complete") this.#cause = "outdated";
     if (state !== "filling") this.#options.filling.begin([]);
   }
 
@@ -329,6 +337,25 @@ export class Directory {
       return peers.length === 0 || 2 * peers.filter((id) => this.#witnesses.has(id)).length > peers.length;
     };
     if (isConfirmedBy(this.#layout.members) && isConfirmedBy(formerMembers)) this.#complete("new");
+  }
+
+  /** The directory counts even if nobody could give it its keys back, so a person must hear of that. */
+  #warnOfLostKeys(): void {
+    const { core: { selfId, warnings }, filling } = this.#options;
+    const hasForgotten = this.#cause === "lost" || this.#cause === "went back" ||
+      this.#cause === "superseded";
+    const names = filling.keyspaces.filter((each) => hasForgotten && filling.lacksSourceFor(each)).map((
+      { name },
+    ) => name);
+    if (names.length === 0) return;
+    this.#hasLostKeys = true;
+    warnings.set(
+      "keys_lost",
+      `keys of ${names.join(", ")} may be lost: ${selfId} ${
+        CAUSES[this.#cause]
+      }, and no other replica had a copy of them. ` +
+        `A backup may have them (quartet help troubleshooting); a restart of ${selfId} ends this warning`,
+    );
   }
 
   /** Stores the floors of the peers, and then the layout. If either must wait, the directory returns to `from`. */

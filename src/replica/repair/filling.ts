@@ -45,6 +45,8 @@ interface Source {
   isDone: boolean;
   /** Whether the peer has reported having all its assigned keys under the layout. */
   isWhole: boolean;
+  /** Whether the peer has reported that it has yet to fetch the keyspace itself. */
+  isEmpty: boolean;
   /** Whether an anti-entropy pass must fetch the remaining keys. */
   awaitsPass: boolean;
   /**
@@ -90,6 +92,7 @@ export class Filling {
         askedMs: 0,
         isDone: false,
         isWhole: false,
+        isEmpty: false,
         awaitsPass: false,
         passed: undefined,
       }))
@@ -127,6 +130,21 @@ export class Filling {
   /** The peers that still have keys to give. */
   get awaited(): ReplicaId[] {
     return [...new Set(this.#sources.filter(({ isDone }) => !isDone).map(({ peer }) => peer))];
+  }
+
+  /** Whether some keys of this replica have no other replica that could give them. Requires: the fetch is done. */
+  lacksSourceFor(keyspace: Keyspace): boolean {
+    const givers = this.#sources.filter((each) => each.keyspace === keyspace && !each.isEmpty).map((
+      { peer },
+    ) => peer);
+    return keyspace.replicasAfter(undefined).some((replicas) =>
+      replicas.includes(this.#core.selfId) && !replicas.some((id) => givers.includes(id))
+    );
+  }
+
+  /** The keyspaces that are being fetched. */
+  get keyspaces(): Keyspace[] {
+    return [...new Set(this.#sources.map(({ keyspace }) => keyspace))];
   }
 
   mayAsk(peer: ReplicaId): boolean {
@@ -191,6 +209,7 @@ export class Filling {
       const isForeign = message.own === true && !keyspace.isSharedBy(this.#core.selfId, peer);
       source.isDone = !message.more || last === undefined || isForeign;
       source.isWhole = message.whole === true;
+      source.isEmpty = message.unknown === true && !source.isWhole;
       source.awaitsPass = !source.isDone && message.own === true && source.passed !== "unmended";
       if (source.isDone) this.#onDone(source);
       else if (source.awaitsPass) this.#onPassed(source);

@@ -59,6 +59,8 @@ export class CopyWatch {
   #generation = 0;
   /** The other members with wrong copies. */
   readonly #wrong = new Set<MemberName>();
+  /** The replicas whose copy was seen to be wrong. Others are excluded too, for example after a restore. */
+  readonly #suspects = new Set<string>();
   /** The members whose copies differ, while no majority has the same state. */
   #split: { readonly names: readonly MemberName[]; readonly sinceMs: number } | undefined;
   #contradiction: { readonly from: MemberName; readonly sentence: string; readonly atMs: number } | undefined;
@@ -123,6 +125,7 @@ export class CopyWatch {
   onEntriesLost(raft: Raft<Command>, lost: { readonly index: number; readonly last: number }): void {
     if (this.#options.identity.isDamaged) return;
     this.#options.identity.isOld = true;
+    this.#suspects.add(replicaOf(this.#options.identity.self));
     this.#options.logger.onEntriesLost(lost);
     this.#exclude(raft);
   }
@@ -170,12 +173,13 @@ export class CopyWatch {
     const learning = [...new Set([...membership.learners, self])].filter((name) =>
       isRenewed(name) && !membership.voters.includes(name) || name === self && isDamaged
     );
+    const suspects = learning.map(replicaOf).filter((id) => this.#suspects.has(id)).sort().join(" and ");
     this.#say(
       "copy_renewed",
       learning,
       (ids) =>
-        `keyspace ${keyspace}: the copy of ${ids} is wrong or incomplete, and is excluded until it is rebuilt from the others. ` +
-        `Check the disk of ${ids}, which has lost or changed data`,
+        `keyspace ${keyspace}: the copy of ${ids} is excluded until it is rebuilt from the others` +
+        (suspects && `. Check the disk of ${suspects}, which has lost or changed data`),
     );
     const isOld = this.#split !== undefined && this.#nowMs - this.#split.sinceMs >= DOUBT_MS;
     this.#say(
@@ -234,6 +238,7 @@ export class CopyWatch {
       mark("copy watch: a copy differs from the majority");
       if (name === self) this.#exclude(raft);
       else this.#wrong.add(name);
+      this.#suspects.add(replicaOf(name));
       logger.onWrongCopy(name, index);
       witness?.onContradiction(self, name, `the state differs at entry ${index}`);
     }

@@ -117,3 +117,20 @@ Deno.test("A connected peer that cannot be reached causes a warning with both ad
   }
   await r1.until(() => r1.warnings.list().length === 0);
 });
+
+Deno.test("The time for which a peer was down does not count towards the warning about its address", async () => {
+  const { elsewhere, ...ports } = freePorts("r1", "r2", "elsewhere");
+  const settings = { failure_timeout_ms: 60, heartbeat_interval_ms: 20, redial_cap_ms: 20 };
+  using silent = Deno.listen({ hostname: "127.0.0.1", port: ports.r2 });
+  await using r1 = new FakeReplica(configOf({ ports, settings }), "r1");
+  const failDials = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) {
+      (await silent.accept()).close();
+      assertEquals(r1.warnings.list(), []);
+    }
+  };
+  await failDials(10);
+  await using r2 = new FakeReplica(configOf({ ports: { ...ports, r2: elsewhere }, settings }), "r2");
+  while (!isUp(r2, "r1")) await failDials(1);
+  await failDials(3);
+});
