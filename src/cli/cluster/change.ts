@@ -21,8 +21,12 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { FORCE } from "../../protocol/remedy.ts";
+import { acceptLoss, FORCE } from "../../protocol/remedy.ts";
+import type { Status } from "../../protocol/status.ts";
+import { groupsOf, longestLog } from "../../view/groups.ts";
 import type { Request } from "../../protocol/request.ts";
+import { quoteWord } from "../console/words.ts";
+import type { Arguments } from "../text/arguments.ts";
 import { reportFailure } from "../text/receipt.ts";
 import type { FlagRules, FlagValues } from "../text/syntax.ts";
 import type { Asking, Call } from "../text/verb.ts";
@@ -79,18 +83,35 @@ export function changeOptions(flags: FlagValues<typeof CHANGE_FLAGS>): ChangeOpt
   return { isDryRun: flags["dry-run"], isAgreed: flags.yes };
 }
 
+/** A command for a remedy. It keeps flags such as `--config`, without which it might reach another cluster. */
+export function commandLine(verb: string, { words, flags }: Arguments): string {
+  const given = [...flags].filter(([name]) => name !== "json")
+    .flatMap(([name, value]) => value === "" ? [`--${name}`] : [`--${name}`, value]);
+  return `quartet client ${[verb, ...words, ...given].map(quoteWord).join(" ")}`;
+}
+
+/** Computes the next content, or refuses. `down` are the members that do not answer. */
+export type ContentEdit = (
+  current: Agreed,
+  down: readonly string[],
+) => Result<ClusterTable, string | Objection>;
+
 /** Changes the content of the configuration with `edit`. Returns the exit code. */
 export async function changeConfiguration(
   call: Call,
-  edit: (current: Agreed) => Result<ClusterTable, string>,
+  edit: ContentEdit,
   options: ChangeOptions,
 ): Promise<number> {
   const { output } = call;
-  const refuse = (message: string): number => reportFailure({ code: "malformed_request", message }, output);
+  const refuse = (why: string | Objection): number =>
+    reportFailure(
+      { code: "malformed_request", ...(typeof why === "string" ? { message: why } : why) },
+      output,
+    );
   const [newest, views] = await Promise.all([newestConfiguration(call), askAllStatuses(call)]);
   if (!newest.ok) return reportFailure(newest.failure, output);
   const current = newest.value;
-  const content = edit(current);
+  const content = edit(current, views.filter(({ result }) => !result.ok).map(({ replica }) => replica.id));
   if (!content.ok) return refuse(content.failure);
   const planned = await planChange(call, { current, content: content.value, views }, options);
   if (!planned.ok) return refuse(planned.failure);
@@ -101,7 +122,7 @@ export async function changeConfiguration(
     for (const line of [...plan.changes, ...plannedCopyLines(plan.copies ?? [])]) output.line(line);
   }
   if (plan.notice !== undefined && !output.isJson) output.note(plan.notice);
-  if (refusal !== undefined) return reportFailure({ code: "malformed_request", ...refusal }, output);
+  if (refusal !== undefined) return refuse(refusal);
   if (options.isDryRun) {
     if (output.isJson) output.json({ ok: true, number: current.number, ...plan, replicas });
     return 0;
@@ -236,10 +257,13 @@ async function planChange(
     known.filter(({ abstains }) => !abstains).map(({ replica }) => replica),
   );
   if (needless !== undefined) return fail(needless.message);
-  const { changes, refusal } = planOf(before, after, {
+  const { changes, leaderless } = planOf(before, after, {
     gone: isUpgrade ? [] : gone,
+    // After --accept-loss, the lost replicas stay in the group as learners.
     led: statusesIn(views).flatMap(({ groups = [] }) =>
-      groups.filter(({ role, members }) => role === "leader" && members.every(({ id }) => !gone.includes(id)))
+      groups.filter(({ role, members }) =>
+        role === "leader" && members.every(({ id, learner }) => learner || !gone.includes(id))
+      )
     ).map(({ keyspace }) => keyspace),
     counting: running,
     dropped: current.dropped,
@@ -275,8 +299,23 @@ async function planChange(
     },
     replicas,
     refusal: (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
-      (refusal ? { message: refusal } : undefined),
+      majorityProblem(leaderless, statusesIn(views).filter(({ id }) => !gone.includes(id))),
   });
+}
+
+/** Without a majority a strong keyspace cannot move, and the change would never end. */
+function majorityProblem([keyspace]: readonly string[], staying: readonly Status[]): Objection | undefined {
+  if (keyspace === undefined) return undefined;
+  const cause = `keyspace ${keyspace} has lost its majority`;
+  const members = groupsOf(staying).get(keyspace);
+  if (members === undefined) {
+    return advised(cause, `start one of its replicas with --accept-loss ${keyspace} first`);
+  }
+  const { id } = longestLog(members);
+  return {
+    ...advised(cause, `restart ${id} with --accept-loss ${keyspace} first, and then repeat this command`),
+    remedy: acceptLoss(id, keyspace),
+  };
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {

@@ -4,6 +4,7 @@ import { parseSpan } from "../../base/span_text.ts";
 import type { ClusterTable } from "../../config/agreed.ts";
 import { settingNames } from "../../config/cluster.ts";
 import { nearestOf } from "../../base/nearest.ts";
+import { parseLevel, requiredCount } from "../../protocol/level.ts";
 
 /** A new member. */
 export interface NewMember {
@@ -39,6 +40,29 @@ export function withoutMember(content: ClusterTable, id: string): Result<Cluster
     return fail(`"${id}" is not a replica; known: ${members.map((member) => member.id).join(" ")}`);
   }
   return ok({ ...content, replica: staying });
+}
+
+/** The keyspaces that ask for more copies than there are members, by their replication or their default level. */
+export function keyspacesShortOfMembers(content: ClusterTable): string[] {
+  return Object.keys(loweredKeyspaces(content));
+}
+
+/** Lowers what those keyspaces ask for to the number of members. */
+export function withFewerCopies(content: ClusterTable): ClusterTable {
+  return { ...content, keyspace: { ...tableIn(content, "keyspace"), ...loweredKeyspaces(content) } };
+}
+
+function loweredKeyspaces(content: ClusterTable): ClusterTable {
+  const count = tablesIn(content, "replica").length;
+  const keyspaces = Object.entries(tableIn(content, "keyspace") as Record<string, ClusterTable>);
+  return Object.fromEntries(keyspaces.flatMap(([name, table]) => {
+    const level = parseLevel(String(table.default_level).trim()) ?? "QUORUM";
+    const lowered = {
+      ...(Number(table.replication ?? count) > count && { replication: count }),
+      ...(requiredCount(level, count) > count && { default_level: count === 1 ? "ONE" : "TWO" }),
+    };
+    return Object.keys(lowered).length === 0 ? [] : [[name, { ...table, ...lowered }]];
+  }));
 }
 
 /** Adds a keyspace with these options. */

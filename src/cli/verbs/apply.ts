@@ -1,7 +1,13 @@
 /** `apply`: applies the cluster file to the running cluster, or cancels a move of keys. @module */
 import { fail, ok } from "../../base/failure.ts";
 import { configOf } from "../cluster/access.ts";
-import { CHANGE_FLAGS, changeConfiguration, type ChangeOptions, changeOptions } from "../cluster/change.ts";
+import {
+  CHANGE_FLAGS,
+  changeConfiguration,
+  type ChangeOptions,
+  changeOptions,
+  commandLine,
+} from "../cluster/change.ts";
 import { UsageError } from "../text/arguments.ts";
 import { defineVerb } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
@@ -25,8 +31,9 @@ apply waits for it again.
 The address of a replica can change while that replica is stopped. To change the secret, edit the files of all replicas and
 restart them.
 
-If most replicas are lost for good, take them out of the file and add --force. Writes that only they have are lost. Never start
-them again with their old directories.
+If most replicas are lost for good, use member remove with --force, which needs no edit of the file. apply --force also
+works, but like every apply it undoes the commands that the file lacks. Writes that only the lost replicas have are lost. Never
+start them again with their old directories.
 
 Exits with 0 when the change is in effect; with 2 if it is not possible or not wanted, 3 if another change came first
 or has undone it, 5 if too few replicas are up, and 6 if it is not in effect after --timeout (default 10m).
@@ -41,11 +48,11 @@ EXAMPLES
     cancel: { help: "return to the configuration before the current move" },
     force: { help: "change without a majority; removed replicas that are down count as lost" },
   },
-  prepare(_, flags): Action {
+  prepare(_, flags, typed): Action {
     const options = {
       ...changeOptions(flags),
       isForced: flags.force,
-      command: `quartet client apply${flags.cancel ? " --cancel" : ""}`,
+      command: commandLine("apply", typed),
     };
     if (!flags.cancel) return (call) => applyFile(call, options);
     return (call) =>

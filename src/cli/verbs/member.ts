@@ -1,15 +1,31 @@
 /** `member`: adds, removes and replaces replicas of the running cluster. @module */
+import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
-import type { ClusterTable } from "../../config/agreed.ts";
+import { type ClusterTable, isWithout, memberTables, votersOf } from "../../config/agreed.ts";
+import type { Objection } from "../../placement/guards.ts";
+import { FORCE } from "../../protocol/remedy.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
-import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../cluster/change.ts";
-import { withAddresses, withMember, withoutMember } from "../cluster/edits.ts";
-import { parseAddress, wordCountError } from "../text/arguments.ts";
+import {
+  CHANGE_FLAGS,
+  changeConfiguration,
+  changeOptions,
+  commandLine,
+  type ContentEdit,
+} from "../cluster/change.ts";
+import {
+  keyspacesShortOfMembers,
+  type NewMember,
+  withAddresses,
+  withFewerCopies,
+  withMember,
+  withoutMember,
+} from "../cluster/edits.ts";
+import { type Arguments, parseAddress, UsageError, wordCountError } from "../text/arguments.ts";
 import { defineVerb, OTHER_WORDS } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
 
 /** The arguments of each `member` subcommand. */
-const COMMANDS = { add: "ID HOST:PORT", remove: "ID", replace: "OLD ID HOST:PORT", forget: "ID" } as const;
+const COMMANDS = { add: "ID HOST:PORT", remove: "ID…", replace: "OLD ID HOST:PORT", forget: "ID" } as const;
 
 /** The `member` verb. */
 export const MEMBER: Verb = defineVerb({
@@ -18,61 +34,129 @@ export const MEMBER: Verb = defineVerb({
   summary: "adds, removes and replaces replicas without downtime",
   details:
     `  member add ID HOST:PORT             add a replica; it copies its keys before it counts towards any level
-  member remove ID                    remove a replica; it stops after the others have copied its keys
+  member remove ID…                   remove replicas; each stops after the others have copied its keys
   member replace OLD ID HOST:PORT     add ID and remove OLD in one change; with the same id, give a stopped replica another address
   member forget ID                    stop waiting for a removed replica that never returns
 
 Start a new replica before or after the command, with a file that has the addresses of the cluster:
 quartet replica --id ID --config cluster.toml. If the replica that you remove is down, the change waits until it is back.
 Add --gone if it never returns, because its machine is lost; writes that only this replica has acknowledged are lost too.
+If a keyspace has more copies than replicas remain, add --fewer-copies. If most replicas are lost, name them all and add --force.
 
 EXAMPLES
   quartet client member add r5 10.0.0.5:7411 --http 10.0.0.5:8411
   quartet client member replace r3 r6 10.0.0.6:7411 --gone
-  quartet client member remove r5`,
+  quartet client member remove r5
+  quartet client member remove r2 r3 --gone --fewer-copies --force`,
   commands: Object.keys(COMMANDS) as (keyof typeof COMMANDS)[],
   operands: { ids: OTHER_WORDS },
   flags: {
     ...CHANGE_FLAGS,
     http: { value: "HOST:PORT", help: "the HTTP address of the new replica" },
     gone: { help: "the removed replica is permanently lost" },
+    "fewer-copies": {
+      help: "with remove: lower the copies of keyspaces to the number of replicas that remain",
+    },
     force: { help: "change without a majority, because the other replicas are lost too" },
   },
   prepare({ command, ids }, flags, typed): Action {
     const form = COMMANDS[command];
-    if (ids.length !== form.split(" ").length) {
+    if (command === "remove" ? ids.length === 0 : ids.length !== form.split(" ").length) {
       throw wordCountError({ name: `member ${command}`, words: form }, ids);
+    }
+    if (flags["fewer-copies"] && command !== "remove") {
+      throw new UsageError("--fewer-copies applies only to member remove");
     }
     const isNew = command === "add" || command === "replace";
     const { http } = flags;
     if (isNew) parseAddress(ids.at(-1)!);
     if (http !== undefined) parseAddress(http, "http");
     const joining = isNew ? { id: ids.at(-2)!, address: ids.at(-1)!, http } : undefined;
-    const leaving = command === "add" ? undefined : ids[0]!;
-    const edit = ({ content, step }: Agreed): Result<ClusterTable, string> => {
-      if (command === "forget" && step === undefined) {
-        return fail(
-          `no replica is being removed; if ${leaving} is still a member, quartet client member remove ${leaving} --gone removes it`,
-        );
-      }
-      const rest = leaving === undefined || command === "forget"
-        ? ok(content)
-        : withoutMember(content, leaving);
-      if (rest.ok && joining !== undefined && joining.id === leaving) {
-        return ok(withAddresses(content, [joining]));
-      }
-      return joining === undefined || !rest.ok ? rest : withMember(rest.value, joining);
+    const leaving = command === "remove" ? [...new Set(ids)] : command === "add" ? [] : [ids[0]!];
+    const edit: ContentEdit = (current, down) => {
+      if (joining !== undefined) return afterJoining(current.content, joining, leaving[0]);
+      if (command === "remove") return afterRemoval(current, { leaving, down, typed });
+      if (current.step !== undefined) return ok(current.content);
+      return fail(
+        `no replica is being removed; if ${ids[0]} is still a member, quartet client member remove ${
+          ids[0]
+        } --gone removes it`,
+      );
     };
-    const isGone = command === "forget" || flags.gone;
-    const given = [...typed.flags].filter(([name]) => name in MEMBER.flags).map(([name, value]) =>
-      name === "http" ? `--http ${value}` : `--${name}`
-    );
     const options = {
       ...changeOptions(flags),
       isForced: flags.force,
-      command: `quartet client member ${[...typed.words, ...given].join(" ")}`,
-      ...(isGone && leaving !== undefined && { gone: [leaving] }),
+      command: commandLine("member", typed),
+      ...((command === "forget" || flags.gone) && { gone: leaving }),
     };
     return (call) => changeConfiguration(call, edit, options);
   },
 });
+
+function afterJoining(
+  content: ClusterTable,
+  joining: NewMember,
+  replaced: string | undefined,
+): Result<ClusterTable, string> {
+  const rest = replaced === undefined ? ok(content) : withoutMember(content, replaced);
+  if (!rest.ok) return rest;
+  return joining.id === replaced ? ok(withAddresses(content, [joining])) : withMember(rest.value, joining);
+}
+
+interface Removal {
+  readonly leaving: readonly string[];
+  /** The members that do not answer. */
+  readonly down: readonly string[];
+  readonly typed: Arguments;
+}
+
+function afterRemoval(current: Agreed, removal: Removal): ReturnType<ContentEdit> {
+  let { content } = current;
+  for (const id of removal.leaving) {
+    const rest = withoutMember(content, id);
+    if (!rest.ok) return rest;
+    content = rest.value;
+  }
+  if (memberTables(content).length === 0) {
+    return fail("nothing has changed: at least one replica must remain");
+  }
+  if (removal.typed.flags.has("fewer-copies")) return ok(withFewerCopies(content));
+  return keyspacesShortOfMembers(content).length === 0
+    ? ok(content)
+    : fail(tooFewMembers(current, content, removal));
+}
+
+/**
+ * The refusal, with a command that has all it needs. Without a majority that is `--force`, and the other members that
+ * are down, because the move would wait for them.
+ */
+function tooFewMembers(current: Agreed, content: ClusterTable, { leaving, down, typed }: Removal): Objection {
+  const isGone = typed.flags.has("gone") || typed.flags.has("force");
+  const voters = votersOf(current);
+  const lacksMajority = 2 * voters.filter((id) => !down.includes(id)).length <= voters.length;
+  const needsForce = isGone && lacksMajority;
+  const others = needsForce ? down.filter((id) => !isWithout({ content }, id)) : [];
+  const ids = [...leaving, ...others].sort();
+  const flags = new Map(typed.flags).set("fewer-copies", "");
+  if (needsForce) flags.set("force", "");
+  const command = commandLine("member", { words: ["remove", ...ids], flags });
+  const condition = needsForce
+    ? `if you have lost ${ids.join(" ")} for good, go on`
+    : "add a replica first, or go on";
+  return {
+    ...advised(
+      `nothing has changed: too few replicas would remain for the copies of ${
+        keyspacesShortOfMembers(content).join(", ")
+      }`,
+      `${condition} with fewer copies: ${command}`,
+    ),
+    remedy: {
+      text: `goes on without ${ids.join(" ")}, and with fewer copies of each key`,
+      command,
+      ...(isGone && {
+        if_lost: others[0] ?? leaving[0]!,
+        loses: needsForce ? FORCE.loses! : `writes that only ${ids.join(" ")} had`,
+      }),
+    },
+  };
+}

@@ -23,8 +23,8 @@ const OPTIONS = [
 export interface ChangePlan {
   /** Descriptions of the changes, including the percentage of keys that each replica must copy. */
   readonly changes: string[];
-  /** A reason why the change is impossible; undefined if no reason was found. */
-  readonly refusal: string | undefined;
+  /** The strong keyspaces that have no majority without the lost replicas. */
+  readonly leaderless: string[];
 }
 
 /**
@@ -75,7 +75,7 @@ export function planOf(
   }
   // A replica that is still joining does not count towards any consistency level, so losing it loses no data.
   const lost = gone.filter((id) => counting.members.some((member) => member.id === id));
-  return { changes, refusal: majorityProblem(counting, lost, led) };
+  return { changes, leaderless: withoutMajority(counting, lost, led) };
 }
 
 function keyspaceChanges(before: ClusterConfig, after: ClusterConfig, purge: readonly string[]): string[] {
@@ -149,20 +149,13 @@ export function copyLines(copies: readonly CopyProgress[]): string[] {
   });
 }
 
-/** Without a majority a strong keyspace cannot move, and the change would never end. */
-function majorityProblem(
-  before: ClusterConfig,
-  gone: readonly string[],
-  led: readonly string[],
-): string | undefined {
-  const stuck = [...keyspacesOf(before).values()].find((keyspace) => {
+function withoutMajority(before: ClusterConfig, gone: readonly string[], led: readonly string[]): string[] {
+  return [...keyspacesOf(before).values()].filter((keyspace) => {
     const replicas = keyspace.replicasOfCell(0);
     const staying = replicas.filter((id) => !gone.includes(id));
     return keyspace.config.mode === "strong" && !led.includes(keyspace.name) &&
       2 * staying.length <= replicas.length;
-  });
-  return stuck &&
-    `keyspace ${stuck.name} has lost its majority; start one of its replicas with --accept-loss ${stuck.name} first`;
+  }).map(({ name }) => name);
 }
 
 function snakeCase(name: string): string {

@@ -36,7 +36,7 @@ Deno.test("member names the argument that is wrong, and what each command takes"
     await told("add", "r5=10.0.0.5:7411"),
     "error: member add takes ID HOST:PORT, but 1 argument",
   );
-  assertStringIncludes(await told("remove"), "error: member remove takes ID, but 0 arguments were given");
+  assertStringIncludes(await told("remove"), "error: member remove takes ID…, but 0 arguments were given");
   assertStringIncludes(
     await told(),
     "error: member takes add, remove, replace, forget, but nothing was given",

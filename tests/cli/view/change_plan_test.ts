@@ -14,7 +14,7 @@ Deno.test("A plan names members, keyspaces, settings and the keys that replicas 
     memberCount: 4,
     main: { replication: 3 },
   });
-  assertEquals([copies.changes, copies.refusal], [[
+  assertEquals([copies.changes, copies.leaderless[0]], [[
     "r4 joins",
     "keyspace main: keys=byte partitioner=all replication=2 → keys=byte partitioner=all replication=3",
     "copies of the keys of main: r3 100 %",
@@ -47,16 +47,16 @@ Deno.test("A plan says how much replicas copy, and a running move how far they a
 });
 
 Deno.test("The loss of the majority of a strong keyspace is refused", () => {
-  const refusal = (before: StageOptions, after: StageOptions, gone?: string[]): string | undefined =>
-    planFrom(before, after, gone).refusal;
+  const leaderless = (before: StageOptions, after: StageOptions, gone?: string[]): string | undefined =>
+    planFrom(before, after, gone).leaderless[0];
   const strong = { keys: "text", mode: "strong" } as const;
   assertEquals(
-    refusal({ memberCount: 4, main: strong }, { memberCount: 3, main: strong }, ["r4"]),
+    leaderless({ memberCount: 4, main: strong }, { memberCount: 3, main: strong }, ["r4"]),
     undefined,
   );
   assertEquals(
-    refusal({ memberCount: 4, main: strong }, { memberCount: 2, main: strong }, ["r3", "r4"]),
-    "keyspace main has lost its majority; start one of its replicas with --accept-loss main first",
+    leaderless({ memberCount: 4, main: strong }, { memberCount: 2, main: strong }, ["r3", "r4"]),
+    "main",
   );
 });
 
@@ -66,9 +66,9 @@ Deno.test("A replica that a move adds can be removed with --gone before it count
     ReturnType<typeof configOf>,
     ReturnType<typeof configOf>,
   ];
-  assertEquals(planOf(two, one, { gone: ["r2"], counting: one }).refusal, undefined);
+  assertEquals(planOf(two, one, { gone: ["r2"], counting: one }).leaderless[0], undefined);
   assertEquals(
-    planOf(two, one, { gone: ["r2"] }).refusal,
-    "keyspace main has lost its majority; start one of its replicas with --accept-loss main first",
+    planOf(two, one, { gone: ["r2"] }).leaderless[0],
+    "main",
   );
 });
