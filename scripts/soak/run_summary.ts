@@ -8,6 +8,7 @@ export interface RunCounts {
   readonly operationCount: number;
   readonly okCount: number;
   readonly simulatedMs: number;
+  readonly overBudgetCount: number;
   /** The number of operations by type and outcome. Unlike `operationCount`, includes the final reads. */
   readonly operations: Readonly<Partial<Record<Op, Readonly<Record<Operation["outcome"], number>>>>>;
   /** The number of faults that happened, by kind. */
@@ -35,6 +36,7 @@ export const NO_COUNTS: RunCounts = {
   operationCount: 0,
   okCount: 0,
   simulatedMs: 0,
+  overBudgetCount: 0,
   operations: {},
   faults: {},
   judges: {},
@@ -59,6 +61,7 @@ export function summariseRun(result: RunResult, marks: MarkCounts): RunSummary {
     operationCount,
     okCount,
     simulatedMs,
+    overBudgetCount: result.overBudgetCount,
     operations,
     faults: Object.fromEntries(result.faultCounts),
     judges: Object.fromEntries(judges),

@@ -91,11 +91,11 @@ export function runsToShrink(failed: readonly FailedRun[], count: number): reado
 
 /** The summary in one line. */
 export function describeSoak(
-  { runCount, seconds, simulatedMs, okCount, operationCount, faults }: SoakSummary,
+  { runCount, seconds, simulatedMs, okCount, operationCount, faults, overBudgetCount }: SoakSummary,
 ): string {
   const rate = (runCount / seconds).toFixed(1);
   const hours = (simulatedMs / 3_600_000).toFixed(1);
   const faultCount = Object.values(faults).reduce((sum, count) => sum + count, 0);
   return `${runCount} seeds in ${seconds.toFixed(1)} s (${rate}/s), ${hours} simulated hours, ` +
-    `${faultCount} faults, ${okCount} of ${operationCount} requests succeeded`;
+    `${faultCount} faults, ${okCount} of ${operationCount} requests succeeded, searches over budget: ${overBudgetCount}`;
 }

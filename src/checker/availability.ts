@@ -21,22 +21,30 @@ export function judgeAvailability(
 ): Judgement {
   const violations: Violation[] = [];
   let judgedCount = 0;
-  const accuse = (operation: Operation, problem: string): void => {
+  const accuse = (kind: string, operation: Operation, problem: string): void => {
     const sentence = `${describeOperation(operation)}${problem}`;
-    violations.push({ judge: "availability", sentence, operations: [operation] });
+    violations.push({ judge: "availability", kind, sentence, operations: [operation] });
   };
   for (const operation of operations) {
     const { required, live, maybeStale } = operation;
     if (live === undefined) continue;
     if (maybeStale && live >= copies) {
-      accuse(operation, `, although its coordinator could reach all ${copies} replicas of the key`);
+      accuse(
+        "maybe_stale",
+        operation,
+        `, although its coordinator could reach all ${copies} replicas of the key`,
+      );
     }
     if (required === 0 || live < required) continue;
     judgedCount++;
     const problem = problemOf(operation, deadlineMs);
     if (problem === undefined) continue;
     const needed = counted(required, "replica");
-    accuse(operation, `${problem}, although it needed ${needed} and its coordinator could reach ${live}`);
+    accuse(
+      "failed",
+      operation,
+      `${problem}, although it needed ${needed} and its coordinator could reach ${live}`,
+    );
   }
   return {
     violations,

@@ -129,7 +129,9 @@ function lostWrites(
         nameVersions(held)
       } for key ${key}${isPlain ? "" : `, which did not replace ${nameVersion(lost)}`}`;
       const writers = descent.explanation(held, lost).filter((each) => each !== operation);
-      violations.push(accuse(sentence, ...[operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs)));
+      violations.push(
+        accuse("lost", sentence, ...[operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs)),
+      );
       break;
     }
   }
@@ -165,7 +167,7 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
     const sentence = `${describeOperation(later)}, but it loses to an earlier write: ${
       describeOperation(earlier)
     }; ${clocks}`;
-    violations.push(accuse(sentence, earlier, later));
+    violations.push(accuse("misordered", sentence, earlier, later));
   }
   return violations;
 }
@@ -212,7 +214,7 @@ function sharedVersions(operations: readonly Operation[]): Violation[] {
         const sentence = `one version has two values: ${describeOperation(other.operation)}, and ${
           describeOperation(operation)
         }`;
-        violations.push(accuse(sentence, other.operation, operation));
+        violations.push(accuse("shared_version", sentence, other.operation, operation));
       }
       byDot.set(dot, { operation, value });
     }
@@ -255,7 +257,7 @@ function staleReads(
       if (!write) continue;
       const sentence = `${describeOperation(read)}, although before that, ${describeOperation(write)}`;
       const others = descent.explanation(found, missed!).filter((each) => each !== write && each !== read);
-      violations.push(accuse(sentence, write, ...others, read));
+      violations.push(accuse("stale", sentence, write, ...others, read));
     }
   }
   return violations;
@@ -302,6 +304,6 @@ export function isLostWithDisks(operation: Operation, history: History): boolean
   return operation.op === "get" ? operation.acked.some(isLost) : operation.acked.every(isLost);
 }
 
-function accuse(sentence: string, ...operations: readonly Operation[]): Violation {
-  return { judge: "kept_writes", sentence, operations };
+function accuse(kind: string, sentence: string, ...operations: readonly Operation[]): Violation {
+  return { judge: "kept_writes", kind, sentence, operations };
 }

@@ -22,6 +22,8 @@ export type JudgeName = typeof JUDGES[number];
 /** One violation of the model. */
 export interface Violation {
   readonly judge: JudgeName;
+  /** Tells the violations of one checker apart; absent for its only or most common kind. */
+  readonly kind?: string;
   /** A human-readable description of the violation. */
   readonly sentence: string;
   /** Operations that show the violation; empty if only replica states are wrong. */
@@ -33,6 +35,8 @@ export interface Judgement {
   readonly violations: readonly Violation[];
   /** The reason for an incomplete check; absent if the check was complete. */
   readonly unknown?: string;
+  /** Whether a search gave up because it exceeded its budget. */
+  readonly isOverBudget?: true;
   /** A summary of what was checked, shown if the verdict is `ok`. */
   readonly measured?: string;
   /** The operations that the model excuses, such as "3 gets marked maybe_stale"; shown if the verdict is `ok`. */

@@ -472,7 +472,7 @@ export class Raft<C> {
     mark("raft: entries that do not match the log rejected");
     const { lastIndex } = this.#log;
     if (known) {
-      this.#options.witness?.onContradiction(this.#self, leader, `acknowledged entry ${previous} is missing`);
+      this.#options.witness?.onEntryLost(this.#self, leader, previous);
       this.#effects.push({ kind: "entries_lost", index: previous, last: lastIndex });
     }
     const next = previous > lastIndex ? lastIndex + 1 : this.#log.firstOfTermAt(previous);

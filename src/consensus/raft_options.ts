@@ -12,6 +12,8 @@ export interface RaftWitness<C> {
   onCommit(name: MemberName, term: number, index: number, log: RaftLog<C>): void;
   /** This member found a contradiction in a message from `from`, or in the state of `from`. */
   onContradiction(name: MemberName, from: MemberName, sentence: string): void;
+  /** This member lacks an entry that it has acknowledged to `leader`. */
+  onEntryLost(name: MemberName, leader: MemberName, index: number): void;
 }
 
 /** The options of one member. */

@@ -14,7 +14,7 @@ import { keysWrite } from "../placement/key_kinds.ts";
 import { CEILING_KEY, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
-import type { Status } from "../protocol/status.ts";
+import type { DirectoryState, Status } from "../protocol/status.ts";
 import type { Version } from "../versions/version.ts";
 import type { Taking } from "./configuration/configuration.ts";
 import { type Part, Parts } from "./parts.ts";
@@ -79,6 +79,10 @@ export class Replica {
   /** Whether the state on disk has been read. */
   get isReady(): boolean {
     return this.#isReady;
+  }
+
+  get directoryState(): DirectoryState {
+    return this.#parts.directory.state;
   }
 
   /** Whether this replica leads a strong keyspace. */

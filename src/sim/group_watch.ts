@@ -63,6 +63,10 @@ export class GroupWatch<C> implements RaftWitness<C> {
     this.#onWrong(`${name} found a contradiction involving ${from}: ${sentence}`);
   }
 
+  onEntryLost(name: MemberName, leader: MemberName, index: number): void {
+    this.onContradiction(name, leader, `acknowledged entry ${index} is missing`);
+  }
+
   /** Checks state machine safety. */
   onCommit(name: MemberName, term: number, index: number, log: RaftLog<C>): void {
     for (let at = Math.max(this.#seen.get(log) ?? 0, log.begin.index) + 1; at <= index; at++) {

@@ -3,11 +3,11 @@ import { judgeAvailability } from "../checker/availability.ts";
 import { judgeReadValues } from "../checker/causal/read_values.ts";
 import { judgeSessions } from "../checker/causal/sessions.ts";
 import { judgeConvergence } from "../checker/convergence.ts";
-import { judgeExpiry } from "../checker/expiry.ts";
+import { judgeExpiry, type Lifetimes } from "../checker/expiry.ts";
 import { finalStates, type History, type Operation } from "../checker/history/history.ts";
 import { judgeKeptWrites } from "../checker/kept_writes.ts";
 import { judgeLinearizability } from "../checker/register/linearizability.ts";
-import { type JudgeName, JUDGES, type Verdict, type Violation } from "../checker/verdict.ts";
+import { type Judgement, type JudgeName, JUDGES, type Verdict, type Violation } from "../checker/verdict.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { judgeCarriedSessions } from "./clients/carried_sessions.ts";
 import type { Nemesis } from "./faults/nemesis.ts";
@@ -43,6 +43,8 @@ export interface RunResult {
   readonly faultCounts: ReadonlyMap<FaultKind, number>;
   /** The number of checked histories, by checker. */
   readonly judgedCounts: ReadonlyMap<string, number>;
+  /** The number of searches for linearizability or causality that gave up, and so have proved nothing. */
+  readonly overBudgetCount: number;
 }
 
 /** The parts of a run that the checkers use. */
@@ -105,38 +107,73 @@ export function judgesOf(run: JudgedRun, keyspace: string): readonly JudgeName[]
   ];
 }
 
+/** What a keyspace has promised. */
+export interface Promises extends Lifetimes {
+  readonly judges: readonly JudgeName[];
+  /** Whether reads never go back, even without sessions. */
+  readonly isMonotonic: boolean;
+}
+
+type Judged = Pick<RunResult, "findings" | "overBudgetCount">;
+
+function judgeKeyspace(judge: JudgeName, history: History, promises: Promises): Judgement {
+  switch (judge) {
+    case "linearizability":
+      return judgeLinearizability(history);
+    case "kept_writes":
+      return { violations: judgeKeptWrites(history, finalStates(history)) };
+    case "convergence":
+      return { violations: judgeConvergence(finalStates(history), history) };
+    case "sessions":
+      return { violations: promises.isMonotonic ? judgeMonotonicReads(history) : [] };
+    case "causality":
+      // `judgeHistories` checks it for all eventual keyspaces together.
+      return { violations: [] };
+    case "read_values":
+      return { violations: judgeReadValues(history) };
+    case "availability":
+      return judgeAvailability(history);
+    case "expiry":
+      return { violations: judgeExpiry(history, promises) };
+  }
+}
+
+/** Checks the histories of keyspaces that the same clients have used. */
+export function judgeHistories(
+  histories: ReadonlyMap<string, History>,
+  promisesOf: (keyspace: string) => Promises,
+): Judged {
+  const findings: Finding[] = [];
+  let overBudgetCount = 0;
+  const add = ({ violations, isOverBudget }: Judgement, keyspace?: string, history?: History): void => {
+    findings.push(...violations.map((violation) => findingOf(keyspace, violation, history)));
+    if (isOverBudget) overBudgetCount++;
+  };
+  const causal = new Map<string, History>();
+  for (const [keyspace, history] of histories) {
+    const promises = promisesOf(keyspace);
+    for (const judge of promises.judges) add(judgeKeyspace(judge, history, promises), keyspace);
+    if (promises.judges.includes("causality")) causal.set(keyspace, history);
+  }
+  if (causal.size > 0) {
+    const judgement = judgeCarriedSessions(causal);
+    add(judgement, judgement.history.keyspace, judgement.history);
+  }
+  return { findings, overBudgetCount };
+}
+
 /** Checks the finished run. `operations` are the operations of the scenario's steps. */
 export function judgeRun(
   run: JudgedRun,
   histories: ReadonlyMap<string, History>,
   operations: readonly Operation[],
-): Finding[] {
-  const findings: Finding[] = [];
-  for (const [keyspace, history] of histories) {
-    const finals = finalStates(history);
-    const violationsOf: Readonly<Record<JudgeName, () => readonly Violation[]>> = {
-      linearizability: () => judgeLinearizability(history).violations,
-      kept_writes: () => judgeKeptWrites(history, finals),
-      convergence: () => judgeConvergence(finals, history),
-      sessions: () => isMonotonic(run, keyspace) ? judgeMonotonicReads(history) : [],
-      // Causality is checked below, for all eventual keyspaces together.
-      causality: () => [],
-      read_values: () => judgeReadValues(history),
-      availability: () => judgeAvailability(history).violations,
-      expiry: () =>
-        judgeExpiry(history, { ttls: ttlsIn(run, keyspace), earlyMsMax: run.config.settings.clockSkewMaxMs }),
-    };
-    for (const judge of judgesOf(run, keyspace)) {
-      findings.push(...violationsOf[judge]().map((violation) => findingOf(keyspace, violation)));
-    }
-  }
-  const eventual = new Map(
-    [...histories].filter(([keyspace]) => judgesOf(run, keyspace).includes("causality")),
-  );
-  if (eventual.size > 0) {
-    const { history, violations } = judgeCarriedSessions(eventual);
-    findings.push(...violations.map((violation) => findingOf(history.keyspace, violation, history)));
-  }
+): Judged {
+  const { findings: [...findings], overBudgetCount } = judgeHistories(histories, (keyspace) => ({
+    judges: judgesOf(run, keyspace),
+    isMonotonic: isMonotonic(run, keyspace),
+    ttls: ttlsIn(run, keyspace),
+    earlyMsMax: run.config.settings.clockSkewMaxMs,
+  }));
   const okCount = operations.filter(({ outcome }) => outcome === "ok").length;
   if (run.scenario.steps.length >= OPERATIONS_MIN || operations.length === 0) {
     if (operations.length < OPERATIONS_MIN || okCount * 2 < operations.length) {
@@ -144,7 +181,7 @@ export function judgeRun(
       findings.push({ judge: "simulator", kind: PROVES_NOTHING, sentence, operations: [] });
     }
   }
-  return findings;
+  return { findings, overBudgetCount };
 }
 
 /** The TTL of each key that the scenario puts with one. */
@@ -187,34 +224,11 @@ function judgeMonotonicReads(history: History): readonly Violation[] {
   }));
 }
 
-/** Phrases that distinguish the kinds of violations of one checker. */
-const KIND_WORDS = [
-  "but in the end",
-  "loses to an earlier write",
-  "monotonic reads",
-  "one version has two values",
-  "has two versions",
-  "read your writes",
-  "writes follow reads",
-  "monotonic writes",
-  "a missed write",
-  "an overwritten value",
-  "its own cause",
-  "no order of all writes",
-  "an older version",
-  "could reach all",
-  "although",
-  "no client had put",
-  "this write had failed",
-  "differs in the end",
-];
-
 function findingOf(
   keyspace: string | undefined,
-  { judge, sentence, operations }: Violation,
+  { judge, kind = judge, sentence, operations }: Violation,
   history?: History,
 ): Finding {
-  const kind = KIND_WORDS.find((words) => sentence.includes(words)) ?? judge;
   return { judge, kind, sentence, operations, keyspace, history };
 }
 

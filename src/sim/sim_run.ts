@@ -383,7 +383,8 @@ export class SimRun {
     }
     for (const replica of replicas) replica.verifyLeaves();
     const histories = this.histories();
-    findings.push(...judgeRun(this, histories, operations));
+    const judged = judgeRun(this, histories, operations);
+    findings.push(...judged.findings);
     for (const { sentence } of findings) world.trace(`VIOLATED ${sentence}`);
     return {
       scenario,
@@ -401,6 +402,7 @@ export class SimRun {
       okCount: operations.filter(({ outcome }) => outcome === "ok").length,
       simulatedMs: world.queue.nowMs,
       histories,
+      overBudgetCount: judged.overBudgetCount,
       faultCounts: nemesis.counts,
       judgedCounts: this.#judgedCounts(histories),
     };

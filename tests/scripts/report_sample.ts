@@ -46,6 +46,7 @@ export const WELL: ReportData = {
       operationCount: 1_000_000,
       okCount: 930_000,
       simulatedMs: 72_000_000,
+      overBudgetCount: 2,
       operations: {
         get: { ok: 500_000, fail: 40_000, info: 0 },
         put: { ok: 430_000, fail: 20_000, info: 10_000 },

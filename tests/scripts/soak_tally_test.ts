@@ -12,6 +12,7 @@ const RUN: RunSummary = {
   operationCount: 300,
   okCount: 200,
   simulatedMs: 60_000,
+  overBudgetCount: 1,
   operations: { put: { ok: 200, fail: 99, info: 1 } },
   faults: { kill: 2 },
   judges: { read_values: { historyCount: 2, objectionCount: 1 } },
@@ -33,7 +34,7 @@ Deno.test("The summary of a soak does not depend on the order of its runs", () =
   assertEquals(summary, other);
   assertEquals(
     describeSoak(summary!),
-    "3 seeds in 2.0 s (1.5/s), 0.1 simulated hours, 6 faults, 600 of 900 requests succeeded",
+    "3 seeds in 2.0 s (1.5/s), 0.1 simulated hours, 6 faults, 600 of 900 requests succeeded, searches over budget: 3",
   );
   assertEquals(summary!.failed, [{ seed: 3, wrong: "two values" }]);
   assertEquals(summary!.traces.map(({ seed }) => seed), [3, 4, 9]);

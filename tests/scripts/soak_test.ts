@@ -19,7 +19,7 @@ Deno.test("A soak without a failure prints its summary and exits with 0", async 
   const [sum, passed] = stdout.trimEnd().split("\n").slice(-2);
   assertMatch(
     sum!,
-    /^2 seeds in [\d.]+ s \([\d.]+\/s\), [\d.]+ simulated hours, \d+ faults, \d+ of \d+ requests succeeded$/,
+    /^2 seeds in [\d.]+ s \([\d.]+\/s\), [\d.]+ simulated hours, \d+ faults, \d+ of \d+ requests succeeded, searches over budget: 0$/,
   );
   assertEquals(passed, "2 passed, 0 failed");
 });

@@ -17,10 +17,10 @@ const SHOWN_MAX = 4;
 
 /** Reports at most one violation of causality. `sessions.ts` checks the guarantees of single sessions. */
 export function judgeCausality({ operations }: Pick<History, "operations">): Judgement {
-  const { pattern, unknown } = findPattern(operations);
+  const { pattern, ...gaps } = findPattern(operations);
   return {
     violations: pattern ? [violationOf(operations, pattern)] : [],
-    unknown,
+    ...gaps,
     measured: "all reads respect causality",
   };
 }
@@ -34,7 +34,12 @@ function violationOf(operations: readonly Operation[], pattern: Pattern): Violat
   const smallest = [...smallestWrong(isWrong(some) ? some : operations, isWrong)]
     .sort((a, b) => a.invokedMs - b.invokedMs);
   const found = findPattern(smallest).pattern ?? pattern;
-  return { judge: "causality", sentence: sentenceOf(found, smallest), operations: smallest };
+  return {
+    judge: "causality",
+    kind: found.kind,
+    sentence: sentenceOf(found, smallest),
+    operations: smallest,
+  };
 }
 
 function sentenceOf(pattern: Pattern, operations: readonly Operation[]): string {

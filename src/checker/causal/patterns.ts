@@ -61,6 +61,7 @@ export interface Step {
 export interface Search {
   readonly pattern?: Pattern;
   readonly unknown?: string;
+  readonly isOverBudget?: true;
 }
 
 /**
@@ -76,6 +77,7 @@ export function findPattern(operations: readonly Operation[]): Search {
   if (order.isTooLong) {
     return {
       unknown: `the history is too large for the causality check: ${operations.length} operations`,
+      isOverBudget: true,
     };
   }
   return { pattern: new PatternSearch(operations, touches, order).first(), unknown };

@@ -36,8 +36,8 @@ function writesIn(operations: readonly Operation[]): Writes {
 
 function impossibleReads(operations: readonly Operation[], writes: Writes): Violation[] {
   const violations: Violation[] = [];
-  const accuse = (sentence: string, ...guilty: Operation[]): void =>
-    void violations.push({ judge: "read_values", sentence, operations: guilty });
+  const accuse = (kind: string, sentence: string, ...guilty: Operation[]): void =>
+    void violations.push({ judge: "read_values", kind, sentence, operations: guilty });
   for (const read of operations) {
     if (read.op !== "get" || read.outcome !== "ok") continue;
     for (const value of new Set(touchedValues(read))) {
@@ -45,11 +45,16 @@ function impossibleReads(operations: readonly Operation[], writes: Writes): Viol
       const list = writes.get(read.key)?.get(value) ?? [];
       const done = list.filter(({ outcome }) => outcome !== "fail");
       const [write] = done.length > 0 ? done : list;
-      if (!write) accuse(`${got}, but no client had put ${showValue(value)}`, read);
+      if (!write) accuse("unwritten", `${got}, but no client had put ${showValue(value)}`, read);
       else if (done.length === 0) {
-        accuse(`${got}, but this write had failed: ${describeOperation(write)}`, ...list, read);
+        accuse("failed", `${got}, but this write had failed: ${describeOperation(write)}`, ...list, read);
       } else if (done.every(({ invokedMs }) => invokedMs > read.endedMs)) {
-        accuse(`${got}, but this value was written only later: ${describeOperation(write)}`, read, ...done);
+        accuse(
+          "early",
+          `${got}, but this value was written only later: ${describeOperation(write)}`,
+          read,
+          ...done,
+        );
       }
     }
   }
@@ -88,6 +93,7 @@ function repeatedPuts(
     const guilty = [put, before.operation, sighting.operation].filter((each) => each !== undefined);
     violations.push({
       judge: "read_values",
+      kind: "repeated",
       sentence: `${describeOperation(put)}, but this single put has two versions, ${before.version} and ` +
         `${sighting.version}: ${where}`,
       operations: [...new Set(guilty)].sort((a, b) => a.invokedMs - b.invokedMs),

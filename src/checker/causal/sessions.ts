@@ -25,7 +25,10 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
   for (const order of writeOrders(operations, touches).values()) {
     for (const demand of order.broken) {
       const sentence = `${describeOperation(demand.later.operation)}, ${brokenBy(demand)}`;
-      violations.push({ judge: "sessions", sentence, operations: operationsOf([demand]) });
+      const kind = [demand.later, demand.earlier].map(({ operation }) =>
+        operation.op === "get" ? "read" : "write"
+      ).join("_after_");
+      violations.push({ judge: "sessions", kind, sentence, operations: operationsOf([demand]) });
     }
     const cycle = order.shortestCycle();
     if (cycle) violations.push(cycleViolation(cycle));
@@ -47,7 +50,12 @@ function cycleViolation(cycle: readonly Demand[]): Violation {
   const cycleOf = (operations: readonly Operation[]): readonly Demand[] | undefined =>
     new WriteOrder(sessionDemands(operations, new Touches(operations))).shortestCycle();
   const operations = smallestWrong(operationsOf(cycle), (subset) => cycleOf(subset) !== undefined);
-  return { judge: "sessions", sentence: cycleSentence(cycleOf(operations) ?? cycle), operations };
+  return {
+    judge: "sessions",
+    kind: "cycle",
+    sentence: cycleSentence(cycleOf(operations) ?? cycle),
+    operations,
+  };
 }
 
 /** The session of an operation. */

@@ -99,6 +99,7 @@ export function judgeLinearizability(
   return {
     violations: reported.map(({ operations: list, atMs }) => violationOf(list, atMs)),
     ...(unknown.length > 0 && { unknown: unknown.join("; ") }),
+    ...(unknownCount > 0 && { isOverBudget: true }),
     measured: "every key is linearizable",
   };
 }
@@ -111,11 +112,11 @@ function violationOf(operations: readonly Operation[], atMs: number): Violation 
   const early = withWriters(operations.filter(({ invokedMs }) => invokedMs <= atMs), operations);
   const smallest = [...smallestWrong(isWrong(early) ? early : operations, isWrong)]
     .sort((a, b) => a.invokedMs - b.invokedMs);
-  return { judge: "linearizability", sentence: sentenceOf(smallest), operations: smallest };
+  return { judge: "linearizability", ...explain(smallest), operations: smallest };
 }
 
 /** Explains why the last read contradicts the other operations. */
-function sentenceOf(operations: readonly Operation[]): string {
+function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "sentence"> {
   const reads = operations.filter(({ op, outcome }) =>
     op === "get" || op === "compare_and_set" && outcome !== "info"
   );
@@ -123,14 +124,18 @@ function sentenceOf(operations: readonly Operation[]): string {
   const others = operations.filter((operation) => operation !== last);
   const read = describeOperation(last);
   const list = describeOperations(others);
-  const fallback = `${read}, but no order of the other operations on key ${last.key} explains this: ${list}`;
+  const fallback = {
+    sentence: `${read}, but no order of the other operations on key ${last.key} explains this: ${list}`,
+  };
   if (hasLost(last)) return fallback;
   const found = last.op === "get" ? last.value : last.expected;
   const [writers, rest] = partition(others, ({ op, value }) => op !== "get" && value === found);
   if (rest.length === 0) {
-    if (writers.length === 0) return `${read}, but no client had put ${showValue(found)}`;
+    if (writers.length === 0) {
+      return { kind: "unwritten", sentence: `${read}, but no client had put ${showValue(found)}` };
+    }
     if (writers.every(({ invokedMs }) => invokedMs > last.endedMs)) {
-      return `${read}, but this value was written only later: ${list}`;
+      return { kind: "early", sentence: `${read}, but this value was written only later: ${list}` };
     }
   }
   const [between] = rest;
@@ -138,7 +143,7 @@ function sentenceOf(operations: readonly Operation[]): string {
     writers.every(({ endedMs }) => endedMs < between!.invokedMs);
   if (!isStale) return fallback;
   const after = writers.map((writer) => `, after ${describeOperation(writer)}`).join("");
-  return `${read}, although before that, ${describeOperation(between!)}${after}`;
+  return { kind: "stale", sentence: `${read}, although before that, ${describeOperation(between!)}${after}` };
 }
 
 function partition<T>(list: readonly T[], isFirst: (item: T) => boolean): [T[], T[]] {

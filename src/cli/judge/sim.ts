@@ -87,12 +87,15 @@ export function traceLine(atMs: number, line: string): string {
 }
 
 /** The result of a run as lines of text. */
-export function runLines({ findings, okCount, operationCount, simulatedMs, trace }: RunResult): string[] {
+export function runLines(
+  { findings, okCount, operationCount, simulatedMs, trace, overBudgetCount }: RunResult,
+): string[] {
   const seconds = (simulatedMs / 1000).toFixed(1);
   const count = `${okCount} of ${operationCount} requests succeeded in ${seconds} simulated seconds`;
   return [
     ...findings.map(({ judge, sentence }) => `violated (${judge}): ${printable(sentence)}`),
     findings.length === 0 ? `ok  ${count}; no violation found` : count,
+    ...overBudgetCount > 0 ? [`searches over budget: ${overBudgetCount}`] : [],
     `trace ${trace}`,
   ];
 }
@@ -101,7 +104,7 @@ export function runLines({ findings, okCount, operationCount, simulatedMs, trace
 export function runObject(
   { scenario, findings, okCount, operationCount, simulatedMs, trace }: Omit<
     RunResult,
-    "histories" | "faultCounts" | "judgedCounts"
+    "histories" | "faultCounts" | "judgedCounts" | "overBudgetCount"
   >,
   timeline: string | undefined,
 ): Record<string, unknown> {

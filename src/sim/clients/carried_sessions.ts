@@ -8,25 +8,22 @@
 import { judgeCausality } from "../../checker/causal/causality.ts";
 import { judgeSessions } from "../../checker/causal/sessions.ts";
 import type { DiskLoss, History } from "../../checker/history/history.ts";
-import type { Violation } from "../../checker/verdict.ts";
+import type { Judgement } from "../../checker/verdict.ts";
 
 /** The joined history, and its violations. */
-export interface CarriedJudgement {
+export interface CarriedJudgement extends Judgement {
   /**
    * The checked history. A history that joins several keyspaces names no keyspace, and each key is prefixed
    * with its keyspace.
    */
   readonly history: History;
-  readonly violations: readonly Violation[];
 }
 
 /** Joins the histories of a run, and checks them. Requires: there is at least one history. */
 export function judgeCarriedSessions(histories: ReadonlyMap<string, History>): CarriedJudgement {
   const history = untilLoss(joined(histories));
-  return {
-    history,
-    violations: [...judgeSessions(history).violations, ...judgeCausality(history).violations],
-  };
+  const { violations, isOverBudget } = judgeCausality(history);
+  return { history, isOverBudget, violations: [...judgeSessions(history).violations, ...violations] };
 }
 
 function joined(histories: ReadonlyMap<string, History>): History {

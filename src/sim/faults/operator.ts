@@ -1,4 +1,5 @@
 /** An operator who has put back several directories, and then follows the advice in `status`. @module */
+import type { Remedy } from "../../protocol/remedy.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
 
@@ -30,15 +31,24 @@ export class Operator {
     this.#world.queue.after(POLL_MS, () => this.#poll());
     const members = this.#replicas.filter(({ isMember }) => isMember);
     const statuses = members.flatMap(({ status }) => status ?? []);
-    const advice = statuses.map(({ reason }) => reason).join(". ");
-    const isAdvised = statuses.length === members.length && /--restore|--accept-loss/.test(advice);
+    const remedies = statuses.flatMap(({ remedies = [] }) => remedies);
+    const isStuck = statuses.some(({ directory }) => directory === "left out") ||
+      remedies.some((remedy) => wordsFrom("--restore", remedy).length > 0);
+    const loss = remedies.find((remedy) => wordsFrom("--accept-loss", remedy).length > 0);
+    const isAdvised = statuses.length === members.length && (isStuck || loss !== undefined);
     this.#advisedMs = isAdvised ? this.#advisedMs + POLL_MS : 0;
     if (this.#advisedMs < PATIENCE_MS) return;
     this.#advisedMs = 0;
     this.#actedMs = this.#world.queue.nowMs;
     this.#onRestoreAll();
-    const [, keyspace, best] = /copies of (\S+) contradict each other: that of (\S+)/.exec(advice) ?? [];
-    if (keyspace === undefined) members.forEach((replica) => replica.restart({ isRestored: true }));
-    else members.find(({ id }) => id === best)!.restart({ acceptLoss: [keyspace] });
+    if (loss === undefined) return members.forEach((replica) => replica.restart({ isRestored: true }));
+    const [, keyspace] = wordsFrom("--accept-loss", loss);
+    members.find(({ id }) => loss.on!.includes(id))!.restart({ acceptLoss: [keyspace!] });
   }
+}
+
+/** The words of a command line from a flag on; none if it lacks the flag. */
+function wordsFrom(flag: string, { command }: Remedy): string[] {
+  const words = command.split(" ");
+  return words.includes(flag) ? words.slice(words.indexOf(flag)) : [];
 }

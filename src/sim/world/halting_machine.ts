@@ -1,5 +1,6 @@
 /** Halts a simulated process if one of its steps reads from a damaged or failing disk. @module */
 import type { Effect } from "../../replica/core/event.ts";
+import type { DirectoryState } from "../../protocol/status.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Machine } from "../../replica/runner.ts";
 import { CorruptionError } from "../../storage/corruption.ts";
@@ -20,12 +21,14 @@ export function haltingMachine(machine: Machine, halt: (cause: unknown) => void)
   };
 }
 
-/** Checks the invariants of a replica after each step. */
-export function checkedMachine(replica: Replica): Machine {
+/** Checks the invariants of a replica after each step, and reports each new state of its directory. */
+export function checkedMachine(replica: Replica, onDirectory: (state: DirectoryState) => void): Machine {
+  let state = replica.directoryState;
   return {
     step(now, event): readonly Effect[] {
       const effects = replica.step(now, event);
       replica.invariants();
+      if (state !== replica.directoryState) onDirectory(state = replica.directoryState);
       return effects;
     },
   };

@@ -1,4 +1,5 @@
 /** A simulated process: the real engine, replica and runner on a simulated disk and network. @module */
+import { decodeText } from "../../base/bytes.ts";
 import type { Result } from "../../base/failure.ts";
 import type { Random } from "../../base/random.ts";
 import type { FinalState } from "../../checker/history/history.ts";
@@ -9,7 +10,7 @@ import type { RaftWitness } from "../../consensus/raft_options.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import { keyspacesOf } from "../../placement/keyspace.ts";
 import { writesForLost } from "../../placement/lost_keys.ts";
-import { dataRange, keyspaceOfDataKey } from "../../placement/store_keys.ts";
+import { dataRange, keyspaceOfDataKey, LINEAGE_KEY } from "../../placement/store_keys.ts";
 import { entriesOf } from "../../placement/store_pages.ts";
 import {
   type Disk,
@@ -25,7 +26,7 @@ import {
 import type { Agreed } from "../../protocol/agreed.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Reply } from "../../protocol/reply.ts";
-import type { GroupStatus, Status } from "../../protocol/status.ts";
+import type { DirectoryState, GroupStatus, Status } from "../../protocol/status.ts";
 import type { Request, RequestId } from "../../protocol/request.ts";
 import {
   CONFIGURATION_FILE,
@@ -38,6 +39,7 @@ import { keepConfiguration, readConfiguration } from "../../replica/configuratio
 import { MANIFEST } from "../../storage/manifest.ts";
 import type { Arrival, Message } from "../../messages/envelope.ts";
 import type { Event, HostNews } from "../../replica/core/event.ts";
+import type { LineageRecord } from "../../replica/directory/lineage.ts";
 import { mergeOf } from "../../replica/merge.ts";
 import { type Leaves, leavesOf } from "../../replica/merkle/leaves.ts";
 import type { Command } from "../../messages/command.ts";
@@ -342,14 +344,15 @@ export class SimReplica implements SimEndpoint {
     this.#isOldCopy = true;
   }
 
-  /** An old copy must be noticed, and nothing else may be taken for one. */
-  #onLogged(text: string): void {
-    this.#world.trace(`${this.id} logs: ${text}`);
-    if (this.#options.supervisor !== undefined) return;
-    if (text.includes("is an older copy;") && !this.#isOldCopy) {
-      this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
-    }
-    if (!text.includes("has missed deletes") || !this.#isOldCopy && !this.#wasOutside) return;
+  /** Nothing but an old copy may be taken for one. */
+  #checkLineage(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void {
+    const change = changes[writes.findIndex(({ key }) => key === LINEAGE_KEY)];
+    if (change === undefined || this.#isOldCopy || wentBackIn(change.old) === wentBackIn(change.new)) return;
+    this.#world.violate("old_copy", `${this.id} takes its own directory for an older copy`);
+  }
+
+  #onDirectory(state: DirectoryState): void {
+    if (state !== "left out" || !this.#isOldCopy && !this.#wasOutside) return;
     const { life } = this;
     this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));
   }
@@ -361,8 +364,8 @@ export class SimReplica implements SimEndpoint {
     return {
       onLeader: witness.onLeader.bind(witness),
       onCommit: witness.onCommit.bind(witness),
-      onContradiction: (name, from, sentence) =>
-        sentence.endsWith("is missing") || witness.onContradiction(name, from, sentence),
+      onContradiction: witness.onContradiction.bind(witness),
+      onEntryLost(): void {},
     };
   }
 
@@ -512,7 +515,7 @@ export class SimReplica implements SimEndpoint {
   async #boot(life: number): Promise<void> {
     const { queue } = this.#world;
     const isAlive = (): boolean => life === this.#life;
-    const log: Log = { write: (_level, text) => this.#onLogged(text) };
+    const log: Log = { write: (_level, text) => this.#world.trace(`${this.id} logs: ${text}`) };
     const entropy: Entropy = { uint32: () => this.#random.uint32() };
     const disk = this.#disk.mount();
     if (this.#restoring !== undefined) await this.#restoring.writeTo(disk);
@@ -565,7 +568,10 @@ export class SimReplica implements SimEndpoint {
     this.#usedNumber = undefined;
     supervisor?.onOpened(engine.reader);
     const store = new SimStore({
-      onStored: (writes, changes) => supervisor?.onStored(writes, changes),
+      onStored: (writes, changes) => {
+        if (supervisor !== undefined) supervisor.onStored(writes, changes);
+        else if (!flags.isRestored) this.#checkLineage(writes, changes);
+      },
       store: engine,
       queue,
       isAlive,
@@ -589,7 +595,8 @@ export class SimReplica implements SimEndpoint {
       ...flags,
       witness: (keyspace) => this.#witnessOf(keyspace),
     });
-    const runner = new Runner(haltingMachine(checkedMachine(machine), halt), store, {
+    const checked = checkedMachine(machine, (state) => this.#onDirectory(state));
+    const runner = new Runner(haltingMachine(checked, halt), store, {
       now: () => this.#now(),
       send: (envelope) => this.#outbox.add(envelope),
       reply: (id, result) => this.#reply(id, result),
@@ -705,4 +712,8 @@ export class SimReplica implements SimEndpoint {
     disk.writableBytes = Infinity;
     disk.failingSyncs = 0;
   }
+}
+
+function wentBackIn(record: Uint8Array | undefined): number | undefined {
+  return record && (JSON.parse(decodeText(record)) as LineageRecord).wentBack;
 }

@@ -93,7 +93,7 @@ export class Machine implements Supervisor {
       },
       disk: { syncFirstMs: 1, syncLastMs: 4, shortWritesPerMille: 0 },
       clock: new SimClock({ skewMs: 0, driftPpm: 0 }),
-      witness: () => ({ onLeader: IGNORE, onCommit: IGNORE, onContradiction: IGNORE }),
+      witness: () => ({ onLeader: IGNORE, onCommit: IGNORE, onContradiction: IGNORE, onEntryLost: IGNORE }),
       ...{ onUsed: IGNORE, onSent: IGNORE, onAcknowledged: IGNORE, onSync: IGNORE },
       ...{ onCorrupt: IGNORE, onLeftOut: IGNORE, onLost: IGNORE },
     });
