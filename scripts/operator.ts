@@ -2,11 +2,13 @@
 import { type Flags, parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { flagLines } from "../src/cli/text/help_text.ts";
 import { runOperator } from "../src/testing/operator/run.ts";
-import { print } from "./print.ts";
+import { print, printError } from "./print.ts";
+import { describeOperators, type OperatorSummary } from "./soak/operator_summary.ts";
 import { runTask } from "./task.ts";
 
 const FLAGS: Flags = {
-  messages: { help: "with one seed: also print the messages between replicas" },
+  messages: { help: "with one seed: also print the messages between replicas, and the requests" },
+  json: { help: "end with the totals as one JSON object" },
   help: { help: "show this text", short: "h" },
 };
 
@@ -16,7 +18,8 @@ const HELP =
 ${flagLines(FLAGS).join("\n")}
 
 One seed prints what happens. A range prints the seeds that fail, and exits with 1 if there are any. A run fails if the
-product destroys the last copy of an acknowledged write, or if its advice does not lead to a healthy cluster.
+product destroys the last copy of an acknowledged write, if its advice does not lead to a healthy cluster, or if a checker
+objects to what happened between two losses.
 
   deno task operator 7
   deno task operator 0-199`;
@@ -29,16 +32,24 @@ await runTask("operator", async (args) => {
     throw new UsageError("name a seed, or a range such as 0-199");
   }
   const show = (atMs: number, line: string): void => {
-    if (flags.has("messages") || !/^(link )?\S+>/.test(line)) {
+    if (flags.has("messages") || !/^((link )?\S+>|client \d)/.test(line)) {
       print(`${(atMs / 1000).toFixed(3).padStart(8)} ${line}`);
     }
   };
-  let [passed, failed] = [0, 0];
+  const say = flags.has("json") ? printError : print;
+  const sum: OperatorSummary = { runCount: 0, okCount: 0, judgedCount: 0, overBudgetCount: 0, failed: [] };
   for (let seed = Number(from); seed <= Number(to ?? from); seed++) {
-    const { violation } = await runOperator(seed, { onTrace: to === undefined ? show : undefined });
-    if (violation === undefined) passed++;
-    else failed++, print(`FAILED seed ${seed}: ${violation.kind}: ${violation.sentence}`);
+    const { violation, ...counts } = await runOperator(seed, {
+      onTrace: to === undefined ? show : undefined,
+    });
+    sum.runCount++;
+    for (const name of ["okCount", "judgedCount", "overBudgetCount"] as const) sum[name] += counts[name];
+    if (violation === undefined) continue;
+    sum.failed.push(seed);
+    say(`FAILED seed ${seed}: ${violation.kind}: ${violation.sentence}`);
   }
-  print(`${passed} passed, ${failed} failed`);
-  return failed > 0 ? 1 : 0;
+  say(describeOperators(sum));
+  say(`${sum.runCount - sum.failed.length} passed, ${sum.failed.length} failed`);
+  if (flags.has("json")) print(JSON.stringify(sum));
+  return sum.failed.length > 0 ? 1 : 0;
 });

@@ -34,6 +34,13 @@ export class ConfigurationWatch {
     return this.#config;
   }
 
+  /** Begins with a later configuration than the first. */
+  skipTo(known: Known): void {
+    this.#chosen.set(known.number, known.value);
+    this.#newest = known;
+    this.#config = validConfig(known.value);
+  }
+
   /** Called when several directories are put back from copies. */
   onForked(): void {
     this.#forgotten = new Set(this.#chosen.keys());

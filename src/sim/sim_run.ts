@@ -11,7 +11,6 @@ import type { ClusterConfig } from "../config/cluster.ts";
 import { collectsTombstones } from "../config/keyspace.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import type { Message } from "../messages/envelope.ts";
-import { mustForward } from "../replica/eventual/forwards.ts";
 import type { Command } from "../messages/command.ts";
 import { Workload } from "./clients/workload.ts";
 import { ConfigurationWatch } from "./configuration_watch.ts";
@@ -19,7 +18,7 @@ import { Disturbances } from "./faults/disturbances.ts";
 import { Moves } from "./faults/moves.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import { GroupWatch } from "./group_watch.ts";
-import { holdersIn, holdersOf } from "./holders.ts";
+import { holdersIn } from "./holders.ts";
 import { judgeBeforeReads, judgeRun, judgesOf, type RunResult } from "./run_judges.ts";
 import { configOf, contentOf, replicaName, type Scenario } from "./scenario/scenario.ts";
 import { settle } from "./world/settle.ts";
@@ -283,28 +282,10 @@ export class SimRun {
     // Strong keyspaces are skipped, because this method cannot tell whether there was a leader. The final
     // reads check their availability instead.
     if (this.workload.traced.has(operation) || placed.config.mode === "strong") return operation;
-    const requestTimeoutMs = Math.min(...this.#requestTimeoutsMs);
-    const patienceMs = this.scenario.clients.timeoutMs;
-    const timeoutMs = Math.min(requestTimeoutMs, patienceMs);
-    // A get with a session may wait up to `request_timeout_ms` for the only replica that is up to date
-    // (HAZARD H12).
-    const needsAll = operation.op === "get" && operation.session !== undefined &&
-      patienceMs <= Math.max(...this.#requestTimeoutsMs);
-    const holders = holdersOf(placed, operation.key);
-    // A replica that does not store the key forwards writes.
-    const isSpread = placed.config.coordination === "spread" ||
-      mustForward(operation.op === "get" ? "get" : "put") && !holders.includes(operation.coordinator);
-    // A possibly stale answer that arrives before the timeout usually means that the coordinator has heard
-    // from every reachable replica.
-    const mustHearAll = operation.maybeStale === true &&
-      operation.endedMs - operation.invokedMs < requestTimeoutMs;
-    const live = this.disturbances.liveFor(operation, {
-      holders,
-      timeoutMs,
-      isSpread: isSpread && !mustHearAll,
-      needsAll: needsAll && !mustHearAll,
+    return this.disturbances.withLive(operation, placed, {
+      requestTimeoutsMs: this.#requestTimeoutsMs,
+      patienceMs: this.scenario.clients.timeoutMs,
     });
-    return live === undefined ? operation : { ...operation, live };
   }
 
   /**

@@ -24,6 +24,8 @@ export interface WorkloadOptions {
   readonly world: SimWorld;
   readonly replicas: readonly SimReplica[];
   readonly profile: ClientProfile;
+  /** Given if the replicas have other clients too. */
+  readonly numbers?: RequestNumbers;
   readonly configOf: (keyspace: string) => KeyspaceConfig | undefined;
 }
 
@@ -46,7 +48,7 @@ export class Workload {
   readonly traced = new Set<Operation>();
   readonly #options: WorkloadOptions;
   readonly #clients = new Map<number, SimClient>();
-  readonly #numbers = new RequestNumbers();
+  readonly #numbers: RequestNumbers;
   readonly #joiner: Joiner;
   #isOver = false;
   #endedCount = 0;
@@ -54,6 +56,7 @@ export class Workload {
 
   constructor(options: WorkloadOptions) {
     this.#options = options;
+    this.#numbers = options.numbers ?? new RequestNumbers();
     this.#joiner = new Joiner(options.world.queue);
   }
 
@@ -167,7 +170,6 @@ export class Workload {
     client.isBusy = true;
     if (step.coordinator !== "") client.client.turnTo(step.coordinator, { stays: false });
     const { world, profile } = this.#options;
-    const request = requestOf(step);
     const done = ({ outcome }: Operation): void => {
       const next = (): void => {
         client.isBusy = false;
@@ -176,7 +178,13 @@ export class Workload {
       if (outcome === "ok" || profile.backOffMs === 0) next();
       else world.queue.after(profile.backOffMs, next);
     };
-    this.ask(client.number, profile.sessions ? client.session.carried(request) : request, done, step);
+    this.take(step, done);
+  }
+
+  /** Sends the request of a step now, to the client's present replica. */
+  take(step: Step, done: (operation: Operation) => void): void {
+    const [request, { session }] = [requestOf(step), this.#clientOf(step.client)];
+    this.ask(step.client, this.#options.profile.sessions ? session.carried(request) : request, done, step);
   }
 
   #clientOf(number: number): SimClient {

@@ -4,6 +4,9 @@
  * @module
  */
 import type { Operation } from "../../checker/history/history.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import { mustForward } from "../../replica/eventual/forwards.ts";
+import { holdersOf } from "../holders.ts";
 import type { SimNetwork } from "../world/sim_network.ts";
 import type { SimReplica } from "../world/sim_replica.ts";
 import type { SimWorld } from "../world/sim_world.ts";
@@ -62,6 +65,38 @@ export class Disturbances {
     const times = this.#times.get(name);
     if (times) times.push(nowMs);
     else this.#times.set(name, [nowMs]);
+  }
+
+  /** Adds the number of replicas that could have served an operation in an eventual keyspace, if it is known. */
+  withLive(
+    operation: Operation,
+    placed: Keyspace,
+    { requestTimeoutsMs, patienceMs }: {
+      readonly requestTimeoutsMs: readonly number[];
+      readonly patienceMs: number;
+    },
+  ): Operation {
+    const requestTimeoutMs = Math.min(...requestTimeoutsMs);
+    const timeoutMs = Math.min(requestTimeoutMs, patienceMs);
+    // A get with a session may wait up to `request_timeout_ms` for the only replica that is up to date
+    // (HAZARD H12).
+    const needsAll = operation.op === "get" && operation.session !== undefined &&
+      patienceMs <= Math.max(...requestTimeoutsMs);
+    const holders = holdersOf(placed, operation.key);
+    // A replica that does not store the key forwards writes.
+    const isSpread = placed.config.coordination === "spread" ||
+      mustForward(operation.op === "get" ? "get" : "put") && !holders.includes(operation.coordinator);
+    // A possibly stale answer that arrives before the timeout usually means that the coordinator has heard
+    // from every reachable replica.
+    const mustHearAll = operation.maybeStale === true &&
+      operation.endedMs - operation.invokedMs < requestTimeoutMs;
+    const live = this.liveFor(operation, {
+      holders,
+      timeoutMs,
+      isSpread: isSpread && !mustHearAll,
+      needsAll: needsAll && !mustHearAll,
+    });
+    return live === undefined ? operation : { ...operation, live };
   }
 
   /**

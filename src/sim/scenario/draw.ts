@@ -7,16 +7,18 @@ import { Random } from "../../base/random.ts";
 import type { Coordination, KeyspaceConfig } from "../../config/keyspace.ts";
 import { type Partitioner, PARTITIONERS } from "../../membership/partitioner.ts";
 import { type Level, requiredCount } from "../../protocol/level.ts";
-import { drawClientSteps, type StepKeyspace } from "../clients/steps.ts";
+import { drawClientSteps, type StepKeyspace, type StepProfile } from "../clients/steps.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS, drawRestore } from "../faults/draw.ts";
 import { withBatches } from "./draw_batches.ts";
 import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
 import {
+  type ClientProfile,
   type ClockProfile,
   type ClusterPlan,
   DEFAULT_GOALS,
+  type DiskProfile,
   type NetworkProfile,
   replicaName,
   type Scenario,
@@ -71,7 +73,7 @@ const VALUE_BYTES_MAX = 4096;
  * Share of seeds that use sessions. The other seeds run without sessions. Why: a request in a session may
  * wait for more replicas, which hides other behaviour.
  */
-const SESSIONS_PER_MILLE = 400;
+export const SESSIONS_PER_MILLE = 400;
 
 /** Share of seeds with an additional strong keyspace. */
 const STRONG_PER_MILLE = 400;
@@ -108,7 +110,7 @@ const SIBLINGS_PER_MILLE = 250;
  * Pairs of write and read levels. With many of these pairs, read and write quorums overlap, so reads must see
  * earlier writes.
  */
-const LEVEL_PAIRS: readonly LevelPair[] = [
+export const LEVEL_PAIRS: readonly LevelPair[] = [
   [["TWO"], ["THREE"]],
   [["QUORUM"], ["QUORUM"]],
   [["ONE"], ["ALL"]],
@@ -202,8 +204,8 @@ function drawWithoutExpiry(seed: number, options: DrawOptions): Scenario {
     cluster,
     changes,
     network: drawNetwork(Random.of(seed, "network"), names),
-    disk: { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: random.pick([0, 0, 100]) },
-    clients: { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, sessions, batches: false },
+    disk: drawDisk(random),
+    clients: drawClients(random, { sessions, batches: false }),
     clocks: drawClocks(Random.of(seed, "clocks"), names, skewMsMax),
     faults: [...moves.faults, ...faults],
     steps: drawSteps(
@@ -353,7 +355,7 @@ function drawAntiEntropy(random: Random): Record<string, unknown> & { isOn: bool
   };
 }
 
-function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
+export function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
   const nearMs = random.pick([0.5, 2, 10, 40]);
   return {
     sites: random.chance(600) ? [] : names.map(() => random.pick(["here", "there"])),
@@ -367,13 +369,39 @@ function drawNetwork(random: Random, names: readonly string[]): NetworkProfile {
   };
 }
 
-function drawClocks(random: Random, names: readonly string[], skewMsMax: number): ClockProfile[] {
+export function drawClocks(random: Random, names: readonly string[], skewMsMax: number): ClockProfile[] {
   const driftPpmMax = random.pick([0, 100, 1000]);
   return names.map((replica) => ({
     replica,
     skewMs: random.between(-skewMsMax, skewMsMax),
     driftPpm: random.between(-driftPpmMax, driftPpmMax),
   }));
+}
+
+export function drawDisk(random: Random): DiskProfile {
+  return { syncFirstMs: 1, syncLastMs: 3, shortWritesPerMille: random.pick([0, 0, 100]) };
+}
+
+export function drawClients(
+  random: Random,
+  given: Pick<ClientProfile, "sessions" | "batches">,
+): ClientProfile {
+  return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, ...given };
+}
+
+/** What all clients of a run have in common. */
+export function drawHabits(
+  random: Random,
+  hasDeletes?: boolean,
+): Pick<StepProfile, "getPerMille" | "deletePerMille" | "valueChars" | "wanderPerMille"> {
+  const getPerMille = random.pick([300, 500, 700]);
+  const deletePerMille = random.pick([0, 100]);
+  return {
+    getPerMille,
+    deletePerMille: hasDeletes === undefined ? deletePerMille : hasDeletes ? 100 : 0,
+    valueChars: random.pick([8, 8, 200, 4000]),
+    wanderPerMille: random.pick([0, 50, 300]),
+  };
 }
 
 function drawSteps(
@@ -387,14 +415,7 @@ function drawSteps(
   },
 ): Step[] {
   const random = Random.of(seed, "workload");
-  const getPerMille = random.pick([300, 500, 700]);
-  const deletePerMille = random.pick([0, 100]);
-  const profile = {
-    getPerMille,
-    deletePerMille: hasDeletes === undefined ? deletePerMille : hasDeletes ? 100 : 0,
-    valueChars: random.pick([8, 8, 200, 4000]),
-    wanderPerMille: random.pick([0, 50, 300]),
-  };
+  const profile = drawHabits(random, hasDeletes);
   // All clients with sessions sometimes change their coordinator, because sessions must work across
   // coordinators.
   const wanderPerMille = sessions ? Math.max(profile.wanderPerMille, 100) : profile.wanderPerMille;

@@ -144,7 +144,7 @@ function checkTrace(request: Request, result: Result<Reply, Failure>): void {
   const ends = steps?.filter(({ what }) => what === "level_met" || what === "failed");
   const isInOrder = steps?.every(({ at_ms }, index) => index === 0 || at_ms >= steps[index - 1]!.at_ms);
   if (isTraced ? ends?.length !== 1 || !isInOrder : steps !== undefined) {
-    throw new TypeError(`a request with trace ${isTraced} was answered with ${JSON.stringify(steps)}`);
+    throw new TypeError(`a request with trace ${isTraced} was answered with ${JSON.stringify(result)}`);
   }
 }
 

@@ -106,7 +106,10 @@ export interface SimReplicaOptions {
 export interface Supervisor {
   /** What the checks before the start have found. */
   launch(): { readonly start: ConfigurationStart; readonly flags: StartFlags };
+  /** Runs the checks, and then starts the process. */
+  start(): void;
   onOpened(store: StoreReader): void;
+  onDirectory(state: DirectoryState): void;
   onStored(writes: readonly StoreWrite[], changes: readonly StoreChange[]): void;
   /** The process has ended by itself. A restart takes `flags` over. */
   onExit(cause: "failure" | "restart" | "leave", flags?: StartFlags): void;
@@ -269,6 +272,22 @@ export class SimReplica implements SimEndpoint {
     });
   }
 
+  /** Starts the process after a crash, through its supervisor if it has one. */
+  revive(): void {
+    (this.#options.supervisor ?? this).start();
+  }
+
+  /** Whether there is no process, and only a supervisor may start one. */
+  get isWithSupervisor(): boolean {
+    return this.isDown && this.#options.supervisor !== undefined;
+  }
+
+  /** Whether `--restore` or `--accept-loss` has yet to act. */
+  get hasPendingFlags(): boolean {
+    const { isRestored = false, acceptLoss = [] } = this.#machine?.pendingFlags ?? {};
+    return isRestored || acceptLoss.length > 0;
+  }
+
   /** Called when a change adds this replica to the cluster. */
   onAdded(file: ClusterConfig): void {
     this.file = { ...file, isFromEnvironment: this.file.isFromEnvironment };
@@ -352,6 +371,7 @@ export class SimReplica implements SimEndpoint {
   }
 
   #onDirectory(state: DirectoryState): void {
+    this.#options.supervisor?.onDirectory(state);
     if (state !== "left out" || !this.#isOldCopy && !this.#wasOutside) return;
     const { life } = this;
     this.#world.queue.after(RESTART_MS, () => life === this.#life && this.#options.onLeftOut(this));

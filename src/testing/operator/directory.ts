@@ -18,6 +18,7 @@ export class Directory {
   hasJoined = false;
   /** The identity of the cluster that existed when it founded another one. */
   foundedBeside: string | undefined;
+  isCopy = false;
   /** For each value, the number of entries that have it. */
   #counts = new Map<string, number>();
   #groups = new Map<string, MemberRecord>();
@@ -35,8 +36,15 @@ export class Directory {
     return this.#groups.get(groupKey(keyspace, "m"));
   }
 
+  /** Equal for the members that share one Raft log. */
+  groupNameOf(keyspace: string): string | undefined {
+    const member = this.groupOf(keyspace);
+    return member && `${keyspace} ${member.group} ${member.generation ?? 0}`;
+  }
+
   copy(): Directory {
     const copy = new Directory();
+    copy.isCopy = true;
     copy.chosen = this.chosen;
     copy.foundedBeside = this.foundedBeside;
     copy.hasJoined = this.hasJoined;

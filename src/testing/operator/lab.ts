@@ -12,22 +12,18 @@ import { type Keyspace, keyspacesOf } from "../../placement/keyspace.ts";
 import type { Known } from "../../messages/configuration.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import { Application } from "../../sim/clients/application.ts";
+import { Accidents } from "../../sim/faults/accidents.ts";
+import { Disturbances } from "../../sim/faults/disturbances.ts";
+import type { SimReplica } from "../../sim/world/sim_replica.ts";
 import { RequestNumbers, SimLink } from "../../sim/world/sim_link.ts";
 import { SimNetwork } from "../../sim/world/sim_network.ts";
 import type { SimWorld } from "../../sim/world/sim_world.ts";
+import type { Conditions } from "./conditions.ts";
+import { Spans } from "./spans.ts";
 import type { Directory } from "./directory.ts";
 import { LossJudge } from "./loss_judge.ts";
 import { Machine, type Surroundings } from "./machine.ts";
-import { drawPlan, fileOf, firstFile, type Plan, SETTINGS } from "./plan.ts";
-
-const NETWORK = {
-  sites: [],
-  nearMs: 2,
-  farMs: 2,
-  lossPerMille: 0,
-  duplicatePerMille: 0,
-  stragglerPerMille: 0,
-};
+import { fileOf, firstFile, type Plan, SETTINGS } from "./plan.ts";
 
 /** A replica that has stopped less than this time ago may just have answered. */
 const LATELY_MS = 2500;
@@ -39,6 +35,15 @@ export class Lab implements Surroundings {
   readonly world: SimWorld;
   readonly network: SimNetwork;
   readonly judge: LossJudge;
+  readonly spans: Spans;
+  readonly conditions: Conditions;
+  readonly accidents: Accidents;
+  readonly disturbances: Disturbances;
+  readonly replicas: readonly SimReplica[];
+  readonly numbers = new RequestNumbers();
+  /** By keyspace, over all configurations. */
+  readonly copiesSoFar = new Map<string, { readonly least: number; readonly most: number }>();
+  readonly requestTimeoutsMs: number[] = [];
   /** The founders first. */
   readonly machines: readonly Machine[];
   readonly founderCount: number;
@@ -50,14 +55,18 @@ export class Lab implements Surroundings {
   file: ClusterConfig;
   /** The newest configuration in any directory that is in place. */
   newest: Known;
-  #placements: ReadonlyMap<string, Keyspace>;
-  readonly #numbers = new RequestNumbers();
+  #placements: ReadonlyMap<string, Keyspace> = new Map();
+  #isCalm = false;
   readonly #upMs = new Map<string, number>();
   /** The directories of members that a forced change has not known. Their writes are still owed. */
   readonly #orphans = new Set<Directory>();
   #callerCount = 0;
 
-  constructor(world: SimWorld, { ids, founderCount, copies, keyspaces }: Plan = drawPlan(world.draw("lab"))) {
+  constructor(
+    world: SimWorld,
+    { ids, founderCount, copies, keyspaces }: Plan,
+    conditionsOf: (ids: string[]) => Conditions,
+  ) {
     this.world = world;
     this.judge = new LossJudge(world, this);
     this.founderCount = founderCount;
@@ -69,9 +78,35 @@ export class Lab implements Surroundings {
     const founders = places.slice(0, founderCount);
     this.file = copies === undefined ? firstFile(founders, keyspaces) : this.viewOf(founders[0]!, founders);
     this.newest = { number: 0, value: { content: this.file.content } };
-    this.#placements = keyspacesOf(this.file);
-    this.network = new SimNetwork(world, NETWORK, this.file.settings);
+    this.#place(this.file);
+    this.spans = new Spans(world);
+    this.conditions = conditionsOf(places.map(({ id }) => id));
+    this.network = new SimNetwork(world, this.conditions.network, this.file.settings);
     this.machines = places.map((place) => new Machine(this, { ...place, file: this.file }));
+    this.replicas = this.machines.map(({ replica }) => replica);
+    const parts = { world, network: this.network, replicas: this.replicas };
+    this.disturbances = new Disturbances(parts);
+    this.accidents = new Accidents({
+      ...parts,
+      disturbances: this.disturbances,
+      mayStrike: () => !this.#isCalm,
+    });
+  }
+
+  /** Mends the network, and lets no further accident begin. */
+  calm(): void {
+    this.#isCalm = true;
+    this.network.calm();
+    for (const replica of this.replicas) replica.resume();
+  }
+
+  #place(config: ClusterConfig): void {
+    this.#placements = keyspacesOf(config);
+    this.requestTimeoutsMs.push(config.settings.requestTimeoutMs);
+    for (const { name, replication } of config.keyspaces.values()) {
+      const { least = replication, most = replication } = this.copiesSoFar.get(name) ?? {};
+      this.copiesSoFar.set(name, { least: Math.min(least, replication), most: Math.max(most, replication) });
+    }
   }
 
   machine(id: string): Machine | undefined {
@@ -114,6 +149,44 @@ export class Lab implements Surroundings {
       if (machine.replica.isUp) this.#upMs.set(machine.id, this.world.queue.nowMs);
       machine.look();
     }
+    const { members, newest } = this;
+    const isMoving = newest.value.step !== undefined;
+    for (const { id, replica } of this.machines) {
+      if (isMoving || replica.config.agreement?.number !== newest.number) this.disturbances.note(id);
+    }
+    if (this.spans.isWaiting && !isMoving && this.#isUnited()) {
+      this.spans.onUnited(members[0]!.replica.config, newest);
+    }
+  }
+
+  /** Whether all members count, hear each other, and have the same configuration and the same Raft groups. */
+  #isUnited(): boolean {
+    const { members, newest } = this;
+    const own = this.directories();
+    const isWell = ({ id, replica }: Machine): boolean =>
+      own.has(id) && replica.isReady && replica.config.agreement?.number === newest.number &&
+      !replica.hasPendingFlags && !replica.isRecovering && replica.seesAll &&
+      replica.groups.every(({ leader }) => leader !== undefined);
+    const hasOneGroup = (placed: Keyspace): boolean =>
+      new Set(
+        members.filter(({ id }) => placed.isHeldBy(id)).map(({ directory }) =>
+          directory.groupNameOf(placed.name)
+        ),
+      ).size === 1;
+    return members.every(isWell) && [...this.#placements.values()].every(hasOneGroup);
+  }
+
+  /** Ends the spans whose promises the newest configuration gives up. */
+  #endSpans(before: Known): void {
+    const { number, value: { forced, gone = [], absent = {}, dropped = {} } } = this.newest;
+    for (const { id } of this.machines) this.disturbances.note(id);
+    if (number < before.number || !isSameCluster(before, this.newest)) {
+      this.spans.onFork("the configuration is lost");
+    }
+    if (forced?.number === number) this.spans.onFork("a change was forced");
+    if (Object.values(dropped).some(({ purge }) => purge)) this.spans.onFork("a keyspace is purged");
+    const isGivenUp = (id: string): boolean => gone.includes(id) || Object.hasOwn(absent, id);
+    if (membersOf(before.value).some(isGivenUp)) this.spans.onFork("a member was given up", "eventual");
   }
 
   /** Called when a directory has stored a configuration, or was exchanged. */
@@ -134,8 +207,9 @@ export class Lab implements Surroundings {
     const [placements, former] = [this.#placements, this.directories()];
     this.newest = newest;
     const config = configOf(newest.value);
-    if (config.ok) this.#placements = keyspacesOf(config.value);
+    if (config.ok) this.#place(config.value);
     this.world.trace(`configuration ${newest.number}: `, JSON.stringify(summaryOf(newest.value)));
+    this.#endSpans(before);
     if (!isSame(newest)) {
       this.judge.onTaken(this.judge.writes.keys(), "the operator has founded another cluster");
     }
@@ -189,12 +263,11 @@ export class Lab implements Surroundings {
   /** A client. One that runs on a machine is cut off with it. */
   callerOf({ members }: Pick<ClusterConfig, "members">, on?: string): Caller {
     const name = `caller ${++this.#callerCount}`;
-    const replicas = this.machines.map(({ replica }) => replica);
     const link = new SimLink({
       world: this.world,
       random: this.world.draw(name),
-      replicas,
-      numbers: this.#numbers,
+      replicas: this.replicas,
+      numbers: this.numbers,
     });
     const process = new Process(this, { name, link, on });
     return new Caller({

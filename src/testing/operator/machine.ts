@@ -15,6 +15,11 @@ import type { SimWorld } from "../../sim/world/sim_world.ts";
 import type { Caller } from "../../client/caller.ts";
 import type { Known } from "../../messages/configuration.ts";
 import { writeAll } from "../../storage/transfer.ts";
+import type { DirectoryState } from "../../protocol/status.ts";
+import type { ConfigurationWatch } from "../../sim/configuration_watch.ts";
+import type { Accidents } from "../../sim/faults/accidents.ts";
+import type { Conditions } from "./conditions.ts";
+import type { Spans } from "./spans.ts";
 import { Directory } from "./directory.ts";
 import type { Consent, LossJudge, Scene } from "./loss_judge.ts";
 import { ownerAt } from "../../start/owner.ts";
@@ -36,6 +41,9 @@ export interface Surroundings extends Scene {
   readonly world: SimWorld;
   readonly network: SimNetwork;
   readonly judge: LossJudge;
+  readonly spans: Spans;
+  readonly conditions: Conditions;
+  readonly accidents: Accidents;
   readonly copies: number | undefined;
   readonly newest: Known;
   onChosen(by: "product" | "operator"): void;
@@ -72,6 +80,7 @@ export class Machine implements Supervisor {
   #consents: { readonly consent: Consent; readonly before: number }[] = [];
   /** Counts the starts and stops, so that an earlier start gives up. */
   #turn = 0;
+  #hasFirstDirectory = true;
 
   constructor(lab: Surroundings, { id, host, file }: Pick<Machine, "id" | "host" | "file">) {
     this.#lab = lab;
@@ -82,20 +91,27 @@ export class Machine implements Supervisor {
       ...{ id, file, world: lab.world, network: lab.network, supervisor: this },
       isMember: () => true,
       isAbsent: () => false,
-      onVote: ({ chosen, abstains }) => {
+      onVote: (vote, disk) => {
+        const { chosen, abstains } = vote;
         if (chosen.number > 0) this.directory.foundedBeside = undefined;
         else if (!abstains && !this.directory.hasJoined) {
           this.directory.foundedBeside = lab.newest.value.identity;
         }
         this.directory.hasJoined ||= chosen.number > 0 || !abstains;
         this.directory.chosen = chosen;
+        if (chosen.value.forced?.number === chosen.number) lab.spans.onFork("a change was forced");
         lab.onChosen("product");
+        this.#watchOf(chosen.number)?.onVote(id, vote, disk);
       },
-      disk: { syncFirstMs: 1, syncLastMs: 4, shortWritesPerMille: 0 },
-      clock: new SimClock({ skewMs: 0, driftPpm: 0 }),
-      witness: () => ({ onLeader: IGNORE, onCommit: IGNORE, onContradiction: IGNORE, onEntryLost: IGNORE }),
-      ...{ onUsed: IGNORE, onSent: IGNORE, onAcknowledged: IGNORE, onSync: IGNORE },
-      ...{ onCorrupt: IGNORE, onLeftOut: IGNORE, onLost: IGNORE },
+      disk: lab.conditions.disk,
+      clock: new SimClock(
+        lab.conditions.clocks.find(({ replica }) => replica === id) ?? { skewMs: 0, driftPpm: 0 },
+      ),
+      witness: (keyspace) => lab.spans.witnessOf(keyspace, this.directory),
+      onUsed: (config) => this.#watchOf(config.agreement!.number)?.onUsed(id, config),
+      onAcknowledged: (replica) => lab.accidents.onAcknowledged(replica),
+      onSync: (replica) => lab.accidents.onSync(replica),
+      ...{ onSent: IGNORE, onCorrupt: IGNORE, onLeftOut: IGNORE, onLost: IGNORE },
     });
   }
 
@@ -118,6 +134,10 @@ export class Machine implements Supervisor {
     const before = { directory: this.directory, disk: this.replica.exchange(next.disk), files: this.#files };
     this.directory = next.files === undefined ? next.directory : next.directory.copy();
     this.#files = next.files;
+    this.#hasFirstDirectory = false;
+    this.#lab.spans.onDirectoryLost(`${this.id} has lost its directory`);
+    if (next.files !== undefined) this.#lab.spans.onOldCopy(`${this.id} has an old copy`);
+    else if (next.disk !== undefined) this.#lab.spans.onFork(`${this.id} has an earlier disk`, "eventual");
     this.#lastLine = {};
     this.#closeConsents(() => true);
     this.#lab.onChosen("operator");
@@ -143,6 +163,16 @@ export class Machine implements Supervisor {
 
   onOpened(...[store]: Parameters<Supervisor["onOpened"]>): void {
     this.#lab.judge.onRemoved(this.directory.onOpened(store), `${this.id} has removed it before it stopped`);
+  }
+
+  onDirectory(state: DirectoryState): void {
+    if (state === "founding" && !this.#hasFirstDirectory) {
+      this.#lab.spans.onFork(`${this.id} founds a cluster again`);
+    }
+  }
+
+  #watchOf(number: number): ConfigurationWatch | undefined {
+    return this.#lab.directories().has(this.id) ? this.#lab.spans.watchOf(number) : undefined;
   }
 
   onStored(...[writes, changes]: Parameters<Supervisor["onStored"]>): void {
@@ -219,6 +249,8 @@ export class Machine implements Supervisor {
     if (!start.ok) return this.#fail(start.failure);
     const problem = this.#listenProblem(runningConfig(start.value));
     if (problem !== undefined) return this.#fail(problem);
+    if (isRestored) this.#lab.spans.onFork(`${this.id} starts with --restore`);
+    if (acceptLoss?.length) this.#lab.spans.onFork(`${this.id} starts with --accept-loss`, "strong");
     this.#launch = { start: start.value, flags: { isRestored, acceptLoss } };
     if (this.file.isFromEnvironment) this.#serveMembers();
     this.replica.start();

@@ -1,16 +1,25 @@
 /** One run: an operator who does anything, and then only what the product advises. @module */
+import type { Random } from "../../base/random.ts";
 import { contentHash } from "../../config/agreed.ts";
+import type { Drawn } from "../../sim/faults/draw.ts";
 import { type Complaint, SimWorld } from "../../sim/world/sim_world.ts";
 import { followAdvice } from "./advice.ts";
 import { Clients } from "./clients.ts";
+import { CALM, drawConditions } from "./conditions.ts";
 import { Lab } from "./lab.ts";
-import type { Plan } from "./plan.ts";
+import { drawPlan, type Plan } from "./plan.ts";
+import { expectConvergence, judgeSpans, type SpanCounts } from "./span_judges.ts";
 import { drawKinds } from "./steps.ts";
+import { Traffic } from "./traffic.ts";
 
 const LOOK_MS = 250;
 const START_MS = 3000;
+/** How long clients use the cluster when it is healthy again. */
+const AFTERWARDS_MS = 1000;
+/** Fills a Raft log fast enough for snapshots. */
+const BUSY = { meanMs: 120, valueChars: 4000 };
 
-export interface OperatorResult {
+export interface OperatorResult extends SpanCounts {
   readonly seed: number;
   /** The first violation. */
   readonly violation: Complaint | undefined;
@@ -20,25 +29,61 @@ export interface OperatorResult {
 
 export interface RunOptions {
   readonly onTrace?: ((atMs: number, line: string) => void) | undefined;
-  /** A test gives the cluster and the steps, which are otherwise drawn. */
+  /** A test gives the cluster and the steps, which are otherwise drawn. Its story meets no accidents. */
   readonly plan?: Plan;
   readonly story?: (lab: Lab) => Promise<void>;
+  /** For the search for a planted bug of Raft: one busy strong keyspace, and these faults. */
+  readonly raftFaults?: readonly Drawn[] | undefined;
 }
 
 export async function runOperator(
   seed: number,
-  { onTrace, plan, story = drawSteps }: RunOptions = {},
+  { onTrace, plan, story, raftFaults }: RunOptions = {},
 ): Promise<OperatorResult> {
   const world = new SimWorld({ seed, onTrace });
-  const lab = new Lab(world, plan);
+  const lab = new Lab(
+    world,
+    plan ?? (raftFaults ? drawRaftPlan : drawPlan)(world.draw("lab")),
+    (ids) => story ? CALM : drawConditions(seed, ids, raftFaults),
+  );
+  let counts: SpanCounts | undefined;
+  const work = story
+    ? operate(lab, story)
+    : operateDrawn(lab, new Traffic(lab, raftFaults && BUSY)).then((result) => counts = result);
   let isOver = false;
-  lab.spawn(operate(lab, story).finally(() => isOver = true));
+  lab.spawn(work.finally(() => isOver = true));
   while (!isOver && world.complaints.length === 0) {
     await world.runUntil(world.queue.nowMs + LOOK_MS);
     lab.look();
   }
   const acknowledged = [...lab.judge.writes.values()].filter((write) => write.acknowledged).length;
-  return { seed, violation: world.complaints[0], acknowledged, trace: world.traceHash };
+  return {
+    seed,
+    violation: world.complaints[0],
+    acknowledged,
+    trace: world.traceHash,
+    ...counts ?? { okCount: 0, judgedCount: 0, overBudgetCount: 0 },
+  };
+}
+
+function drawRaftPlan(random: Random): Plan {
+  const plan = drawPlan(random);
+  const fits = plan.founderCount >= 3 && plan.copies === undefined;
+  return fits
+    ? { ...plan, keyspaces: { ledger: random.pick([3, plan.founderCount]) } }
+    : drawRaftPlan(random);
+}
+
+async function operateDrawn(lab: Lab, traffic: Traffic): Promise<SpanCounts | undefined> {
+  lab.disturbances.start();
+  lab.accidents.start(lab.conditions.faults);
+  await operate(lab, () => traffic.during(drawSteps(lab)));
+  if (lab.world.complaints.length > 0) return undefined;
+  await traffic.during(lab.pause(AFTERWARDS_MS));
+  await expectConvergence(lab);
+  await traffic.readAll();
+  for (const { replica } of lab.members) replica.verifyLeaves();
+  return judgeSpans(lab, traffic.records, traffic.profile);
 }
 
 async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<void> {
@@ -53,7 +98,7 @@ async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<vo
   await story(lab);
   await lab.pause(1000);
   clients.isOver = true;
-  lab.network.heal();
+  lab.calm();
   if (!await followAdvice(lab)) return;
   expectOneOfEach(lab);
   await clients.readAll();

@@ -200,6 +200,7 @@ const MACHINE_STEPS: Readonly<Record<string, Step>> = {
       )
     );
     lab.world.trace(`$ cut off ${side.map(({ id }) => id).join(" ")}`);
+    for (const { id } of side) lab.disturbances.note(id);
     for (const [from, to] of pairs) lab.network.block(from, to);
     await aWhile(lab, random);
     for (const [from, to] of pairs) lab.network.unblock(from, to);

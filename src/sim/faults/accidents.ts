@@ -1,0 +1,253 @@
+/** Starts and ends the faults that need no operator: those of processes, links, clocks and disks. @module */
+import type { HistoryFault } from "../../checker/history/history.ts";
+import type { Fault, FaultKind } from "../scenario/scenario.ts";
+import type { SimNetwork } from "../world/sim_network.ts";
+import type { Death, SimReplica } from "../world/sim_replica.ts";
+import type { SimWorld } from "../world/sim_world.ts";
+import type { Disturbances } from "./disturbances.ts";
+import { isRole, resolveRoles } from "./roles.ts";
+
+/** Limit on the time by which one restart can advance a replica's clock (`replica/core/clock.ts`). */
+const RESTART_SPREAD_MS = 1100;
+
+/** Interval between two checks while a fault waits, for example for a leader to be elected. */
+export const LOOK_MS = 25;
+
+export interface AccidentOptions {
+  readonly world: SimWorld;
+  readonly network: SimNetwork;
+  readonly replicas: readonly SimReplica[];
+  readonly disturbances: Disturbances;
+  /** Whether a fault other than a configuration change may start now. */
+  readonly mayStrike: () => boolean;
+  /** Returns the leader of the first strong keyspace; undefined if there is none. */
+  readonly leader?: () => string | undefined;
+}
+
+export class Accidents {
+  /** The faults injected so far, for the timeline. */
+  readonly struck: HistoryFault[] = [];
+  /** The number of faults by kind. Crashes and disk faults count once for each replica. */
+  readonly counts = new Map<FaultKind, number>();
+  readonly #options: AccidentOptions;
+  /** Faults that wait for an acknowledged write. Each acknowledged write triggers one fault. */
+  readonly #armed: Fault[] = [];
+  /** Faults that wait for syncs on the first replica in their list, with the number of syncs left. */
+  #awaitingSync: { readonly fault: Fault; count: number }[] = [];
+  /** Incremented by `cancel`, which thereby cancels the scheduled starts and ends of faults. */
+  #era = 0;
+
+  constructor(options: AccidentOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * An upper bound for the difference between two replicas' clocks: the skew of their wall clocks, plus
+   * `RESTART_SPREAD_MS` for each restart, plus another `RESTART_SPREAD_MS` as a margin.
+   */
+  get clockSpreadMs(): number {
+    const { world, replicas } = this.#options;
+    const bounds = replicas.map(({ clock }) => clock.bounds(world.queue.nowMs));
+    // A spare replica may never have started.
+    const restartCount = replicas.reduce((sum, { startCount }) => sum + Math.max(0, startCount - 1), 0);
+    return Math.max(...bounds.map(({ greatestMs }) => greatestMs)) -
+      Math.min(...bounds.map(({ leastMs }) => leastMs)) + RESTART_SPREAD_MS * (restartCount + 1);
+  }
+
+  /** Schedules all faults. */
+  start(faults: readonly Fault[]): void {
+    for (const fault of faults) {
+      this.later(fault.atMs, () => {
+        if (!this.#mayBegin(fault)) return;
+        if (fault.onAck) this.#armed.push(fault);
+        else if (fault.onSync) this.#awaitingSync.push({ fault, count: fault.count });
+        else this.strike(fault);
+      });
+    }
+  }
+
+  /**
+   * Called when a replica acknowledged a write to a client. Triggers the next fault that waits for a write.
+   */
+  onAcknowledged(coordinator: SimReplica): void {
+    const fault = this.#armed.shift();
+    if (fault === undefined) return;
+    const replicas = fault.replicas.length > 0 ? fault.replicas : [coordinator.id];
+    this.later(fault.delayMs, () => {
+      if (this.#mayBegin(fault)) this.strike({ ...fault, replicas });
+    });
+  }
+
+  /** Called when a disk starts a sync. Triggers the fault that waits for this sync. */
+  onSync({ id }: SimReplica): void {
+    const waiting = this.#awaitingSync.find(({ fault }) => fault.replicas[0] === id);
+    if (waiting === undefined || --waiting.count > 0) return;
+    this.#awaitingSync = this.#awaitingSync.filter((other) => other !== waiting);
+    const { fault } = waiting;
+    this.later(fault.delayMs, () => {
+      if (this.#mayBegin(fault)) this.strike(fault);
+    });
+  }
+
+  /** Cancels the scheduled starts and ends of faults. */
+  protected cancel(): void {
+    this.#era++;
+    this.#armed.length = 0;
+    this.#awaitingSync = [];
+  }
+
+  /**
+   * Whether a fault may start now. A configuration change may always start, because later requests may depend
+   * on the new configuration. So may the correction of a clock, which ends a fault.
+   */
+  #mayBegin({ kind, skewMs }: Fault): boolean {
+    if (kind === "clock" && skewMs === 0) return true;
+    return kind === "reconfigure" || kind === "move" || this.#options.mayStrike();
+  }
+
+  /**
+   * Starts a fault now or, if the fault needs a leader, as soon as a leader is elected. `wipe` and `rot` have
+   * further conditions (see `FAULT_KINDS`).
+   */
+  strike(fault: Fault): void {
+    if (!fault.replicas.some(isRole)) return this.#strike(fault);
+    const { world, replicas, leader } = this.#options;
+    const targets = resolveRoles(fault.replicas, {
+      running: replicas.filter(({ isUp }) => isUp).map(({ id }) => id),
+      leader: leader?.(),
+      random: world.draw(`roles at ${world.queue.nowMs}`),
+    });
+    if (targets === undefined) this.later(LOOK_MS, () => this.strike(fault));
+    else this.#strike({ ...fault, replicas: targets });
+  }
+
+  #strike(fault: Fault): void {
+    const victims = this.#options.replicas.filter(({ id }) => fault.replicas.includes(id));
+    this.#options.world.trace(`fault ${fault.kind} ${fault.replicas.join(" ")}`);
+    for (const { id } of victims) this.#options.disturbances.note(id);
+    this.inflict(fault, victims);
+  }
+
+  protected inflict(fault: Fault, victims: readonly SimReplica[]): void {
+    switch (fault.kind) {
+      case "kill":
+      case "power":
+        for (const replica of victims) this.crash(replica, fault.kind, fault);
+        return;
+      case "pause":
+        this.note(fault, "paused");
+        for (const replica of victims) replica.pause();
+        return this.#end(fault, () => victims.forEach((replica) => replica.resume()));
+      case "partition":
+        return this.#cut(fault, { isBothWays: true });
+      case "one_way":
+        return this.#cut(fault, { isBothWays: false });
+      case "slow_link":
+        return this.#slow(fault);
+      case "reset":
+        this.note(fault, `connections to ${this.#peersOf(fault).join(", ")} break`);
+        for (const [from, to] of this.#ways(fault)) {
+          this.#options.network.reset(from, to);
+          this.#options.disturbances.note(`${from}>${to}`);
+        }
+        return;
+      case "clock":
+        this.note(
+          { ...fault, forMs: 0 },
+          `clock ${fault.skewMs < 0 ? "−" : "+"}${Math.abs(fault.skewMs)} ms from true time`,
+        );
+        for (const replica of victims) replica.clock.set(this.#options.world.queue.nowMs, fault.skewMs);
+        return;
+      case "slow_disk":
+      case "short_writes":
+      case "full_disk":
+      case "failed_sync":
+        for (const replica of victims) this.#disturbDisk(replica, fault);
+        return;
+      default:
+        throw new TypeError(`the fault ${fault.kind} needs an operator`);
+    }
+  }
+
+  protected crash(replica: SimReplica, death: Death, fault: Fault): void {
+    if (replica.isWithSupervisor) return;
+    this.note({ ...fault, replicas: [replica.id] }, death === "power" ? "without power" : "killed");
+    replica.crash(death);
+    if (fault.forMs > 0) this.startAfter(replica, fault.forMs);
+  }
+
+  #disturbDisk(replica: SimReplica, fault: Fault): void {
+    const { disk } = replica;
+    switch (fault.kind) {
+      case "slow_disk":
+        disk.syncMs = { first: fault.firstMs, last: Math.max(fault.firstMs, fault.lastMs) };
+        break;
+      case "short_writes":
+        disk.shortWritesPerMille = fault.perMille;
+        break;
+      case "full_disk":
+        disk.bytesMax = disk.usedBytes() + fault.growthBytes;
+        disk.writableBytes = fault.bytes;
+        break;
+      case "failed_sync":
+        disk.failingSyncs = fault.count;
+        return this.note({ ...fault, forMs: 0, replicas: [replica.id] }, "a sync fails");
+    }
+    this.note({ ...fault, replicas: [replica.id] }, fault.kind.replace("_", " "));
+    this.#end(fault, () => replica.mend(disk));
+  }
+
+  #cut(fault: Fault, { isBothWays }: { readonly isBothWays: boolean }): void {
+    const peers = this.#peersOf(fault).join(", ");
+    this.note(fault, isBothWays ? `cut off from ${peers}` : `one-way partition to ${peers}`);
+    const ways = this.#ways(fault);
+    if (isBothWays) ways.push(...ways.map(([from, to]): [string, string] => [to, from]));
+    const { network } = this.#options;
+    for (const [from, to] of ways) network.block(from, to);
+    this.#end(fault, () => ways.forEach(([from, to]) => network.unblock(from, to)));
+  }
+
+  #slow(fault: Fault): void {
+    this.note(fault, `messages to ${this.#peersOf(fault).join(", ")} take ${fault.delayMs} ms longer`);
+    const { network } = this.#options;
+    const ways = this.#ways(fault);
+    for (const [from, to] of ways) network.slow(from, to, fault.delayMs);
+    this.#end(fault, () => ways.forEach(([from, to]) => network.slow(from, to, -fault.delayMs)));
+  }
+
+  /** Starts a replica after a delay, unless the replica was started or stopped in the meantime. */
+  protected startAfter(replica: SimReplica, ms: number): void {
+    const { life } = replica;
+    this.#options.world.queue.after(ms, () => {
+      if (replica.life === life) replica.revive();
+    });
+  }
+
+  #end({ forMs }: Fault, end: () => void): void {
+    if (forMs > 0) this.later(forMs, end);
+  }
+
+  protected later(delayMs: number, run: () => void): void {
+    const era = this.#era;
+    this.#options.world.queue.after(delayMs, () => {
+      if (era === this.#era) run();
+    });
+  }
+
+  #peersOf({ replicas, peers }: Fault): readonly string[] {
+    if (peers.length > 0) return peers;
+    return this.#options.replicas.map(({ id }) => id).filter((id) => !replicas.includes(id));
+  }
+
+  #ways(fault: Fault): [string, string][] {
+    return fault.replicas.flatMap((from) =>
+      this.#peersOf(fault).filter((to) => to !== from).map((to): [string, string] => [from, to])
+    );
+  }
+
+  protected note({ kind, replicas, forMs }: Fault, text: string): void {
+    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
+    const atMs = this.#options.world.queue.nowMs;
+    this.struck.push({ atMs, untilMs: forMs > 0 ? atMs + forMs : undefined, replicas, text });
+  }
+}

@@ -1,0 +1,48 @@
+/** The network, disks, clocks and accidents of a run, from the generators of scenarios. @module */
+import { Random } from "../../base/random.ts";
+import { drawFaults, type Drawn, DRAWN_FAULTS } from "../../sim/faults/draw.ts";
+import { drawClocks, drawDisk, drawNetwork } from "../../sim/scenario/draw.ts";
+import type { Scenario } from "../../sim/scenario/scenario.ts";
+
+export type Conditions = Pick<Scenario, "network" | "disk" | "clocks" | "faults">;
+
+/** For the stories of tests, in which only the operator does harm. */
+export const CALM: Conditions = {
+  network: { sites: [], nearMs: 2, farMs: 2, lossPerMille: 0, duplicatePerMille: 0, stragglerPerMille: 0 },
+  disk: { syncFirstMs: 1, syncLastMs: 4, shortWritesPerMille: 0 },
+  clocks: [],
+  faults: [],
+};
+
+/** These faults need the careful operator of a scenario. */
+const NOT_DRAWN: readonly Drawn[] = ["wipe", "rot", "reconfigure"];
+
+/** Longer than the operator works. */
+const END_MS = 120_000;
+
+export function drawConditions(
+  seed: number,
+  replicas: readonly string[],
+  given?: readonly Drawn[],
+): Conditions {
+  const random = Random.of(seed, "conditions");
+  const skewMsMax = random.pick([0, 5, 500]);
+  const kinds = (given ?? DRAWN_FAULTS.filter(() => random.chance(400))).filter((kind) =>
+    !NOT_DRAWN.includes(kind)
+  );
+  const pauseMs = given === undefined ? random.pick([1500, 3000, 5000, 8000]) : 1500;
+  return {
+    network: drawNetwork(random, replicas),
+    disk: drawDisk(random),
+    clocks: drawClocks(random, replicas, skewMsMax),
+    faults: drawFaults(seed, {
+      kinds,
+      replicas,
+      pauseMs,
+      skewMsMax,
+      endMs: END_MS,
+      changeCount: 0,
+      moveTimesMs: [],
+    }),
+  };
+}
