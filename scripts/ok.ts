@@ -30,6 +30,11 @@ const STEPS = [
     args: ["run", "-A", "scripts/soak.ts", "--seeds", "200"],
     advice: "`deno task sim SEED` runs a failing seed again, with its full trace",
   },
+  {
+    name: "10 simulated operators",
+    args: ["run", "-A", "scripts/operator.ts", "0-9"],
+    advice: "`deno task operator SEED` prints what happens in a failing seed",
+  },
 ];
 
 const HELP = `deno task ok: runs all checks before a change is pushed, in this order

@@ -4,7 +4,7 @@ import { UsageError } from "../src/cli/text/arguments.ts";
 import { EXIT_MISUSE } from "../src/cli/text/exit_codes.ts";
 import { BUG_NAMES } from "./planted/bugs.ts";
 import { print, printError } from "./print.ts";
-import { runPlanted, runScores, runSoak } from "./report/children.ts";
+import { runOperators, runPlanted, runScores, runSoak } from "./report/children.ts";
 import { guardsOf, parseHazards } from "./report/hazard.ts";
 import { parseReportOptions, reportHelp, type ReportOptions } from "./report/options.ts";
 import { renderReport } from "./report/page.ts";
@@ -28,6 +28,7 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
   const testSeconds = (performance.now() - beganMs) / 1000;
   print(`report 2/${stepCount}  ${seeds} simulated clusters`);
   const soak = await runSoak(seeds);
+  const operators = await runOperators(Math.ceil(seeds / 10));
   print(`report 3/${stepCount}  scores of a strong keyspace`);
   const scores = await runScores();
   if (isPlanted) print(`report 4/${stepCount}  planted bugs`);
@@ -41,6 +42,7 @@ async function collect({ seeds, isPlanted, filter, output }: ReportOptions): Pro
     })),
     testSeconds,
     soak,
+    operators: operators.value,
     scores,
     bugCount: BUG_NAMES.length,
     planted,

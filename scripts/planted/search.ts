@@ -2,6 +2,7 @@
 import type { JudgeName } from "../../src/checker/verdict.ts";
 import { type Finding, PROVES_NOTHING, type RunResult } from "../../src/sim/run_judges.ts";
 import { simulate } from "../../src/sim/simulation.ts";
+import { type OperatorResult, runOperator } from "../../src/testing/operator/run.ts";
 import type { SourceChange } from "./bug.ts";
 import { type BugName, bugOf, drawFor } from "./bugs.ts";
 import { PlantedCopy } from "./planted_copy.ts";
@@ -47,6 +48,26 @@ export async function lookForPlanted(bug: BugName, starts: readonly number[]): P
   const median = counts.toSorted((a, b) => a - b)[Math.floor(counts.length / 2)]!;
   const finite = (count: number): number | null => count === Infinity ? null : count;
   return { bug, counts: counts.map(finite), median: finite(median), judges: [...judges] };
+}
+
+/** Plants a bug of Raft, and returns the first run of the reckless operator that fails only with it. */
+export async function lookWithOperator(
+  bug: BugName,
+  from: number,
+  count = PLANTED_SEEDS_MAX,
+): Promise<OperatorResult | undefined> {
+  await using copy = await PlantedCopy.make([bug], ["deno.json", "src"]);
+  await copy.apply(WITHOUT_INVARIANTS);
+  const planted = await copy.import<{ readonly runOperator: typeof runOperator }>(
+    "src/testing/operator/run.ts",
+  );
+  const options = { raftFaults: drawFor(bug).faults };
+  for (let seed = from; seed < from + count; seed++) {
+    const result = await planted.runOperator(seed, options);
+    if (result.violation === undefined || CRASH.test(result.violation.sentence)) continue;
+    if ((await runOperator(seed, options)).violation === undefined) return result;
+  }
+  return undefined;
 }
 
 /** Whether any search missed the bug. */

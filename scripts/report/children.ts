@@ -1,6 +1,7 @@
 /** Runs the simulations of a test report, each in a separate process, and parses their results. @module */
 import type { PlantedRow } from "../planted/search.ts";
 import { ROOT } from "../repository.ts";
+import type { OperatorSummary } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { InterruptedError } from "../test/run.ts";
 import type { Ended, Scores } from "./report_data.ts";
@@ -11,6 +12,11 @@ const INTERRUPTED = [130, 143];
 /** Runs simulated clusters. */
 export function runSoak(seeds: number): Promise<Ended<SoakSummary>> {
   return asData<SoakSummary>("scripts/soak.ts", ["--seeds", String(seeds), "--json"]);
+}
+
+/** Runs simulated clusters with the reckless operator. */
+export function runOperators(seeds: number): Promise<Ended<OperatorSummary>> {
+  return asData<OperatorSummary>("scripts/operator.ts", [`0-${seeds - 1}`, "--json"]);
 }
 
 /** Searches for each planted bug that random runs can find. */

@@ -14,7 +14,7 @@ export interface ReportOptions {
 }
 
 const FLAGS: Flags = {
-  seeds: { value: "N", help: "simulated runs (default 2000)" },
+  seeds: { value: "N", help: "simulated runs (default 2000), and a tenth as many with the operator" },
   planted: { help: "search for the planted bugs from other seeds too (default)" },
   "no-planted": { help: "skip the search for planted bugs from other seeds; the report notes the omission" },
   tests: { value: "FILTER", help: "run only matching tests, as in deno task test; noted in the report" },

@@ -1,4 +1,5 @@
 /** Renders a report as a short Markdown page. The same data always produces the same page. @module */
+import { describeOperators } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
 import { plainText, table } from "./markdown_table.ts";
@@ -34,6 +35,10 @@ export function renderReport(data: ReportData): string {
     "## Simulated clusters",
     "",
     ...simulationLines(data.soak.value),
+    "",
+    `With the reckless operator, ${plural(data.operators.runCount, "seed")}: ${
+      describeOperators(data.operators)
+    }.`,
     "",
     "## Strong keyspaces",
     "",

@@ -1,6 +1,7 @@
 /** The results in a report, with functions that find its failures and omissions. @module */
 import { BUG_NAMES, type BugName } from "../planted/bugs.ts";
 import { hasEscaped, type PlantedRow } from "../planted/search.ts";
+import type { OperatorSummary } from "../soak/operator_summary.ts";
 import type { SoakSummary } from "../soak/soak_tally.ts";
 import { isUnguarded } from "./hazard.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -42,6 +43,7 @@ export interface ReportData {
   readonly tests: readonly KindResult[];
   readonly testSeconds: number;
   readonly soak: Ended<SoakSummary>;
+  readonly operators: OperatorSummary;
   readonly scores: Ended<Scores>;
   /** The number of bugs that can be planted. */
   readonly bugCount: number;
@@ -58,7 +60,7 @@ export function bugsFoundBy(tests: readonly TestResult[]): BugName[] {
 }
 
 /** One sentence for each kind of failure; empty if everything passed. */
-export function problemsOf({ tests, soak, scores, planted }: ReportData): string[] {
+export function problemsOf({ tests, soak, operators, scores, planted }: ReportData): string[] {
   const failed = tests.filter(({ outcome }) => outcome === "failed").length;
   const worse = scores.value.scores.filter(({ ok }) => !ok);
   const escaped = planted?.value.filter(hasEscaped) ?? [];
@@ -71,6 +73,7 @@ export function problemsOf({ tests, soak, scores, planted }: ReportData): string
     ...(soak.value.failed.length === 0 && soak.exitCode !== 0
       ? [`the simulated runs ended with exit code ${soak.exitCode}, but none failed`]
       : []),
+    ...(operators.failed.length > 0 ? [`seeds of the operator failed: ${operators.failed.join(", ")}`] : []),
     ...(worse.length > 0 ? [`${worse.length} of ${scores.value.scores.length} scored scenarios failed`] : []),
     ...(worse.length === 0 && scores.exitCode !== 0
       ? [`the scoring run ended with exit code ${scores.exitCode}, but no scenario failed`]

@@ -67,6 +67,7 @@ export const WELL: ReportData = {
     },
     exitCode: 0,
   },
+  operators: { runCount: 200, okCount: 900, judgedCount: 800, overBudgetCount: 1, failed: [] },
   scores: {
     value: {
       scores: [{
@@ -146,6 +147,7 @@ export const RED: ReportData = {
     },
     exitCode: 1,
   },
+  operators: { ...WELL.operators, failed: [7] },
   scores: {
     value: {
       scores: [{

@@ -45,6 +45,7 @@ Deno.test("A report names failed tests, runs, scores and planted bugs, and parts
   assertEquals(problemsOf(RED), [
     "1 of 6 tests failed",
     "22 of 2000 simulated runs failed",
+    "seeds of the operator failed: 7",
     "1 of 1 scored scenarios failed",
     "planted bugs were missed: ack_before_sync, forget_owed",
   ]);

@@ -110,7 +110,14 @@ export class Traffic {
   /** Gives a step the session of the span. Some steps put a new key that expires, or get such a key. */
   #fitted(drawn: Step): Step {
     const client = drawn.client + CLIENTS_MAX * this.#lab.spans.present.eventual.number;
-    const step = { ...drawn, client, valueChars: Math.min(drawn.valueChars, VALUE_CHARS_MAX) };
+    // A compare-and-set may be too large, and is then refused before its trace begins.
+    const mayCompare = drawn.level === "LINEARIZABLE" && drawn.op === "put" && !drawn.isBlind;
+    const step = {
+      ...drawn,
+      client,
+      trace: drawn.trace && !mayCompare,
+      valueChars: Math.min(drawn.valueChars, VALUE_CHARS_MAX),
+    };
     if (step.op === "delete" || !this.#random.chance(EXPIRING_PER_MILLE)) return step;
     if (step.op === "put") return { ...step, key: `${step.key}.${step.value}`, ttlMs: TTL_MS };
     const puts = this.records.filter(({ span, step: { ttlMs, keyspace } }) =>
