@@ -19,6 +19,8 @@ export interface Change {
   readonly gone?: readonly ReplicaId[] | undefined;
   /** Dropped keyspaces whose data is deleted. */
   readonly purge?: readonly string[] | undefined;
+  /** Dropped keyspaces that are created again although they may have lost writes. */
+  readonly accept_loss?: readonly string[] | undefined;
   /** Restores that begin, or with null end. */
   readonly restores?: Readonly<Record<string, string | null>> | undefined;
   /** Tokens that are created, or with null revoked. */
@@ -49,7 +51,7 @@ export function afterChange(agreed: Agreed, change: Change): Result<Agreed, stri
     configs.push(parsed.value);
   }
   const [first, counting, next] = configs as [ClusterConfig, ClusterConfig, ClusterConfig];
-  const problem = droppedProblem(agreed, next, purge);
+  const problem = droppedProblem(agreed, next, change);
   if (problem !== undefined) return fail(problem);
   const old = withDropped(counting, next, agreed);
   const dropped = droppedAfter(agreed, next, purge);

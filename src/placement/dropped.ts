@@ -66,7 +66,10 @@ export function stillDropped(dropped: AllDropped, content: ClusterTable): Pick<A
 export function droppedProblem(
   agreed: Agreed,
   { keyspaces }: ClusterConfig,
-  purge: readonly string[],
+  { purge = [], accept_loss: accepted = [] }: {
+    readonly purge?: readonly string[] | undefined;
+    readonly accept_loss?: readonly string[] | undefined;
+  },
 ): string | undefined {
   const { dropped = {} } = agreed;
   const running = configOf(agreed);
@@ -82,7 +85,7 @@ export function droppedProblem(
     keyspaces.has(name) || !Object.hasOwn(dropped, name) && !dropping.some((each) => each.name === name)
   );
   if (wrong !== undefined) return `no dropped keyspace "${wrong}" to purge`;
-  for (const [name, { replication, left = [], kind, purge }] of Object.entries(dropped)) {
+  for (const [name, { kind, purge }] of Object.entries(dropped)) {
     const keyspace = keyspaces.get(name);
     if (keyspace === undefined) continue;
     if (purge) {
@@ -90,22 +93,65 @@ export function droppedProblem(
     }
     const remedy = `delete that data with quartet client keyspace drop ${name} --purge`;
     if (kindOf(keyspace) !== kind) {
-      const settings = settingsOf(kind);
+      const settings = settingsOf(kind, kindOf(keyspace));
       return `keyspace "${name}" was dropped, and the replicas still have its data with ${settings}; ` +
         `create it with these settings, or ${remedy}`;
     }
-    // A Raft group needs a majority. In eventual keyspaces, one surviving replica from each write quorum is
-    // enough.
-    const quorum = requiredCount("QUORUM", replication);
-    const sparedCount = keyspace.mode === "strong" ? replication - quorum : quorum - 1;
-    const placed = new Keyspace({ ...keyspace, ...droppedPlace(agreed, name) }, []);
-    const lost = left.filter((id) => placed.isCountedOn(id));
-    if (lost.length > sparedCount) {
-      const ids = lost.join(" ");
-      return `keyspace "${name}" was dropped, and replicas with its data have left the cluster: ${ids}; ${remedy}`;
+    const loss = lossOf(agreed, keyspace);
+    if (loss === undefined) continue;
+    if (loss.isTotal) return `${loss.cause}; ${remedy}`;
+    if (!accepted.includes(name)) {
+      return `${loss.cause}; get the rest back with quartet client keyspace create and --accept-loss, or ${remedy}`;
     }
   }
   return undefined;
+}
+
+/** So many replicas of a dropped keyspace have left that the others may lack acknowledged writes. */
+export interface Loss {
+  readonly cause: string;
+  readonly left: readonly string[];
+  /** Whether none of its replicas remains. */
+  readonly isTotal: boolean;
+}
+
+/** What a keyspace has lost while it was dropped; undefined if nothing, or if it is new. */
+export function lossOf({ dropped = {} }: Agreed, keyspace: KeyspaceConfig): Loss | undefined {
+  const { name, mode } = keyspace;
+  if (!Object.hasOwn(dropped, name)) return undefined;
+  const place = dropped[name]!;
+  const holders = holdersOf(place, keyspace);
+  const left = holders.filter((id) => place.left?.includes(id));
+  // A Raft group needs a majority. In eventual keyspaces, one surviving replica from each write quorum is
+  // enough.
+  const quorum = requiredCount("QUORUM", place.replication);
+  const sparedCount = mode === "strong" ? place.replication - quorum : quorum - 1;
+  if (left.length <= sparedCount) return undefined;
+  const cause = `keyspace "${name}" was dropped, and replicas with its data have left the cluster: ${
+    left.join(" ")
+  }`;
+  return { cause, left, isTotal: left.length === holders.length };
+}
+
+/** Warns of the copies that leave with their replicas in a change to `next`, because dropped keyspaces do not move. */
+export function abandonedCopies({ dropped = {} }: Agreed, { keyspaces, members }: ClusterConfig): string[] {
+  const [any] = keyspaces.values();
+  return Object.entries(dropped).flatMap(([name, place]) => {
+    if (place.purge || keyspaces.has(name)) return [];
+    const holders = holdersOf(place, { ...any!, name }).filter((id) => !place.left?.includes(id));
+    const leaving = holders.filter((id) => !members.some((member) => member.id === id));
+    if (leaving.length === 0) return [];
+    const what = leaving.length === holders.length ? "all its data" : `its copies on ${leaving.join(" ")}`;
+    return [`the dropped keyspace ${name} does not move, and loses ${what}`];
+  });
+}
+
+/** The replicas that had keys at the drop. The other `options` do not affect the placement. */
+function holdersOf({ partitioner, replication, on, kind }: Dropped, options: KeyspaceConfig): string[] {
+  const mode = kind.includes("strong") ? "strong" : "eventual";
+  const keys = kind.includes("byte") ? "byte" : "text";
+  const placed = new Keyspace({ ...options, mode, keys, partitioner, replication, on }, []);
+  return on.filter((id) => placed.isCountedOn(id));
 }
 
 /** A Raft group that keeps its members hands nothing over, even if the cluster gets other members. */

@@ -109,12 +109,17 @@ function hasOldKind(held: string, { mode, keys }: KeyspaceConfig): boolean {
   return mode === "eventual" && held === keys;
 }
 
-/** Formats a kind as the corresponding settings in `cluster.toml`. */
-export function settingsOf(kind: string): string {
+/** Formats a kind as the corresponding settings in `cluster.toml`. A default is named only if `other` differs in it. */
+export function settingsOf(kind: string, other: string = kind): string {
   const words = kind.split(" ");
   const keys = `keys = "${words.includes("byte") ? "byte" : "text"}"`;
   if (words.includes("strong")) return `mode = "strong" and ${keys}`;
-  return words.includes("siblings") ? `${keys} and siblings = true` : keys;
+  const hasSiblings = words.includes("siblings");
+  return [
+    ...other.includes("strong") ? ['mode = "eventual"'] : [],
+    keys,
+    ...hasSiblings || other.includes("siblings") ? [`siblings = ${hasSiblings}`] : [],
+  ].join(" and ");
 }
 
 function decodeKinds(stored: Uint8Array | undefined): Kinds {

@@ -228,6 +228,8 @@ export type ConfigRequest =
     readonly gone?: readonly string[];
     /** Dropped keyspaces whose data is deleted. */
     readonly purge?: readonly string[];
+    /** Dropped keyspaces that are created again although they may have lost writes. */
+    readonly accept_loss?: readonly string[];
     /** Changes of `ConfigStatus.restores`; null removes an entry. */
     readonly restores?: Readonly<Record<string, string | null>>;
     /** Tokens that are created, or with null revoked. */

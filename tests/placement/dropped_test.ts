@@ -1,5 +1,5 @@
 /** Tests of keyspaces that are dropped and created again: `src/placement/changes.ts`. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { ClusterTable } from "../../src/config/agreed.ts";
 import { afterChange } from "../../src/placement/changes.ts";
 import { KNOWN } from "../../src/messages/configuration.ts";
@@ -67,6 +67,7 @@ Deno.test("H26: a dropped keyspace has its keys though one of its replicas has l
   assertEquals(
     problemOf(settled(fewer.value), table("r1 r3 r4", MAIN)),
     'keyspace "carts" was dropped, and replicas with its data have left the cluster: r2 r3; ' +
+      "get the rest back with quartet client keyspace create and --accept-loss, or " +
       "delete that data with quartet client keyspace drop carts --purge",
   );
 });
@@ -161,6 +162,14 @@ Deno.test("A dropped keyspace is created again only with its kind of keys, also 
     'keyspace "carts" was dropped, and the replicas still have its data with keys = "text"; ' +
       "create it with these settings, or delete that data with quartet client keyspace drop carts --purge",
   );
+});
+
+Deno.test("The refusal to create a dropped keyspace in another mode names the mode of its data", () => {
+  const dropped = afterChange({ content: table("r1 r2 r3", MAIN) }, { content: table("r1 r2 r3") });
+  assert(dropped.ok);
+  const refusal = (carts: ClusterTable): string => problemOf(dropped.value, table("r1 r2 r3", carts))!;
+  assertStringIncludes(refusal(STRONG), 'with mode = "eventual" and keys = "text";');
+  assertStringIncludes(refusal({ ...MAIN, siblings: true }), 'with keys = "text" and siblings = false;');
 });
 
 Deno.test("A configuration is malformed if a dropped keyspace has more copies than replicas, or none", () => {

@@ -1,7 +1,9 @@
 /** A cluster goes on with fewer machines, by the commands that its refusals print. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Remedy } from "../../src/protocol/remedy.ts";
+import { memberTables } from "../../src/config/agreed.ts";
 import type { Lab } from "../../src/testing/operator/lab.ts";
+import { fileOf } from "../../src/testing/operator/plan.ts";
 import { runOperator } from "../../src/testing/operator/run.ts";
 import { replaceDirectory, startWith } from "../../src/testing/operator/steps.ts";
 import { runClient } from "../../src/testing/operator/terminal.ts";
@@ -52,4 +54,41 @@ story("two of three are lost", async (lab) => {
   startWith(lab, lab.machine("r2")!, { acceptLoss: ["ledger"] });
   await lab.pause(5000);
   assertEquals((await must(lab, line)).replicas, ["r2"]);
+});
+
+for (const options of ["replication=3", "partitioner=consistent-hash replication=1"]) {
+  story(`a keyspace that a forced apply has dropped returns: ${options}`, async (lab) => {
+    await must(lab, "keyspace drop ledger --purge --yes");
+    await must(lab, `keyspace create shelf ${options}`);
+    await lab.pause(2000);
+    await lose(lab, "r2", "r3");
+    const { content } = lab.file;
+    lab.file = fileOf({
+      ...content,
+      replica: memberTables(content).slice(0, 1),
+      keyspace: { items: { keys: "text" } },
+    })!;
+    const { changes } = await must(lab, "apply --force --yes");
+    await must(lab, await remedyOf(lab, "keyspace create shelf"));
+    assertStringIncludes(`${changes}`, "shelf does not move, and loses its copies on r2 r3");
+  });
+}
+
+story("a dropped strong keyspace returns without its majority", async (lab) => {
+  await must(lab, "keyspace drop ledger --yes");
+  await lose(lab, "r1", "r2");
+  await must(lab, "member remove r1 r2 --gone --fewer-copies --force --yes");
+  // The command waits for a leader, which the remedy of `status` brings.
+  await runClient(lab, await remedyOf(lab, "keyspace create ledger mode=strong"));
+  assert(lab.keyspaces.includes("ledger"));
+});
+
+story("the plan says when the last copy of a dropped keyspace leaves", async (lab) => {
+  await must(lab, "keyspace create shelf replication=1");
+  await must(lab, "keyspace drop shelf --yes");
+  await lose(lab, "r1");
+  const { changes } = await must(lab, "member remove r1 --gone --fewer-copies --yes");
+  assertStringIncludes(`${changes}`, "shelf does not move, and loses all its data");
+  await must(lab, await remedyOf(lab, "keyspace create shelf --accept-loss"));
+  await must(lab, "keyspace create shelf");
 });

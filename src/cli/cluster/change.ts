@@ -31,6 +31,7 @@ import { reportFailure } from "../text/receipt.ts";
 import type { FlagRules, FlagValues } from "../text/syntax.ts";
 import type { Asking, Call } from "../text/verb.ts";
 import { afterChange } from "../../placement/changes.ts";
+import { abandonedCopies } from "../../placement/dropped.ts";
 import { changeProblem, forceProblem, type Objection } from "../../placement/guards.ts";
 import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/copies.ts";
 import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
@@ -65,6 +66,8 @@ export interface ChangeOptions {
   readonly gone?: readonly string[];
   /** Keyspaces whose data is deleted. */
   readonly purge?: readonly string[];
+  /** Dropped keyspaces that are created again although they may have lost writes. */
+  readonly incomplete?: readonly string[];
   /** Whether the change is made without a majority. Removed replicas that are down then count as gone. */
   readonly isForced?: boolean;
   /** The command, if it can be repeated with `--force`. */
@@ -237,7 +240,7 @@ async function planChange(
     readonly content: ClusterTable;
     readonly views: readonly StatusView[];
   },
-  { gone: named = [], purge = [], isForced, isUpgrade }: ChangeOptions,
+  { gone: named = [], purge = [], incomplete, isForced, isUpgrade }: ChangeOptions,
 ): Promise<Result<PlannedChange, string>> {
   const configs: ClusterConfig[] = [];
   for (
@@ -286,7 +289,10 @@ async function planChange(
     entryBytes: storage?.entry_bytes_max ?? 0,
     tlsProblem: security?.problem,
   }));
-  const next = afterChange(current, { content, gone, purge });
+  const next = afterChange(current, { content, gone, purge, accept_loss: incomplete });
+  if (next.ok && before.members.some(({ id }) => !replicas.includes(id))) {
+    changes.push(...abandonedCopies(next.value, after));
+  }
   return ok({
     plan: { changes, ...(copies.length > 0 && { copies }), ...(notice && { notice }) },
     request: {
@@ -295,6 +301,7 @@ async function planChange(
       content,
       ...(gone.length > 0 && { gone }),
       ...(purge.length > 0 && { purge }),
+      ...(incomplete && { accept_loss: incomplete }),
       ...(isForced && { force: true }),
     },
     replicas,

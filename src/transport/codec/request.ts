@@ -349,11 +349,14 @@ function parseRepair({ keyspace, dry_run, brief }: Fields): Result<Request, Fail
 }
 
 function parseConfigure(input: Fields): Result<Request, Failure> {
-  const { number, content, gone, purge, restores, tokens, certificates, force } = input;
+  const { number, content, gone, purge, accept_loss, restores, tokens, certificates, force } = input;
   if (!isCount(number)) return refuseField("number", number, "the number of the current configuration");
   if (!isFields(content)) return refuseField("content", content, "a cluster file as a JSON object");
   if (!isOptional(gone, isNameList)) return refuseField("gone", gone, "an array of replica ids");
   if (!isOptional(purge, isNameList)) return refuseField("purge", purge, "an array of keyspace names");
+  if (!isOptional(accept_loss, isNameList)) {
+    return refuseField("accept_loss", accept_loss, "an array of keyspace names");
+  }
   if (!isOptional(force, isBoolean)) return refuseField("force", force, "true, false");
   if (!isOptional(restores, isRestores)) {
     return refuseField("restores", restores, "an object with short strings or null");
@@ -364,7 +367,7 @@ function parseConfigure(input: Fields): Result<Request, Failure> {
   if (!isOptional(certificates, isCertificates)) {
     return refuseField("certificates", certificates, "an array of PEM texts");
   }
-  const beside = { restores, tokens, certificates };
+  const beside = { accept_loss, restores, tokens, certificates };
   return ok(present({ op: "configure", number, content, gone, purge, ...beside, force: force || undefined }));
 }
 
