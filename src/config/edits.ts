@@ -49,6 +49,17 @@ export function placingEdits(edits: readonly Edit[]): Edit[] {
   );
 }
 
+/** Groups an edit that adds or removes a table with those of its fields, which follow it. Any other edit is alone. */
+export function editGroups(edits: readonly Edit[]): Edit[][] {
+  const groups = new Map<string, Edit[]>();
+  for (const edit of edits) {
+    const table = groups.get(edit.path.slice(0, 2).join());
+    if (table === undefined) groups.set(edit.path.join(), [edit]);
+    else table.push(edit);
+  }
+  return [...groups.values()];
+}
+
 /** Names what the edits change, such as `replica r4, settings.request_timeout_ms`. */
 export function editsText(edits: readonly Edit[]): string {
   const tables = edits.filter(({ path }) => isTable(path)).map(({ path }) => path.join());

@@ -20,7 +20,7 @@ import {
   memberTables,
 } from "../../config/agreed.ts";
 import { asChosen, type ClusterConfig } from "../../config/cluster.ts";
-import { type Edit, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
+import { type Edit, editGroups, editsBetween, placingEdits, withEdits } from "../../config/edits.ts";
 import { problemsText } from "../../config/table.ts";
 import type { VoterState } from "../../consensus/register.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
@@ -42,6 +42,8 @@ export interface StoredConfiguration {
   readonly file: ClusterTable;
   /** Hashes of the contents that were agreed since the last edit. A cluster file with such a hash is no edit. */
   readonly past?: readonly string[];
+  /** Hashes of the single edits that were agreed in that time; see `withoutOutdated`. */
+  readonly pastEdits?: readonly string[];
   /** The incarnation of the directory that cast the vote; see `Lineage.incarnation`. */
   readonly voter?: string;
   /** Set while a new directory does not know whether it is among the founders of a cluster. */
@@ -165,14 +167,40 @@ function asMember(stored: StoredConfiguration, id: ReplicaId): StoredConfigurati
 
 function withFile(stored: StoredConfiguration, content: ClusterTable): StoredConfiguration {
   if (stored.past?.includes(contentHash(content))) return { ...stored, file: content };
-  const edits = editsBetween(stored.file, content);
-  if (edits.length === 0) return stored;
+  return withEdited(withoutOutdated(stored, content), content);
+}
+
+/**
+ * Takes over the edits that only repeat an agreed change. Say that a command drops a keyspace, a person deletes it from
+ * the file, and a command creates it again. The next start is the first to see the edit, and must not drop the keyspace.
+ */
+function withoutOutdated(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {
+  const wasAgreed = (edit: Edit): boolean => stored.pastEdits?.includes(editHash(edit)) === true;
+  const outdated = editGroups(editsBetween(stored.file, file)).filter((group) =>
+    essentialEdits(group).every(wasAgreed)
+  );
+  return { ...stored, file: withEdits(stored.file, outdated.flat()) };
+}
+
+/** The removal of a table is the same change whichever fields the table had. */
+function essentialEdits(group: readonly Edit[]): readonly Edit[] {
+  return group[0]!.value === undefined ? group.slice(0, 1) : group;
+}
+
+function editHash({ path, value }: Edit): string {
+  return contentHash({ path, value });
+}
+
+function withEdited(before: StoredConfiguration, content: ClusterTable): StoredConfiguration {
+  const edits = editsBetween(before.file, content);
+  if (edits.length === 0) return before;
+  const stored = { ...before, past: [], pastEdits: [] };
   const { vote, vote: { chosen } } = stored;
-  if (chosen.value.identity !== undefined) return withoutAgreed({ ...stored, past: [] }, content);
+  if (chosen.value.identity !== undefined) return withoutAgreed(stored, content);
   // Until the first change, replicas may differ under one number.
   const local = localEdits(chosen.value, edits);
   const value = { ...chosen.value, content: withEdits(chosen.value.content, local) };
-  return withoutAgreed({ ...stored, vote: { ...vote, chosen: { ...chosen, value } }, past: [] }, content);
+  return withoutAgreed({ ...stored, vote: { ...vote, chosen: { ...chosen, value } } }, content);
 }
 
 /**
@@ -185,10 +213,13 @@ export function withLearned(
   file: ClusterTable,
 ): StoredConfiguration {
   const { content } = vote.chosen.value;
-  const changed = editsBetween(stored.vote.chosen.value.content, content).map(({ path }) => path.join());
+  const agreed = editsBetween(stored.vote.chosen.value.content, content);
+  const changed = agreed.map(({ path }) => path.join());
   const ended = editsBetween(stored.file, file).filter(({ path }) => changed.includes(path.join()));
   const past = [...new Set([...stored.past ?? [], contentHash(content)])].slice(-PAST_MAX);
-  return withoutAgreed({ ...stored, vote, past, file: withEdits(stored.file, ended) }, file);
+  const hashes = editGroups(agreed).flatMap(essentialEdits).map(editHash);
+  const pastEdits = [...new Set([...stored.pastEdits ?? [], ...hashes])].slice(-PAST_MAX);
+  return withoutAgreed({ ...stored, vote, past, pastEdits, file: withEdits(stored.file, ended) }, file);
 }
 
 function withoutAgreed(stored: StoredConfiguration, file: ClusterTable): StoredConfiguration {

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { encodeText } from "../../../src/base/bytes.ts";
 import { type ClusterTable, FORMAT } from "../../../src/config/agreed.ts";
-import { editsText } from "../../../src/config/edits.ts";
+import { editsText, withEdits } from "../../../src/config/edits.ts";
 import {
   type ConfigurationStart,
   decodeStored,
@@ -70,6 +70,21 @@ Deno.test("An edit of the members is a wish, which ends when it is agreed or rev
 Deno.test("An edit ends when a later change sets the same value otherwise", () => {
   const edited = start(after(FIRST, table(3)), table(3, SEVEN));
   assertEquals(shown(start(after(edited, table(3, { hints_per_second: 9 })), table(3, SEVEN))), [3, 9, ""]);
+});
+
+Deno.test("An edit that repeats a command does not undo a later one", () => {
+  const nine = { hints_per_second: 9 };
+  const stored = after(FIRST, table(3, SEVEN), table(3, nine), table(4, nine), table(3, nine));
+  assertEquals(shown(start(stored, table(4, SEVEN))), [3, 9, ""]);
+  const mixed = table(4, { hints_per_second: 8 });
+  assertEquals(shown(start(start(stored, mixed).stored, mixed)), [3, 8, "settings.hints_per_second"]);
+  const elsewhere = withEdits(table(4), [{ path: ["replica", "r4", "address"], value: "127.0.0.1:99" }]);
+  assertEquals(shown(start(stored, elsewhere)), [3, 9, "replica r4"]);
+});
+
+Deno.test("A table that was deleted from the file stays if a command has added it again", () => {
+  const stored = after(start(undefined, table(4)), table(3, SEVEN), table(4, SEVEN));
+  assertEquals(shown(start(stored, table(3))), [4, 7, ""]);
 });
 
 Deno.test("A changed digit in the file is noticed, and the file of an earlier release is read", () => {
