@@ -92,3 +92,13 @@ story("the plan says when the last copy of a dropped keyspace leaves", async (la
   await must(lab, await remedyOf(lab, "keyspace create shelf --accept-loss"));
   await must(lab, "keyspace create shelf");
 });
+
+story("when the cluster grows again, member add says how to get more than one copy", async (lab) => {
+  await must(lab, "member remove r2 r3 --fewer-copies --yes");
+  const adding = must(lab, "member add r4 10.0.0.4:7411 --yes");
+  await lab.pause(500);
+  lab.machine("r4")!.start();
+  const lines = `${(await adding).notice}`.match(/setting .*/g);
+  assertEquals(lines, ["setting items.replication 2", "setting ledger.replication 2"]);
+  for (const line of lines!) assertEquals((await must(lab, line)).notice, undefined);
+});

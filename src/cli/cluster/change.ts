@@ -37,7 +37,7 @@ import { copyProgress, plannedCopies, type PlannedCopy } from "../../placement/c
 import { answered, askConfigurations, newestConfiguration, newestOf } from "./newest.ts";
 import { presentCluster } from "./present.ts";
 import { strongVolumes } from "./strong_volumes.ts";
-import { copyLines, type MoveView, plannedCopyLines, planOf } from "../view/change_plan.ts";
+import { copyLines, type MoveView, plannedCopyLines, planOf, singleCopyLines } from "../view/change_plan.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
 import { statusesIn, type StatusView } from "../../view/statuses.ts";
 import { missingForUp } from "../verbs/wait.ts";
@@ -279,11 +279,12 @@ async function planChange(
       [];
   // Only version 0.1.0 made changes without setting the format. Before any change, its clusters look like new ones.
   const mayEndUpgrade = isRaising && (isUpgrade || current.number > 0);
-  const notice = isForced
-    ? "without a majority, changes and writes that only the other replicas know are lost"
-    : mayEndUpgrade
-    ? "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final"
-    : undefined;
+  const notice = [
+    isForced && "without a majority, changes and writes that only the other replicas know are lost",
+    !isForced && mayEndUpgrade &&
+    "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final",
+    ...singleCopyLines(before, after),
+  ].filter(Boolean).join("\n");
   const facts = statusesIn(views).map(({ id, storage, security }) => ({
     id,
     entryBytes: storage?.entry_bytes_max ?? 0,

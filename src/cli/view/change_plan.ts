@@ -115,6 +115,15 @@ function shareLines(before: ClusterConfig, after: ClusterConfig): string[] {
   });
 }
 
+/** A cluster that grows keeps its numbers of copies, although its owner may expect it to survive a lost disk now. */
+export function singleCopyLines(before: ClusterConfig, { members, keyspaces }: ClusterConfig): string[] {
+  if (members.length <= before.members.length) return [];
+  return [...keyspaces.values()].filter(({ replication }) => replication === 1).map(({ name }) =>
+    `keyspace ${name} keeps a single copy of each key, so a lost disk loses keys; ` +
+    `raise that afterwards: quartet client setting ${name}.replication ${Math.min(3, members.length)}`
+  );
+}
+
 /** One line per replica that will copy keys, with the estimated amount of data and duration. */
 export function plannedCopyLines(copies: readonly PlannedCopy[]): string[] {
   return copies.map(({ replica, keys, bytes, keys_per_second, bytes_per_second, takes_ms, at_least }) => {
