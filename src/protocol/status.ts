@@ -129,6 +129,8 @@ const GROUP = record({
   commit: count("the index of the last committed entry", "quartet_group_commit_index"),
   applied: count("the index of the last entry that this replica applied", "quartet_group_applied_index"),
   last: count("the index of the last entry in the log"),
+  "last_term?": count("the term of that entry"),
+  "generation?": count("grows with each `--accept-loss` or `--restore`; absent before the first"),
   log: count("entries in the log of this replica", "quartet_group_log_entries"),
   members: list(record({
     id: word(),

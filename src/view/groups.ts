@@ -43,7 +43,10 @@ export function groupsOf(statuses: readonly Status[]): Map<string, MemberView[]>
   return Map.groupBy(members, ({ group }) => group.keyspace);
 }
 
-/** For each keyspace whose replicas belong to different groups: their ids by group, the longest log first. */
+/**
+ * For each keyspace whose replicas belong to different groups: their ids by group. Such groups share no history, so none
+ * is more recent than another. The one with the longest log comes first, because it has the most to lose.
+ */
 export function splitGroups(statuses: readonly Status[]): Map<string, string[][]> {
   return new Map([...groupsOf(statuses)].flatMap(([keyspace, members]) => {
     const named = members.filter(({ group }) => group.group !== undefined).sort((a, b) =>
@@ -124,7 +127,7 @@ export function isMajorityLost(
   members: readonly MemberView[],
   isMember: (id: string) => boolean = () => true,
 ): boolean {
-  const { group: { members: known, last, lost: replaced = [] } } = longestLog(members);
+  const { group: { members: known, last, lost: replaced = [] } } = latestLog(members);
   // Before the first election, new members have no list of voters, but have not lost any data.
   if (last <= 1 || leaderOf(members) !== undefined) return false;
   const voters = known.filter(({ learner }) => !learner).map(({ id }) => id);
@@ -135,6 +138,23 @@ export function isMajorityLost(
   return 2 * (voters.length - lost.length) <= voters.length;
 }
 
-export function longestLog(members: readonly MemberView[]): MemberView {
-  return members.reduce((one, other) => other.group.last > one.group.last ? other : one);
+/**
+ * The member with the most recent log (Raft thesis 3.6.1). That need not be the longest one: a leader that is cut off
+ * goes on appending entries, which nobody acknowledges. Terms can be compared only within one generation.
+ *
+ * Beside a log of unknown age this is a guess. The commit index then comes first, because such entries do not raise it.
+ */
+export function latestLog(members: readonly MemberView[]): MemberView {
+  const isGuess = members.some(isOfUnknownAge);
+  const compare = (a: GroupStatus, b: GroupStatus): number => {
+    if (a.last === 0 || b.last === 0) return a.last - b.last;
+    if (isGuess) return a.commit - b.commit || a.term - b.term || a.last - b.last;
+    return (a.generation ?? 0) - (b.generation ?? 0) || a.last_term! - b.last_term! || a.last - b.last;
+  };
+  return members.reduce((one, other) => compare(other.group, one.group) > 0 ? other : one);
+}
+
+/** Replicas of 0.3.0 report only the length of their logs. */
+export function isOfUnknownAge({ group }: MemberView): boolean {
+  return group.last > 0 && group.last_term === undefined;
 }

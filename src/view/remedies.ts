@@ -8,7 +8,14 @@ import {
   useAgreedFile,
 } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
-import { groupsOf, isMajorityLost, longestLog, splitGroups } from "./groups.ts";
+import {
+  groupsOf,
+  isMajorityLost,
+  isOfUnknownAge,
+  latestLog,
+  type MemberView,
+  splitGroups,
+} from "./groups.ts";
 
 /** `asked` has the ids of all members. */
 export function remediesOf(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
@@ -134,6 +141,14 @@ function lostMajorities(statuses: readonly Status[]): Remedy[] {
     const whole = joined.filter(({ group: { last, applied, commit } }) =>
       last > 0 && (applied > 0 || commit === 0)
     );
-    return whole.length > 0 ? acceptLoss(longestLog(whole).id, keyspace) : rebuild(longestLog(joined).id);
+    return whole.length > 0 ? goOnFromLatest(whole, keyspace) : rebuild(latestLog(joined).id);
   });
+}
+
+function goOnFromLatest(copies: readonly MemberView[], keyspace: string): Remedy {
+  const remedy = acceptLoss(latestLog(copies).id, keyspace);
+  const unknown = copies.filter(isOfUnknownAge).map(({ id }) => id).join(" ");
+  if (copies.length === 1 || unknown === "") return remedy;
+  const doubt = `which may not be the most recent; to be sure, first upgrade ${unknown} and ask again`;
+  return { ...remedy, text: `${remedy.text}, ${doubt}` };
 }

@@ -23,7 +23,7 @@ import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { acceptLoss, FORCE } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
-import { groupsOf, longestLog } from "../../view/groups.ts";
+import { groupsOf, latestLog } from "../../view/groups.ts";
 import type { Request } from "../../protocol/request.ts";
 import { quoteWord } from "../console/words.ts";
 import type { Arguments } from "../text/arguments.ts";
@@ -319,7 +319,7 @@ function majorityProblem([keyspace]: readonly string[], staying: readonly Status
   if (members === undefined) {
     return advised(cause, `start one of its replicas with --accept-loss ${keyspace} first`);
   }
-  const { id } = longestLog(members);
+  const { id } = latestLog(members);
   return {
     ...advised(cause, `restart ${id} with --accept-loss ${keyspace} first, and then repeat this command`),
     remedy: acceptLoss(id, keyspace),

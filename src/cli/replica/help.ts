@@ -85,7 +85,7 @@ differ too much.
 
 A strong keyspace (mode = "strong") needs a majority of its replicas, with their data. If a majority is
 lost permanently, no leader can be elected. Then start one replica with --accept-loss KEYSPACE, preferably
-the one with the longest log: the greatest "last" of the keyspace in quartet client status --json. That replica keeps its data, and the other replicas copy the data.
+the one that quartet client status names, which has the most recent log. That replica keeps its data, and the other replicas copy the data.
 Writes that only the lost replicas had are lost. Separate several keyspaces with commas. The flag acts once, and not at all
 if the replica finds a leader.
 

@@ -18,7 +18,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { StoreWrite } from "../../ports.ts";
 import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
-import { acceptLoss, type Remedy, startWith } from "../../protocol/remedy.ts";
+import { acceptLoss, rebuild, type Remedy, startWith } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Doubt } from "../directory/lineage.ts";
@@ -46,7 +46,7 @@ import { MemberIdentity } from "./identity.ts";
 import { GroupLogger } from "./logger.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId, raftOf } from "./options.ts";
 import { GroupWaits, Proposals, type Waiting } from "./proposals.ts";
-import { exceedsBases, NO_COPY, type Ranked, Restoring, withBase } from "./restoring.ts";
+import { exceedsBases, isOnlyLonger, NO_COPY, type Ranked, Restoring, withBase } from "./restoring.ts";
 import { hasDeletedLog } from "./state/deleted_log.ts";
 import { StateMachine } from "./state/state_machine.ts";
 import { AppliedState } from "./state/applied_state.ts";
@@ -276,7 +276,9 @@ export class Group {
     if (raft === undefined || generation <= identity.generation) return true;
     if (!exceedsBases(this.#copyOf(raft.log), bases)) return true;
     mark("group: a copy that was late for a restore is kept");
-    identity.missedRestore = Math.max(generation, identity.missedRestore ?? 0);
+    if (generation > (identity.missedRestore?.generation ?? 0)) {
+      identity.missedRestore = { generation, bases };
+    }
     this.#restoring = undefined;
     const writes = identity.isDamaged ? [] : this.onWentBack();
     if (writes.length > 0) this.#core.queue.apply(writes, () => {});
@@ -299,6 +301,12 @@ export class Group {
     }
     if (!this.#identity.isDamaged || this.#consentMs !== undefined) return undefined;
     if (this.#identity.missedRestore !== undefined) {
+      const copy = { ...this.#copyOf(this.#raft.log), commit: this.#raft.commit };
+      if (isOnlyLonger(copy, this.#identity.missedRestore.bases)) {
+        const reason = `${name} was restored without the copy of ${selfId}, whose log is longer but older. ` +
+          `Start ${selfId} once with --rebuild to give its copy up`;
+        return { reason, remedy: rebuild(selfId) };
+      }
       const reason =
         `${name} was restored without the copy of ${selfId}, which has later entries, up to ${this.#raft.log.lastIndex}. ` +
         `Start ${selfId} once with --accept-loss ${name} to go on from its copy and lose the writes since the restore, ` +

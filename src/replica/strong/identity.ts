@@ -29,8 +29,8 @@ export class MemberIdentity {
   isDamaged = false;
   /** Whether the only fault of an excluded copy is its age. */
   isOld = false;
-  /** The generation of a group that was restored without entries of this copy, if this process has met one. */
-  missedRestore: number | undefined;
+  /** The latest group that was restored without entries of this copy, if this process has met one. */
+  missedRestore: { readonly generation: number; readonly bases: Bases | undefined } | undefined;
 
   /** `set` gives `history` a name that is the same on all members of the group. */
   constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
@@ -68,7 +68,10 @@ export class MemberIdentity {
    * the same reason, a retry after a full disk keeps the generation of the first attempt.
    */
   generationAt(wallMs: number): number {
-    return this.#recovery ??= Math.max((this.missedRestore ?? this.#generation) + 1, Math.floor(wallMs));
+    return this.#recovery ??= Math.max(
+      (this.missedRestore?.generation ?? this.#generation) + 1,
+      Math.floor(wallMs),
+    );
   }
 
   /** Whether a message comes from a group that was recovered after this replica began its own recovery. */

@@ -90,6 +90,16 @@ export function exceedsBases({ generation, term, index }: Ranked, bases: Bases =
   return generation > base.generation || term > base.term || index > base.index;
 }
 
+/**
+ * Whether a copy that exceeds its base looks like that of a deposed leader: it ends in an earlier term, and no entry
+ * beyond the base is known to be committed. That is enough for advice, but not to delete the copy, because its commit
+ * index may lag, and the base may owe its term to an election among old copies.
+ */
+export function isOnlyLonger(copy: Ranked & { readonly commit: number }, bases: Bases = []): boolean {
+  const base = bases.findLast(({ generation }) => generation === copy.generation);
+  return base !== undefined && copy.term < base.term && copy.commit <= base.index;
+}
+
 function isAfter([id, a]: readonly [ReplicaId, Ranked], [otherId, b]: readonly [ReplicaId, Ranked]): boolean {
   return (a.generation - b.generation || a.term - b.term || a.index - b.index || (id < otherId ? 1 : -1)) > 0;
 }

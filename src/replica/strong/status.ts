@@ -37,7 +37,7 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { identity: { self, isDamaged, name: [group] }, applied, election, nowMs }: {
+  { identity: { self, isDamaged, name: [group, generation] }, applied, election, nowMs }: {
     readonly identity: { readonly self: MemberName; readonly isDamaged: boolean; readonly name: GroupName };
     readonly applied: number;
     readonly election: SeenElection | undefined;
@@ -56,6 +56,8 @@ export function memberStatus(
     commit,
     applied,
     last: log.lastIndex,
+    last_term: log.lastTerm,
+    generation: generation || undefined,
     log: log.lastIndex - log.begin.index,
     members: [...voters, ...learners].map((name) => {
       const progress = raft.leading?.progressOf(name);
