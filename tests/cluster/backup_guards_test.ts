@@ -44,6 +44,7 @@ async function writeBackup(
   path: string,
   readings: Record<string, Reading>,
   keys: Record<string, string[]>,
+  { createdMs = Date.now(), written_ms }: { createdMs?: number; written_ms?: number } = {},
 ): Promise<void> {
   using draft = Draft.for(path);
   const replica = [1, 2, 3, 4, 5].map((at) => ({ id: `r${at}`, address: `127.0.0.1:${at}` }));
@@ -54,16 +55,21 @@ async function writeBackup(
     keyspace: KEYSPACES,
     settings: { tls: "required" },
   };
-  const writer = new BackupWriter(draft, { created: new Date().toISOString(), version: "0", configuration });
+  const writer = new BackupWriter(draft, {
+    created: new Date(createdMs).toISOString(),
+    version: "0",
+    configuration,
+  });
   const entries = Object.entries(keys).map(([key, texts]): Entry => ({
     key,
     values: texts.map((value) => ({ value })),
+    written_ms,
   }));
   for (const [name, reading] of Object.entries(readings)) {
     await writer.add(name, (sink) => {
       sink.add(entries);
       return Promise.resolve(reading);
-    });
+    }, { hasTimes: true });
   }
   writer.end();
   await draft.publish();
@@ -178,6 +184,32 @@ guardTest("restore: --since writes only what is newer than another backup", asyn
   await run("restore @/rest --merge --since @/last", "main: 1 written");
   assertEquals([await run("get a"), await run("get b")], ["new", "new"]);
   await run("restore @/last --merge --since @/rest", "does not record", 2);
+});
+
+guardTest("restore: --since leaves the unchanged keys of a strong keyspace alone", async (run, at) => {
+  await writeBackup(`${at}/last`, { ledger: { index: 5 } }, { a: ["1"], b: ["1"], c: ["1"] });
+  await writeBackup(`${at}/left`, { ledger: { index: 9 } }, { a: ["1"], c: ["2"], d: ["2"] });
+  await run("put a newest --keyspace ledger");
+  await run("restore @/left --merge --since @/last", "ledger: 2 written");
+  assertEquals(await run("get a --keyspace ledger"), "newest");
+  assertEquals(await run("get c --keyspace ledger"), "2");
+});
+
+guardTest("restore: --since does not trust the index of a log that has begun again", async (run, at) => {
+  const doubt = "is one copy";
+  const yesterdayMs = Date.now() - 86_400_000;
+  await writeBackup(`${at}/old`, { ledger: { index: 900 } }, { a: ["1"] }, { createdMs: yesterdayMs });
+  await writeBackup(`${at}/stale`, { ledger: { index: 900, doubt } }, { a: ["1"] }, {
+    written_ms: yesterdayMs,
+  });
+  await writeBackup(`${at}/new`, { ledger: { index: 5 } }, { a: ["2"] });
+  await writeBackup(`${at}/left`, { ledger: { index: 5, doubt } }, { a: ["2"] }, { written_ms: Date.now() });
+  for (const name of ["new", "left"]) {
+    await run(`restore @/${name} --merge --since @/old`, "ledger: 1 written");
+  }
+  for (const name of ["old", "stale"]) {
+    await run(`restore @/${name} --merge --since @/new`, "ledger: 0 written");
+  }
 });
 
 guardTest("restore: a move that waits for a member is no obstacle", async (run) => {

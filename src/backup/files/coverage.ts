@@ -1,11 +1,14 @@
 /** What a backup lacks, by itself or compared with another one. @module */
 import { counted } from "../../base/counted.ts";
-import type { Entry } from "../entry.ts";
-import type { Contents, Head, Saved } from "./backup_file.ts";
+import { encodeFields, type Entries, type Entry, paired } from "../entry.ts";
+import { BackupReader, type Contents, type Head, type Saved } from "./backup_file.ts";
 import { InputError } from "./text.ts";
 
 /** A keyspace may lose this many keys without alarm if the backup as a whole keeps its size. Queues run empty. */
 const FEW_KEYS = 10;
+
+/** Times that are closer than this give no order: clocks differ, and a backup takes its snapshots after it has begun. */
+const CLOSE_MS = 10 * 60_000;
 
 /** The keyspaces of its configuration that a backup does not have. */
 export function leftOut({ config, keyspaces }: Contents): string[] {
@@ -54,12 +57,50 @@ export function lossBetween(old: readonly Saved[], next: readonly Saved[]): stri
   return undefined;
 }
 
-/** Whether an entry of `saved` is newer than what the backup `last` has. Throws `InputError` if the files cannot tell. */
-export function newerThan(last: Contents, { name, index }: Saved): (entry: Entry) => boolean {
-  const known = last.keyspaces.find((each) => each.name === name);
-  if (known === undefined) return () => true;
-  if (known.index !== undefined && index !== undefined) return () => index > known.index!;
-  const beganMs = Date.parse(last.head.created);
+/**
+ * The entries of a keyspace that are newer than what the backup `last` has. `head` and `saved` describe their own file.
+ * Throws `InputError` if the files cannot tell.
+ */
+export async function* newerThan(
+  last: { readonly file: Deno.FsFile; readonly contents: Contents },
+  { head, saved, entries }: { readonly head: Head; readonly saved: Saved; readonly entries: Entries },
+): Entries {
+  const known = last.contents.keyspaces.find(({ name }) => name === saved.name);
+  if (known === undefined) return yield* entries;
+  const beganMs = Date.parse(last.contents.head.created);
+  if (known.index === undefined || saved.index === undefined) {
+    for await (const batch of entries) yield batch.filter(writtenSince(beganMs, saved));
+    return;
+  }
+  // The indexes say at most which snapshot is the later one. Only the values say which keys have changed.
+  const isLater = laterThan({ ...known, beganMs }, { ...saved, beganMs: Date.parse(head.created) });
+  await using reader = new BackupReader(last.file, last.contents);
+  for await (const pairs of paired(entries, reader.entries(saved.name))) {
+    yield pairs.flatMap(([entry, old]) => {
+      if (entry === undefined || !isLater(entry)) return [];
+      return old !== undefined && encodeFields(old) === encodeFields(entry) ? [] : [entry];
+    });
+  }
+}
+
+/** A strong keyspace in a backup. */
+type Snapshot = Saved & { readonly beganMs: number };
+
+/**
+ * Whether an entry of `own` is the later one, if `last` differs from it. An index falls with `--accept-loss`, and begins
+ * again in a new cluster, so it decides only where the times do not.
+ */
+function laterThan(last: Snapshot, own: Snapshot): (entry: Entry) => boolean {
+  return ({ written_ms }) => {
+    // A backup without doubt has every write from before it began.
+    const wasCurrentMs = own.doubt === undefined ? own.beganMs : written_ms ?? -Infinity;
+    if (wasCurrentMs > last.beganMs + CLOSE_MS) return true;
+    if (last.doubt === undefined && (written_ms ?? own.beganMs) < last.beganMs - CLOSE_MS) return false;
+    return own.index! > last.index!;
+  };
+}
+
+function writtenSince(beganMs: number, { name }: Saved): (entry: Entry) => boolean {
   return ({ written_ms }) => {
     if (written_ms !== undefined) return written_ms >= beganMs;
     throw new InputError(

@@ -203,11 +203,16 @@ export async function openBackup(path: string, progress: Progress): Promise<Open
   }
 }
 
-/** Verifies a backup that a flag names. Throws `UsageError`. */
-export async function contentsOf(path: string, progress: Progress): Promise<Contents> {
-  using backup = await openBackup(path, progress).finally(() => progress.clear()).catch((error) => {
+/** Opens and verifies a backup that a flag names. Throws `UsageError`. */
+export function openOtherBackup(path: string, progress: Progress): Promise<OpenBackup> {
+  return openBackup(path, progress).finally(() => progress.clear()).catch((error) => {
     throw error instanceof InputError ? new UsageError(`${path}: ${error.message}`) : error;
   });
+}
+
+/** Verifies a backup that a flag names. Throws `UsageError`. */
+export async function contentsOf(path: string, progress: Progress): Promise<Contents> {
+  using backup = await openOtherBackup(path, progress);
   return backup.contents;
 }
 

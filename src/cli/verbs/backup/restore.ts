@@ -1,6 +1,6 @@
 /** `restore`: writes the keys of a backup to a running cluster. @module */
 import { leftOutLines, newerThan } from "../../../backup/files/coverage.ts";
-import { type Entries, type Entry, keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
+import { keyText, sizeProblem, sizesOf } from "../../../backup/entry.ts";
 import { BackupReader, type Contents } from "../../../backup/files/backup_file.ts";
 import { InputError } from "../../../backup/files/text.ts";
 import { fittedTable } from "../../../backup/keyspaces.ts";
@@ -18,7 +18,7 @@ import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { defineVerb, type FlagRules, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Verb } from "../../text/verb.ts";
 import { levelFlag } from "../data/keys.ts";
-import { contentsOf, namesIn, type OpenBackup, openBackup } from "./backup.ts";
+import { namesIn, type OpenBackup, openBackup, openOtherBackup } from "./backup.ts";
 import {
   countsText,
   differs,
@@ -88,7 +88,9 @@ EXAMPLES
     return (call) =>
       runJob(call, path, async (job) => {
         using backup = await openBackup(path, job.progress);
-        const since = flags.since === undefined ? undefined : await contentsOf(flags.since, job.progress);
+        using since = flags.since === undefined
+          ? undefined
+          : await openOtherBackup(flags.since, job.progress);
         await new Restore(job, backup, { ...options, since }).run();
       });
   },
@@ -101,7 +103,7 @@ interface Options {
   readonly mode: "merge" | "replace" | undefined;
   readonly isDryRun: boolean;
   readonly acceptsDoubt: boolean;
-  readonly since: Contents | undefined;
+  readonly since: OpenBackup | undefined;
 }
 
 /** A keyspace of the backup, and the part of the cluster that gets its keys. */
@@ -133,7 +135,9 @@ class Restore {
     const { mode, isDryRun } = this.#options;
     for (const note of this.#notes) this.#job.note(note);
     await this.#each(this.#targets, (target, source) => this.#checkSizes(target, source));
-    await (this.#options.since === undefined ? this.#checkPrefix() : this.#checkSince(this.#options.since));
+    await (this.#options.since === undefined
+      ? this.#checkPrefix()
+      : this.#checkSince(this.#options.since.contents));
     if (isDryRun) {
       return this.#report(await this.#each(this.#targets, (target, source) => this.#compare(target, source)));
     }
@@ -255,6 +259,7 @@ class Restore {
     use: (target: Target, source: Source) => Promise<T>,
   ): Promise<T[]> {
     const { prefix, since } = this.#options;
+    const { head } = this.#backup.contents;
     await using reader = new BackupReader(this.#backup.file, this.#backup.contents);
     const results: T[] = [];
     for (const target of targets) {
@@ -262,7 +267,7 @@ class Restore {
       const entries = reader.entries(name, prefix);
       results.push(
         await use(target, {
-          entries: since === undefined ? entries : filtered(entries, newerThan(since, target.saved)),
+          entries: since === undefined ? entries : newerThan(since, { head, saved: target.saved, entries }),
           total: prefix === undefined && since === undefined ? keys : undefined,
         }),
       );
@@ -378,10 +383,6 @@ class Restore {
       : `the backup of ${this.#backup.contents.head.created} is restored`;
     this.#job.report({ dry_run: isDryRun, keyspaces }, lines, receipt);
   }
-}
-
-async function* filtered(entries: Entries, isKept: (entry: Entry) => boolean): Entries {
-  for await (const batch of entries) yield batch.filter(isKept);
 }
 
 function fewerText(source: KeyspaceConfig, { replication, defaultLevel }: KeyspaceConfig): string {
