@@ -114,26 +114,24 @@ export class CopyWatch {
    * which the leader compares with the hashes of the other members.
    */
   onWrongHash(): void {
-    const { identity: { self, isDamaged }, logger, group: { witness } } = this.#options;
-    this.#options.identity.isOld = false;
-    if (isDamaged) return;
+    const { identity, identity: { self }, logger, group: { witness } } = this.#options;
+    if (identity.isExcluded) return identity.exclude("damaged");
     logger.onWrongHash();
     witness?.onContradiction(self, self, "the stored values do not match their hash");
   }
 
   /** Excludes this member, because its log has lost entries that the member had acknowledged. */
   onEntriesLost(raft: Raft<Command>, lost: { readonly index: number; readonly last: number }): void {
-    if (this.#options.identity.isDamaged) return;
-    this.#options.identity.isOld = true;
+    if (this.#options.identity.isExcluded) return;
     this.#suspects.add(replicaOf(this.#options.identity.self));
     this.#options.logger.onEntriesLost(lost);
-    this.#exclude(raft);
+    this.#exclude(raft, "old");
   }
 
   /** Excludes this member. The next acknowledgement reports the exclusion to the leader. */
-  #exclude(raft: Raft<Command>): void {
+  #exclude(raft: Raft<Command>, copy: "old" | "damaged"): void {
     const { identity, store } = this.#options;
-    identity.isDamaged = true;
+    identity.exclude(copy);
     raft.isComplete = false;
     // The exclusion is stored. Why: after a restart this member still must not vote, because its copy is
     // wrong or lacks acknowledged entries.
@@ -166,12 +164,12 @@ export class CopyWatch {
   /** Updates the warnings for operators. */
   warn({ role, log: { membership } }: Raft<Command>): void {
     if (role !== "leader") this.#split = undefined;
-    const { group, identity: { self, isDamaged } } = this.#options;
+    const { group, identity: { self, isExcluded } } = this.#options;
     const keyspace = group.keyspace.name;
     const isRenewed = (name: MemberName): boolean =>
       (lifeOf(name, directoryOf(group, replicaOf(name)) ?? name) ?? 0) > 0;
     const learning = [...new Set([...membership.learners, self])].filter((name) =>
-      isRenewed(name) && !membership.voters.includes(name) || name === self && isDamaged
+      isRenewed(name) && !membership.voters.includes(name) || name === self && isExcluded
     );
     const suspects = learning.map(replicaOf).filter((id) => this.#suspects.has(id)).sort().join(" and ");
     this.#say(
@@ -212,7 +210,7 @@ export class CopyWatch {
   }
 
   #compare(index: number, raft: Raft<Command>): void {
-    const { identity: { self, isDamaged }, applied, logger, group: { witness } } = this.#options;
+    const { identity: { self, isExcluded }, applied, logger, group: { witness } } = this.#options;
     const { membership } = raft.log;
     const members = [...membership.voters, ...membership.learners];
     const hashes = new Map<MemberName, number>();
@@ -234,9 +232,9 @@ export class CopyWatch {
     }
     this.#split = undefined;
     for (const [name, hash] of hashes) {
-      if (hash === right || this.#wrong.has(name) || name === self && isDamaged) continue;
+      if (hash === right || this.#wrong.has(name) || name === self && isExcluded) continue;
       mark("copy watch: a copy differs from the majority");
-      if (name === self) this.#exclude(raft);
+      if (name === self) this.#exclude(raft, "damaged");
       else this.#wrong.add(name);
       this.#suspects.add(replicaOf(name));
       logger.onWrongCopy(name, index);

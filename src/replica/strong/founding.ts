@@ -31,8 +31,6 @@ export class Founding {
   /** Those of them that may have lost a group. */
   readonly #doubted = new Set<ReplicaId>();
   #askedMs = -Infinity;
-  /** Whether the new group is being stored. */
-  isUnderWay = false;
 
   /** Records the answer of a replica that belongs to no group. */
   onFree(id: ReplicaId, name: MemberName, { doubted }: FoundAnswer): void {
@@ -53,7 +51,6 @@ export class Founding {
 
   /** The next step. `others` maps each replica to its current member name, if known. */
   next(others: ReadonlyMap<ReplicaId, MemberName | undefined>, nowMs: number): FoundingStep {
-    if (this.isUnderWay) return { kind: "wait" };
     const names = [...others.values()].filter((name) => name !== undefined);
     // The member names are compared too. Why: a replica that has lost its data directory since answering is a
     // different member.

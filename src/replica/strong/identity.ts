@@ -2,6 +2,7 @@
  * The identity of a member: its name and its group. Every message and the stored state include the identity.
  * @module
  */
+import { assert } from "../../base/assert.ts";
 import { utf8ByteString } from "../../base/bytes.ts";
 import { hash64, hexOf } from "../../base/hash64.ts";
 import type { MemberName } from "../../consensus/messages.ts";
@@ -11,6 +12,13 @@ import type { History } from "../watch/history.ts";
 import type { Bases, CopyMark, GroupBody, GroupMessage } from "../../messages/group.ts";
 import { lifeOf, memberName } from "./members.ts";
 import type { MemberRecord } from "./state/raft_store.ts";
+import type { CopyState } from "./states.ts";
+
+/** A group that was restored without entries of the local copy. */
+interface MissedRestore {
+  readonly generation: number;
+  readonly bases: Bases | undefined;
+}
 
 /** The identity of one member. */
 export class MemberIdentity {
@@ -25,12 +33,10 @@ export class MemberIdentity {
   /** The generation of the forced recovery that this replica has started, if any. */
   #recovery: number | undefined;
   #self: MemberName;
-  /** Whether the copy is wrong or lacks acknowledged entries, so that this member is excluded. */
-  isDamaged = false;
-  /** Whether the only fault of an excluded copy is its age. */
-  isOld = false;
-  /** The latest group that was restored without entries of this copy, if this process has met one. */
-  missedRestore: { readonly generation: number; readonly bases: Bases | undefined } | undefined;
+  #copy: CopyState = "sound";
+  /** Whether this process has told a leader that the present member is excluded. */
+  #hasReported = false;
+  #missedRestore: MissedRestore | undefined;
 
   /** `set` gives `history` a name that is the same on all members of the group. */
   constructor(keyspace: string, directory: MemberName, history: Pick<History, "name">) {
@@ -57,9 +63,49 @@ export class MemberIdentity {
     return this.#generation;
   }
 
-  /** Whether this is the name that directly follows the present one. */
-  isNext(generation: number, life: number): boolean {
-    return generation === this.#generation && life === this.#life + 1;
+  get copy(): CopyState {
+    return this.#copy;
+  }
+
+  get isExcluded(): boolean {
+    return this.#copy !== "sound";
+  }
+
+  exclude(copy: Exclude<CopyState, "sound">): void {
+    assert(this.#copy !== "damaged" || copy === "damaged", "a damaged copy passes for an old one");
+    this.#copy = copy;
+  }
+
+  /** Ends the exclusion. A copy from which the group goes on is right by definition. */
+  onChosen(): void {
+    this.#copy = "sound";
+  }
+
+  onWentBack(): void {
+    if (!this.isExcluded) this.exclude("old");
+    this.#hasReported = false;
+  }
+
+  /** Each answer to a leader reports an exclusion. */
+  onAnswered(): void {
+    this.#hasReported ||= this.isExcluded;
+  }
+
+  /**
+   * Whether a name is the leader's answer to this member's report of its exclusion. Any other name may have voted in a
+   * time that the directory has forgotten.
+   */
+  isUnused(generation: number, life: number): boolean {
+    return this.#hasReported && generation === this.#generation && life === this.#life + 1;
+  }
+
+  /** The latest one that this process has met. */
+  get missedRestore(): MissedRestore | undefined {
+    return this.#missedRestore;
+  }
+
+  onMissedRestore(missed: MissedRestore): void {
+    if (missed.generation > (this.#missedRestore?.generation ?? 0)) this.#missedRestore = missed;
   }
 
   /**
@@ -69,7 +115,7 @@ export class MemberIdentity {
    */
   generationAt(wallMs: number): number {
     return this.#recovery ??= Math.max(
-      (this.missedRestore?.generation ?? this.#generation) + 1,
+      (this.#missedRestore?.generation ?? this.#generation) + 1,
       Math.floor(wallMs),
     );
   }
@@ -86,12 +132,13 @@ export class MemberIdentity {
     this.#group = group;
     this.#generation = generation;
     this.#bases = bases;
-    this.missedRestore = undefined;
+    this.#missedRestore = undefined;
     this.#history.name = hexOf(hash64(utf8ByteString(`${this.#keyspace} ${group} ${generation}`)));
     this.#life = life;
     this.#self = memberName(this.#directory, life);
-    this.isDamaged = isDamaged === true;
-    this.isOld = isOld === true;
+    this.#copy = "sound";
+    if (isDamaged) this.exclude(isOld ? "old" : "damaged");
+    this.#hasReported = false;
   }
 
   /** Whether a message belongs to this group. */
@@ -134,8 +181,8 @@ export class MemberIdentity {
       generation: generation || undefined,
       bases: this.#bases,
       life: this.#life || undefined,
-      isDamaged: this.isDamaged || undefined,
-      isOld: this.isDamaged && this.isOld || undefined,
+      isDamaged: this.isExcluded || undefined,
+      isOld: this.#copy === "old" || undefined,
     };
   }
 
@@ -151,7 +198,7 @@ export class MemberIdentity {
       body,
       copy,
       room,
-      damaged: this.isDamaged || undefined,
+      damaged: this.isExcluded || undefined,
     };
   }
 }

@@ -37,8 +37,8 @@ export function outsideStatus(keyspace: string, waitsFor: readonly ReplicaId[]):
 export function memberStatus(
   keyspace: string,
   raft: Raft<Command>,
-  { identity: { self, isDamaged, name: [group, generation] }, applied, election, nowMs }: {
-    readonly identity: { readonly self: MemberName; readonly isDamaged: boolean; readonly name: GroupName };
+  { identity: { self, isExcluded, name: [group, generation] }, applied, election, nowMs }: {
+    readonly identity: { readonly self: MemberName; readonly isExcluded: boolean; readonly name: GroupName };
     readonly applied: number;
     readonly election: SeenElection | undefined;
     readonly nowMs: number;
@@ -50,7 +50,7 @@ export function memberStatus(
     keyspace,
     group,
     role,
-    voter: voters.includes(self) && !isDamaged,
+    voter: voters.includes(self) && !isExcluded,
     leader: leader && replicaOf(leader),
     term,
     commit,

@@ -1,4 +1,4 @@
-/** Tests of learners, on whole replicas: `src/replica/strong/group.ts` with its snapshots. @module */
+/** Tests of learners, on whole replicas: `src/replica/strong/member.ts` with its snapshots. @module */
 import { assert, assertEquals } from "@std/assert";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 

@@ -1,4 +1,4 @@
-/** Tests of a member that starts again in its directory: `src/replica/strong/group.ts`. @module */
+/** Tests of a member that starts again in its directory: `src/replica/strong/joining.ts`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { decodeText, encodeText } from "../../../src/base/bytes.ts";
 import type { Append } from "../../../src/consensus/messages.ts";

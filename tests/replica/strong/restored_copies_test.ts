@@ -2,14 +2,14 @@
 import { assert, assertEquals } from "@std/assert";
 import { RaftLog } from "../../../src/consensus/raft_log.ts";
 import { BEGIN } from "../../../src/replica/strong/options.ts";
-import { exceedsBases, Restoring } from "../../../src/replica/strong/restoring.ts";
+import { exceedsBases, RestoredCopies } from "../../../src/replica/strong/restored_copies.ts";
 
 /** Each copy is given as the terms of its entries, and is damaged if its id is in `damaged`. */
 function choose(
   copies: Readonly<Record<string, readonly number[]>>,
   damaged: readonly string[] = [],
 ): string {
-  const restoring = new Restoring(() => Object.keys(copies), 0);
+  const restoring = new RestoredCopies(() => Object.keys(copies), 0);
   for (const [id, terms] of Object.entries(copies)) {
     const end = { generation: 0, term: terms.at(-1) ?? 0, index: terms.length };
     restoring.onCopy(id, damaged.includes(id) ? { ...end, damaged: true } : end);

@@ -23,7 +23,7 @@ export type Ranked = Omit<RestoredCopy, "kind"> & { readonly generation: number 
 export const NO_COPY: Ranked = { generation: 0, term: 0, index: 0 };
 
 /** The copies that one restored member has heard of. */
-export class Restoring {
+export class RestoredCopies {
   readonly #replicas: () => readonly ReplicaId[];
   readonly #copies = new Map<ReplicaId, Ranked>();
   #reportedMs = -Infinity;

@@ -1,0 +1,161 @@
+/** How a replica becomes a member: from its store, by founding a group, or at the call of a group. @module */
+import { mark } from "../../base/mark.ts";
+import type { MemberName } from "../../consensus/messages.ts";
+import { RaftLog } from "../../consensus/raft_log.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { acceptLoss } from "../../protocol/remedy.ts";
+import type { Doubt } from "../directory/lineage.ts";
+import type { Command } from "../../messages/command.ts";
+import type { FoundAnswer, GroupMessage } from "../../messages/group.ts";
+import { firstMembership, Founding } from "./founding.ts";
+import { replicaOf } from "./members.ts";
+import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId } from "./options.ts";
+import { hasDeletedLog } from "./state/deleted_log.ts";
+import type { FoundGroup } from "./state/raft_store.ts";
+import type { Member } from "./member.ts";
+import type { Problem } from "./states.ts";
+
+export class Joining {
+  readonly #member: Member;
+  readonly #options: GroupOptions;
+  readonly #founding = new Founding();
+
+  constructor(member: Member, options: GroupOptions) {
+    this.#member = member;
+    this.#options = options;
+  }
+
+  /** The replicas that must still answer before a group can be founded. */
+  get missing(): ReplicaId[] {
+    return this.#founding.missing(this.#member.others);
+  }
+
+  /** Why only an operator can let this replica found a group. */
+  get problem(): Problem | undefined {
+    const { name } = this.#member.keyspace;
+    const { selfId } = this.#options.core;
+    const losers = this.#founding.losers(this.#member.replicas);
+    if (losers.length === 0 || this.missing.length > 0) return undefined;
+    const reason =
+      `no replica has a copy of ${name}, and ${
+        losers.join(" ")
+      } lost the directories that may have had one: put ` +
+      `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
+    return { reason, remedy: acceptLoss(selfId, name) };
+  }
+
+  /** Goes on as the member that the store has. */
+  resume({ member, applied, first, previousTerm, entries }: FoundGroup): void {
+    const { index, term, membership } = applied;
+    // All entries in an incomplete snapshot are committed, so a candidate that lacks them must get no vote.
+    if (this.#member.applied.isIncomplete) this.#member.store.compactLog(Infinity);
+    const log = this.#member.applied.isIncomplete
+      ? new RaftLog<Command>({ index, term, membership })
+      : new RaftLog({ index: first - 1, term: previousTerm, membership }, entries);
+    this.#member.begin(member, log, index);
+  }
+
+  /**
+   * Founds the group if this replica is the first replica and all others have reported having no group.
+   * `hasListened` says that a group that works would have reached this replica by now.
+   */
+  tick({ hasListened }: { readonly hasListened: boolean }): void {
+    const { selfId, peers } = this.#options.core;
+    const { identity, replicas, others, state, nowMs } = this.#member;
+    const first = replicas.find((id) => id === selfId || peers.has(id));
+    // Only its peers can tell a directory that it has lost a copy.
+    if (selfId !== first || !this.#options.directory.lineage.hasListened) return;
+    this.#founding.onFree(selfId, identity.self, this.#freeAnswer);
+    if (state === "founding") return;
+    const next = this.#founding.next(
+      new Map(others.map((id) => [id, directoryOf(this.#options, id)])),
+      nowMs,
+    );
+    if (next.kind === "ask") return this.#member.send(next.names, { kind: "found" });
+    if (next.kind === "wait") return;
+    // An earlier group may have committed writes, which only an operator can give up.
+    const isLost = this.#founding.losers(replicas).length > 0;
+    if (isLost && !this.#options.acceptsLoss) return;
+    // A former replica may still lead the group, and would replace a new one together with its writes.
+    if (
+      isLost && !hasListened &&
+      peers.ids().some((id) => this.#options.mayKeep(id, this.#member.keyspace.name))
+    ) return;
+    // By its own file a newcomer may be the only replica of a keyspace that has long had a group.
+    if (!this.#options.directory.isInformed) return;
+    // Members that went back join as excluded ones, so they must not be needed for a majority.
+    this.#found(isLost ? [] : next.names);
+  }
+
+  /** Answers a replica that wants to found a group. A member stays silent, which prevents a second group. */
+  onFound(name: MemberName): void {
+    if (this.#member.raft !== undefined || !this.#options.directory.lineage.hasListened) return;
+    this.#member.send([name], this.#freeAnswer);
+  }
+
+  onFree(name: MemberName, answer: FoundAnswer): void {
+    this.#founding.onFree(replicaOf(name), name, answer);
+  }
+
+  /** Joins the group of a leader or candidate that calls this directory by its first name. */
+  join(message: GroupMessage): void {
+    mark("group: a replica became a member");
+    // The directory may have forgotten that it was a member under this name.
+    const isDamaged = this.#doubt === "went back" || undefined;
+    this.#member.begin({ ...message, ...NEW_STATE, isDamaged });
+  }
+
+  /**
+   * Joins if a leader calls this directory by a later name. That leader remembers an exclusion from before this replica
+   * deleted its copy, so the name may have been used.
+   */
+  joinIfRenamed(message: GroupMessage): void {
+    const life = this.#member.identity.lifeIn(message) ?? 0;
+    if (life > 0) this.#member.begin({ ...message, ...NEW_STATE, life, isDamaged: true });
+  }
+
+  /** Rejoins as a new member, because the group was recovered without this member or has excluded it. */
+  rejoin({ group, generation = 0, bases }: GroupMessage, life: number): void {
+    mark("group: a member starts again in a group that continued without it");
+    const { identity } = this.#member;
+    // If the member stays excluded, the leader gives it the next name.
+    const staysExcluded = identity.isExcluded && !identity.isUnused(generation, life);
+    this.#member.beginAgain({
+      group,
+      generation,
+      bases,
+      life,
+      ...NEW_STATE,
+      isDamaged: staysExcluded || undefined,
+    });
+  }
+
+  #found(others: readonly MemberName[]): void {
+    const member = this.#member;
+    const { self } = member.identity;
+    const record = { group: newGroupId(this.#options, self), ...NEW_STATE };
+    const entries = [{ term: 0, membership: firstMembership(self, others, member.replicas) }];
+    const log = new RaftLog<Command>(BEGIN, entries);
+    member.enter("founding");
+    // The group is stored first: if this replica forgot it, its peers would wait forever.
+    member.store.saveLog({ member: record, log, first: 1, entries }, (isStored) => {
+      if (isStored) {
+        mark("group: a group created");
+        member.begin(record, log);
+        member.act((raft) => raft.campaignSoon("founding"));
+      } else if (member.state === "founding") member.enter("outside");
+    });
+  }
+
+  /** Why this replica may have had a copy that it lacks now. A copy that it deleted after a move does not count. */
+  get #doubt(): Doubt | undefined {
+    const { name } = this.#member.keyspace;
+    return hasDeletedLog(this.#options.core.store, name)
+      ? undefined
+      : this.#options.directory.lineage.doubtOf(name);
+  }
+
+  get #freeAnswer(): FoundAnswer {
+    return { kind: "free", ...(this.#doubt !== undefined && { doubted: true }) };
+  }
+}

@@ -1,0 +1,62 @@
+/** What a leader does beside Raft: it changes the members, and hands over when it is unfit to lead. @module */
+import { mark } from "../../base/mark.ts";
+import type { MemberName } from "../../consensus/messages.ts";
+import type { Raft } from "../../consensus/raft.ts";
+import type { Command } from "../../messages/command.ts";
+import { CatchUpCheck, nextMembership, replicaOf, wantedReplicas } from "./members.ts";
+import { directoryOf, type GroupOptions } from "./options.ts";
+import type { Member } from "./member.ts";
+
+export class LeaderDuties {
+  readonly #member: Member;
+  readonly #options: GroupOptions;
+  readonly #catchUp: CatchUpCheck;
+
+  constructor(member: Member, options: GroupOptions) {
+    this.#member = member;
+    this.#options = options;
+    this.#catchUp = new CatchUpCheck(options.core.config.settings.electionTimeoutMs);
+  }
+
+  /** Requires: `raft` is serving. `wasDiskFull` says whether the disk has refused a write since the last tick. */
+  tick(raft: Raft<Command>, { wasDiskFull }: { readonly wasDiskFull: boolean }): void {
+    const member = this.#member;
+    const { commit, savedIndex: saved } = raft;
+    const leading = raft.leading!;
+    const isDiskSlow = this.#catchUp.tick(member.nowMs, { commit, saved });
+    this.#changeMembers(raft);
+    const successor = leading.mayHandOver ? member.space.successor(raft) : undefined;
+    if (successor !== undefined && member.transfer(successor)) {
+      return mark("group: a leader that has reached its disk reserve hands over");
+    }
+    // The disk of the next leader may be full too, so a full disk counts only if others have stored what it refused.
+    const isLogStuck = wasDiskFull && saved < commit;
+    const isStateStuck = member.applied.isStuckBefore(commit, leading.lastedMs);
+    const isLeftBehind = isDiskSlow || isLogStuck || isStateStuck ||
+      this.#options.core.queue.memory.isLeadOver(leading.lastedMs);
+    // An excluded leader serves nobody, so it does not pause between attempts.
+    const isUnfit = (isLeftBehind && leading.mayHandOver) || member.identity.isExcluded;
+    if (isUnfit && member.transfer(undefined)) {
+      mark("group: a leader with a full or slow disk, little memory or a wrong copy hands over");
+    }
+  }
+
+  #changeMembers(raft: Raft<Command>): void {
+    const { copies, replicas, identity, logger } = this.#member;
+    const present = raft.log.membership;
+    const isCaughtUp = (name: MemberName): boolean =>
+      this.#catchUp.isCaughtUp(raft.leading?.progressOf(name)?.match ?? 0);
+    const wanted = wantedReplicas(replicas, present, (id) => directoryOf(this.#options, id));
+    const membership = copies.nextMembership(present) ?? nextMembership(present, wanted, isCaughtUp);
+    if (membership === undefined) return;
+    // A leader that leaves hands over first, so that no request waits for an election.
+    const successor = membership.voters.find((name) =>
+      replicas.includes(replicaOf(name)) && isCaughtUp(name)
+    );
+    const isLeaving = !membership.voters.includes(identity.self) && raft.leading!.mayHandOver;
+    if (isLeaving && successor !== undefined && this.#member.transfer(replicaOf(successor))) return;
+    if (!raft.changeMembership(membership)) return;
+    mark("group: a membership change proposed");
+    logger.onMembers(membership);
+  }
+}

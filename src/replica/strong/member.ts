@@ -1,0 +1,376 @@
+/**
+ * A member of a Raft group: its state, its `Raft`, and its copy of the keyspace. It carries out the effects of Raft, and
+ * does not decide to which group it belongs.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { mark } from "../../base/mark.ts";
+import { writeBytesMax } from "../../config/cluster.ts";
+import type { RaftEffect } from "../../consensus/effect.ts";
+import type { MemberName } from "../../consensus/messages.ts";
+import type { Raft } from "../../consensus/raft.ts";
+import { RaftLog } from "../../consensus/raft_log.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Keyspace } from "../../placement/keyspace.ts";
+import type { StoreWrite } from "../../ports.ts";
+import { ENTRIES_BYTES_MAX } from "../../protocol/limits.ts";
+import type { Command } from "../../messages/command.ts";
+import { type GroupBody, type GroupMessage, signOfLife, type SnapshotPart } from "../../messages/group.ts";
+import { CopyWatch } from "./copy_watch.ts";
+import { replicasToAsk } from "./founding.ts";
+import { holdersAmong, replicaOf } from "./members.ts";
+import { MemberSpace } from "./member_space.ts";
+import { MemberIdentity } from "./identity.ts";
+import { GroupLogger } from "./logger.ts";
+import { BEGIN, directoryOf, type GroupOptions, raftOf } from "./options.ts";
+import { GroupWaits, Proposals } from "./proposals.ts";
+import { NO_COPY, type Ranked } from "./restored_copies.ts";
+import { StateMachine } from "./state/state_machine.ts";
+import { AppliedState } from "./state/applied_state.ts";
+import { bringsValues, isTooLarge } from "./state/log_record.ts";
+import { LogStamps } from "./state/log_stamps.ts";
+import { GroupStore, type MemberRecord } from "./state/raft_store.ts";
+import { SnapshotReceiver } from "./state/snapshot_receiver.ts";
+import { SnapshotSender } from "./state/snapshots.ts";
+import { mayFollow, type MemberState } from "./states.ts";
+
+/** What a member of the same group sends. */
+type MemberBody = Exclude<GroupBody, { kind: "found" | "free" | "restored" }>;
+
+export class Member {
+  /** Changes with the configuration, but keeps its name and kind. */
+  keyspace: Keyspace;
+  readonly identity: MemberIdentity;
+  readonly store: GroupStore;
+  readonly applied: AppliedState;
+  readonly copies: CopyWatch;
+  readonly space: MemberSpace;
+  readonly logger: GroupLogger;
+  readonly proposals = new Proposals();
+  readonly waits = new GroupWaits();
+  readonly #options: GroupOptions;
+  readonly #core: GroupOptions["core"];
+  readonly #sender: SnapshotSender;
+  readonly #receiver: SnapshotReceiver;
+  #state: MemberState = "outside";
+  #raft: Raft<Command> | undefined;
+  #stamps = new LogStamps();
+
+  constructor(options: GroupOptions) {
+    const { core, core: { config: { settings } }, keyspace, clock, history } = options;
+    const batchBytesMax = writeBytesMax(settings);
+    this.#options = options;
+    this.#core = core;
+    this.keyspace = keyspace;
+    this.identity = new MemberIdentity(keyspace.name, directoryOf(options, core.selfId)!, history);
+    this.logger = new GroupLogger({ log: options.log, keyspace: keyspace.name, identity: this.identity });
+    this.space = new MemberSpace(core);
+    this.store = new GroupStore(core, keyspace, batchBytesMax);
+    this.applied = new AppliedState({
+      queue: core.queue,
+      store: this.store,
+      newState: () => new StateMachine(keyspace, core.store, history),
+      history,
+      batchBytesMax,
+      keptBytesMax: settings.segmentBytes,
+      isCatchingUp: () => this.#sender.isCatchingUp(core.queue.now.monotonicMs),
+      onStored: (keptFrom) => this.#compact(keptFrom),
+      onStamp: (stamp) => clock.observe(stamp),
+      onWrongHash: () => this.copies.onWrongHash(),
+    });
+    this.copies = new CopyWatch({
+      group: options,
+      identity: this.identity,
+      store: this.store,
+      applied: this.applied,
+      logger: this.logger,
+    });
+    this.#receiver = new SnapshotReceiver({
+      nowMs: () => core.queue.now.monotonicMs,
+      send: (to, body) => this.send([to], body),
+      store: (part, done) => this.#install(part, done),
+    });
+    this.#sender = new SnapshotSender({
+      bytesMax: Math.min(ENTRIES_BYTES_MAX, settings.valueBytesMax),
+      send: (to, part) => this.send([to], part),
+      onEnd: (to, index, end) => this.act((raft) => raft.leading?.onSnapshot(to, index, end)),
+    });
+  }
+
+  get state(): MemberState {
+    return this.#state;
+  }
+
+  enter(state: MemberState): void {
+    assert(mayFollow(this.#state, state), `a member went from ${this.#state} to ${state}`);
+    this.#state = state;
+  }
+
+  /** Undefined while the replica belongs to no group. */
+  get raft(): Raft<Command> | undefined {
+    return this.#raft;
+  }
+
+  /** Whether the next `Raft` is being stored. The present one must not write: it has the old name or generation. */
+  get isReplacing(): boolean {
+    return this.#state === "recovering" || this.#state === "rejoining";
+  }
+
+  get stamps(): LogStamps {
+    return this.#stamps;
+  }
+
+  get nowMs(): number {
+    return this.#core.queue.now.monotonicMs;
+  }
+
+  get replicas(): readonly ReplicaId[] {
+    return this.keyspace.replicasOfCell(0);
+  }
+
+  /** The other members that may have a copy. */
+  get others(): readonly ReplicaId[] {
+    return replicasToAsk(this.keyspace, this.#core.selfId).filter((id) => this.#core.peers.has(id));
+  }
+
+  /** The index of the last applied entry; 0 while the state is incomplete. */
+  get appliedIndex(): number {
+    return this.applied.isIncomplete ? 0 : this.applied.index;
+  }
+
+  /** How recent the copy is. Requires: the replica belongs to a group. */
+  get rank(): Ranked {
+    if (this.applied.isIncomplete) return NO_COPY;
+    const { generation, copy } = this.identity;
+    const { lastTerm: term, lastIndex: index } = this.#raft!.log;
+    return { generation, term, index, ...(copy === "damaged" && { damaged: true }) };
+  }
+
+  invariants(): void {
+    const raft = this.#raft;
+    const hasGroup = this.#state !== "outside" && this.#state !== "founding" && this.#state !== "closed";
+    assert(hasGroup === (raft !== undefined), "the state of a member does not fit its group");
+    if (raft === undefined || this.isReplacing) return;
+    assert(raft.commit <= raft.log.lastIndex, "an entry is committed that the log does not have");
+    assert(this.appliedIndex <= raft.commit, "an entry is applied that is not committed");
+    assert(!this.identity.isExcluded || !raft.isComplete, "an excluded member may become the leader");
+    const ids = raft.log.membership.voters.map(replicaOf);
+    assert(new Set(ids).size === ids.length, "a replica has two votes");
+  }
+
+  /** Starts a new `Raft`, in place of the present one if there is one. */
+  begin(record: MemberRecord, log: RaftLog<Command> = new RaftLog(BEGIN), commit = 0): void {
+    if (this.#raft === undefined) this.enter("joined");
+    this.identity.set(record);
+    this.#stamps = new LogStamps();
+    this.#raft = raftOf(this.#options, { self: this.identity.self, state: record, log, commit });
+    this.#raft.isComplete = !this.applied.isIncomplete && !this.identity.isExcluded;
+  }
+
+  /** Gives up the copy, and begins with an empty log once `record` is stored. */
+  beginAgain(record: MemberRecord): void {
+    this.enter("rejoining");
+    this.#receiver.drop();
+    this.#sender.stop();
+    this.waits.abandonReads();
+    if (record.life) this.logger.onCopyReplaced();
+    this.proposals.abandon();
+    this.applied.forget(record, () => {
+      this.enter("joined");
+      this.begin(record);
+    });
+  }
+
+  /** Ends this member, because the keyspace was dropped or has moved away. */
+  close(): void {
+    this.enter("closed");
+    this.store.close();
+    this.copies.close();
+    this.#sender.stop();
+    this.#raft = undefined;
+    this.waits.abandonReads();
+    this.proposals.abandon();
+  }
+
+  /** Excludes this member, which has forgotten entries and votes (HAZARD H32). Returns the write that stores this. */
+  onWentBack(): StoreWrite[] {
+    const raft = this.#raft;
+    if (raft === undefined || this.isReplacing) return [];
+    // With --accept-loss an operator has chosen this copy, whatever its age.
+    if (this.#state === "chosen" && this.#options.acceptsLoss) return [];
+    this.identity.onWentBack();
+    raft.isComplete = false;
+    this.act(() => raft.stepDown());
+    return [this.store.memberWrite(this.identity.record(raft.state))];
+  }
+
+  /** Requires: the replica belongs to a group. */
+  tick(): void {
+    this.act((raft) => raft.tick(this.nowMs));
+    this.#sender.tick(this.nowMs);
+    this.copies.warn(this.#raft!);
+  }
+
+  /** Requires: the replica belongs to a group. */
+  receive(message: GroupMessage, body: MemberBody): void {
+    const { from: name } = message;
+    if (!this.identity.fits(message)) return mark("group: a message of another group ignored");
+    if (this.identity.isExcluded && body.kind === "request_vote") return;
+    // The higher memory limit for deletes applies here. Why: a delete can be stored only after the puts that
+    // precede it. Messages without values, such as heartbeats, need hardly any memory.
+    if (this.#core.queue.memory.refuses("delete") && bringsValues(body)) return;
+    if (this.space.refusesMessage(body)) return mark("group: values ignored to keep the disk reserve");
+    switch (body.kind) {
+      case "appended":
+        this.space.onReport(body.term, message);
+        if (this.#raft!.role === "leader" && !this.copies.onReport(this.#raft!, message)) return;
+        break;
+      case "snapshot":
+        return this.#onSnapshotPart(name, body);
+      case "snapshot_taken":
+        return this.#sender.onTaken(name, body, this.nowMs);
+      case "snapshot_wanted":
+        this.#sender.drop(name);
+        this.act((raft) => raft.onCommitted({ index: 0, term: 0, ...body }));
+        return this.#sendSnapshot(name);
+      case "append":
+        if (this.isReplacing) return;
+        if (this.applied.isIncomplete) {
+          this.#receiver.want(name, this.applied.record);
+          // This member cannot apply the entries, but can still confirm the leadership for reads.
+          return this.act((raft) => raft.receive(this.nowMs, name, signOfLife(body)));
+        }
+        if (isTooLarge(this.#core.config.settings, body.entries)) {
+          return mark("group: entries with too large values ignored");
+        }
+    }
+    this.act((raft) => raft.receive(this.nowMs, name, body));
+  }
+
+  /** Starts a leadership transfer to `to`, or to any suitable voter. Returns whether the transfer began. */
+  transfer(to: ReplicaId | undefined): boolean {
+    const target = this.#raft?.log.membership.voters.find((voter) => replicaOf(voter) === to);
+    if (to !== undefined && target === undefined) return false;
+    let hasBegun = false;
+    this.act((raft) => void (hasBegun = raft.transfer(target)));
+    return hasBegun;
+  }
+
+  send(to: readonly MemberName[], body: GroupBody): void {
+    if (to.length === 0) return;
+    if (body.kind === "appended") this.identity.onAnswered();
+    const copy = body.kind === "appended" ? this.copies.report() : undefined;
+    const room = body.kind === "appended" ? this.space.report : undefined;
+    this.#core.queue.send(to.map(replicaOf), this.identity.message(to, body, copy, room));
+  }
+
+  /** Calls the Raft member, carries out its effects, and applies committed entries. */
+  act(fn: (raft: Raft<Command>) => void): void {
+    const raft = this.#raft;
+    if (raft === undefined) return;
+    const wasLeading = raft.role === "leader";
+    fn(raft);
+    const effects = raft.take();
+    for (let i = 0; i < effects.length; i++) this.#perform(raft, effects[i]!);
+    if (raft.commit > this.applied.index) this.#apply(raft);
+    if (wasLeading && raft.role !== "leader") this.#sender.stop();
+  }
+
+  #perform(raft: Raft<Command>, effect: RaftEffect<Command>): void {
+    switch (effect.kind) {
+      case "send":
+        return this.send(effect.to, effect.message);
+      case "save":
+        return this.#save(raft, effect);
+      case "readable":
+        // The reads wait for the commit index. Why: committed entries may not be applied yet.
+        return this.waits.addApplied(
+          raft.commit,
+          this.appliedIndex,
+          () => this.waits.endReads(effect.tickets, { isRead: true }),
+          {},
+        );
+      case "unreadable":
+        return this.waits.endReads(effect.tickets, { isRead: false });
+      case "send_snapshot":
+        return this.#sendSnapshot(effect.to);
+      case "contradicted":
+        return this.copies.onContradiction(effect);
+      case "entries_lost":
+        return this.copies.onEntriesLost(raft, effect);
+    }
+  }
+
+  #save(
+    raft: Raft<Command>,
+    { ticket, state, first, entries }: Extract<RaftEffect<Command>, { kind: "save" }>,
+  ): void {
+    const member = state && this.identity.record(state);
+    this.store.saveLog({ member, log: raft.log, first, entries }, (isStored) => {
+      // If this member has rejoined since, the same ticket may refer to a different save.
+      if (raft === this.#raft) this.act(() => raft.onSaved(ticket, { isStored }));
+    });
+  }
+
+  #apply(raft: Raft<Command>): void {
+    const { log, commit } = raft;
+    const { acked, owed } = holdersAmong(this.replicas, raft.leading?.holders(commit) ?? []);
+    this.applied.apply(log, commit, (index, term, outcome) => {
+      const leader = outcome === undefined ? log.entryAt(index).leader : undefined;
+      if (leader !== undefined) {
+        this.logger.onElected(raft, { leader, term, atMs: this.nowMs });
+      }
+      this.proposals.onApplied(index, term, outcome && { kind: "applied", outcome, index, acked, owed });
+    });
+    this.waits.onApplied(this.appliedIndex);
+  }
+
+  /** Drops log entries whose effects are stored, except for entries that lagging members may still need. */
+  #compact(keptFrom: number): void {
+    const raft = this.#raft;
+    if (raft === undefined) return;
+    raft.compact(keptFrom);
+    this.store.compactLog(raft.log.begin.index);
+    // Apply the committed entries that were waiting for the disk.
+    if (raft.commit > this.applied.index) this.#apply(raft);
+  }
+
+  #sendSnapshot(to: MemberName): void {
+    const raft = this.#raft!;
+    if (raft.role !== "leader" || this.applied.isIncomplete || this.#sender.targets.includes(to)) return;
+    mark("group: a snapshot sent to a member");
+    this.#sender.begin(to, this.applied.state.freeze(), this.applied.record, this.nowMs, raft);
+  }
+
+  #onSnapshotPart(from: MemberName, body: SnapshotPart): void {
+    const raft = this.#raft!;
+    const { id, part, applied } = body;
+    // Raft first gets an empty append. Why: every part also serves as a heartbeat.
+    this.act((member) => member.receive(this.nowMs, from, signOfLife(body)));
+    if (raft.leader !== from || this.isReplacing) return;
+    const { log, commit } = raft;
+    // An incomplete state needs any snapshot that undoes no commit. A complete one needs none if entries will do.
+    const isNeeded = this.applied.isIncomplete
+      ? applied.index >= commit
+      : log.lacks(applied, commit, body.kept_from);
+    if (!isNeeded) {
+      return this.send([from], { kind: "snapshot_taken", id, part, needless: true });
+    }
+    this.#receiver.take(from, body);
+  }
+
+  /** Stores a part of a snapshot. The first part removes the old state, so this member must not lead. */
+  #install(part: SnapshotPart, done: () => void): void {
+    const raft = this.#raft!;
+    raft.isComplete = false;
+    this.applied.install(part, () => this.identity.record(raft.state), () => {
+      if (part.last) {
+        raft.isComplete = !this.identity.isExcluded;
+        this.act((member) => member.restore(this.applied.record));
+        this.proposals.abandon();
+        this.waits.onApplied(this.appliedIndex);
+      }
+      done();
+    });
+  }
+}
