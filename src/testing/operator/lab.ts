@@ -97,7 +97,10 @@ export class Lab implements Surroundings {
   calm(): void {
     this.#isCalm = true;
     this.network.calm();
-    for (const replica of this.replicas) replica.resume();
+    for (const replica of this.replicas) {
+      replica.resume();
+      replica.disk.failingSyncs = 0;
+    }
   }
 
   #place(config: ClusterConfig): void {

@@ -8,7 +8,8 @@ import { type Send, ViewRequests } from "../../start/view_requests.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { runningConfig, startOf } from "../../replica/configuration/stored.ts";
 import { SimClock } from "../../sim/world/sim_clock.ts";
-import type { SimDisk } from "../../sim/world/sim_disk.ts";
+import { DiskFullError } from "../../ports.ts";
+import { type SimDisk, SimDiskError } from "../../sim/world/sim_disk.ts";
 import { SimReplica, type StartFlags, type Supervisor } from "../../sim/world/sim_replica.ts";
 import type { SimNetwork } from "../../sim/world/sim_network.ts";
 import type { SimWorld } from "../../sim/world/sim_world.ts";
@@ -80,7 +81,8 @@ export class Machine implements Supervisor {
   #consents: { readonly consent: Consent; readonly before: number }[] = [];
   /** Counts the starts and stops, so that an earlier start gives up. */
   #turn = 0;
-  #hasFirstDirectory = true;
+  /** All that it has had, in order. */
+  readonly #directories = [this.directory];
 
   constructor(lab: Surroundings, { id, host, file }: Pick<Machine, "id" | "host" | "file">) {
     this.#lab = lab;
@@ -91,7 +93,7 @@ export class Machine implements Supervisor {
       ...{ id, file, world: lab.world, network: lab.network, supervisor: this },
       isMember: () => true,
       isAbsent: () => false,
-      onVote: (vote, disk) => {
+      onVote: (vote) => {
         const { chosen, abstains } = vote;
         if (chosen.number > 0) this.directory.foundedBeside = undefined;
         else if (!abstains && !this.directory.hasJoined) {
@@ -101,7 +103,11 @@ export class Machine implements Supervisor {
         this.directory.chosen = chosen;
         if (chosen.value.forced?.number === chosen.number) lab.spans.onFork("a change was forced");
         lab.onChosen("product");
-        this.#watchOf(chosen.number)?.onVote(id, vote, disk);
+        this.#watchOf(chosen.number)?.onVote(
+          id,
+          vote,
+          this.directory.isCopy ? 0 : this.#directories.indexOf(this.directory) + 1,
+        );
       },
       disk: lab.conditions.disk,
       clock: new SimClock(
@@ -125,7 +131,14 @@ export class Machine implements Supervisor {
     this.stop();
     this.line = line;
     this.refusal = undefined;
-    if (!this.isLost) this.#lab.spawn(this.#start(this.#turn));
+    if (this.isLost) return;
+    const turn = this.#turn;
+    this.#lab.spawn(
+      this.#start(turn).catch((error) => {
+        if (!(error instanceof SimDiskError || error instanceof DiskFullError)) throw error;
+        if (turn === this.#turn) this.#fail({ message: error.message, mayPass: true });
+      }),
+    );
   }
 
   /** Stops the replica, and gives it another directory, by default an empty one. Returns the one that it had. */
@@ -134,7 +147,7 @@ export class Machine implements Supervisor {
     const before = { directory: this.directory, disk: this.replica.exchange(next.disk), files: this.#files };
     this.directory = next.files === undefined ? next.directory : next.directory.copy();
     this.#files = next.files;
-    this.#hasFirstDirectory = false;
+    this.#directories.push(this.directory);
     this.#lab.spans.onDirectoryLost(`${this.id} has lost its directory`);
     if (next.files !== undefined) this.#lab.spans.onOldCopy(`${this.id} has an old copy`);
     else if (next.disk !== undefined) this.#lab.spans.onFork(`${this.id} has an earlier disk`, "eventual");
@@ -166,7 +179,7 @@ export class Machine implements Supervisor {
   }
 
   onDirectory(state: DirectoryState): void {
-    if (state === "founding" && !this.#hasFirstDirectory) {
+    if (state === "founding" && this.#directories.length > 1) {
       this.#lab.spans.onFork(`${this.id} founds a cluster again`);
     }
   }
