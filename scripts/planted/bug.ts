@@ -23,8 +23,6 @@ export interface Bug {
    * rare or has a test.
    */
   readonly seed?: number;
-  /** For a bug of Raft: a seed with which the reckless operator finds it. */
-  readonly operatorSeed?: number;
   /** The checker that must detect the bug. Detection by another checker does not count. */
   readonly judge?: JudgeName;
   /**

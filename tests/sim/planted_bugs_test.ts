@@ -7,7 +7,14 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { join } from "@std/path";
 import { type BugName, bugOf, FOUND_BUGS, TESTED_BUGS } from "../../scripts/planted/bugs.ts";
 import { PlantedCopy } from "../../scripts/planted/planted_copy.ts";
-import { CRASH, hasEscaped, lookForPlanted, PLANTED_SEEDS_MAX } from "../../scripts/planted/search.ts";
+import {
+  CRASH,
+  hasEscaped,
+  lookForPlanted,
+  lookWithOperator,
+  PLANTED_SEEDS_MAX,
+} from "../../scripts/planted/search.ts";
+import { STRONG_BUGS } from "../../scripts/planted/strong_bugs.ts";
 import { runCommand } from "../harness/processes.ts";
 import { sized } from "../harness/sized.ts";
 
@@ -22,6 +29,12 @@ for (const bug of partOf(FOUND_BUGS)) {
     // A change of the code may move the seed. The search then goes on from there.
     const row = await lookForPlanted(bug, [bugOf(bug).seed!]);
     assert(!hasEscaped(row), `${bug} escaped ${PLANTED_SEEDS_MAX} seeds`);
+  });
+}
+
+for (const bug of STRIDE === 1 ? FOUND_BUGS.filter((name) => name in STRONG_BUGS) : []) {
+  Deno.test(`The reckless operator finds the planted bug ${bug}`, async () => {
+    assert(await lookWithOperator(bug, 0), `${bug} escaped ${PLANTED_SEEDS_MAX} seeds`);
   });
 }
 

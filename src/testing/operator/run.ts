@@ -6,10 +6,10 @@ import { type Complaint, SimWorld } from "../../sim/world/sim_world.ts";
 import { followAdvice } from "./advice.ts";
 import { Clients } from "./clients.ts";
 import { CALM, drawConditions } from "./conditions.ts";
-import { Lab } from "./lab.ts";
+import { Lab, type Step } from "./lab.ts";
 import { drawPlan, type Plan } from "./plan.ts";
 import { expectConvergence, judgeSpans, type SpanCounts } from "./span_judges.ts";
-import { drawKinds } from "./steps.ts";
+import { drawKinds, MACHINE_STEPS } from "./steps.ts";
 import { Traffic } from "./traffic.ts";
 
 const LOOK_MS = 250;
@@ -47,9 +47,7 @@ export async function runOperator(
     (ids) => story ? CALM : drawConditions(seed, ids, raftFaults),
   );
   let counts: SpanCounts | undefined;
-  const work = story
-    ? operate(lab, story)
-    : operateDrawn(lab, new Traffic(lab, raftFaults && BUSY)).then((result) => counts = result);
+  const work = story ? operate(lab, story) : operateDrawn(lab, raftFaults).then((result) => counts = result);
   let isOver = false;
   lab.spawn(work.finally(() => isOver = true));
   while (!isOver && world.complaints.length === 0) {
@@ -74,10 +72,12 @@ function drawRaftPlan(random: Random): Plan {
     : drawRaftPlan(random);
 }
 
-async function operateDrawn(lab: Lab, traffic: Traffic): Promise<SpanCounts | undefined> {
+async function operateDrawn(lab: Lab, raftFaults: RunOptions["raftFaults"]): Promise<SpanCounts | undefined> {
+  const wipes = raftFaults?.includes("wipe") ? [MACHINE_STEPS.wipe!] : [];
+  const traffic = new Traffic(lab, raftFaults && BUSY);
   lab.disturbances.start();
   lab.accidents.start(lab.conditions.faults);
-  await operate(lab, () => traffic.during(drawSteps(lab)));
+  await operate(lab, () => traffic.during(drawSteps(lab, wipes)));
   if (lab.world.complaints.length > 0) return undefined;
   await traffic.during(lab.pause(AFTERWARDS_MS));
   await expectConvergence(lab);
@@ -104,9 +104,9 @@ async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<vo
   await clients.readAll();
 }
 
-async function drawSteps(lab: Lab): Promise<void> {
+async function drawSteps(lab: Lab, favoured: readonly Step[]): Promise<void> {
   const random = lab.world.draw("operator");
-  const kinds = drawKinds(lab, random);
+  const kinds = drawKinds(lab, random).flatMap((kind) => [kind, ...favoured]);
   const steps: Promise<unknown>[] = [];
   for (let count = random.between(2, 8); count > 0; count--) {
     const [step, own] = [random.pick(kinds), random.fork()];

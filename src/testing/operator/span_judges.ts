@@ -50,6 +50,7 @@ export function judgeSpans(lab: Lab, records: readonly Recorded[], profile: Clie
     }
     overBudgetCount += judged.overBudgetCount;
   }
+  if (overBudgetCount > 0) lab.world.violate("over_budget", "a search gave up, so the run proves nothing");
   const done = records.filter(({ operation }) => operation.outcome === "ok");
   const judged = done.filter(({ span, operation }) => span.isPromised && operation.endedMs < span.endMs);
   return { okCount: done.length, judgedCount: judged.length, overBudgetCount };

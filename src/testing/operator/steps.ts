@@ -178,7 +178,7 @@ function create(lab: Lab, random: Random, name: string): Promise<unknown> {
   return runClient(lab, `keyspace create ${name} ${options.map((option) => option.join("=")).join(" ")}`);
 }
 
-const MACHINE_STEPS: Readonly<Record<string, Step>> = {
+export const MACHINE_STEPS: Readonly<Record<string, Step>> = {
   stop: (lab, random) => whileDown(lab, random, some(lab, random)),
   async "rolling restart"(lab, random): Promise<void> {
     for (const machine of random.shuffle(founders(lab)).slice(0, 3)) await whileDown(lab, random, [machine]);
