@@ -684,6 +684,7 @@ export class Configuration {
     this.#preparing = chosen;
     queue.apply([kinds ?? { key: PROBE_KEY, value: new Uint8Array() }], ({ kind }) => {
       this.#preparing = undefined;
+      if (this.#isOver) return;
       if (kind !== "applied" && kinds !== undefined) return;
       this.#prepared = chosen;
       this.#follow();
