@@ -16,7 +16,7 @@ import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { DirectoryState, Status } from "../protocol/status.ts";
 import type { Version } from "../versions/version.ts";
-import type { Taking } from "./configuration/configuration.ts";
+import type { Taking } from "./configuration/adoption.ts";
 import { type Part, Parts } from "./parts.ts";
 import { countMessage } from "./core/counters.ts";
 import type { EffectQueue } from "./core/effect_queue.ts";

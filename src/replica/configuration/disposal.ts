@@ -3,7 +3,7 @@ import { purgedIn } from "../../placement/key_kinds.ts";
 import type { Log } from "../../ports.ts";
 import type { Core } from "../core/core.ts";
 import type { Leaves } from "../merkle/leaves.ts";
-import type { Taking } from "./configuration.ts";
+import type { Taking } from "./adoption.ts";
 import { Surplus } from "./surplus.ts";
 
 interface DisposalOptions {

@@ -1,0 +1,232 @@
+/**
+ * Decides which configuration this replica proposes next: for a request, the next step of a move, a former member that
+ * has returned, or edited files. `proposals.ts` then collects the votes.
+ * @module
+ */
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { mark } from "../../base/mark.ts";
+import {
+  type ClusterTable,
+  configOf,
+  contentHash,
+  FORMAT,
+  membersOf,
+  votersOf,
+} from "../../config/agreed.ts";
+import { problemsText } from "../../config/table.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Known } from "../../messages/configuration.ts";
+import {
+  addressProblem,
+  afterChange,
+  afterForce,
+  afterReturn,
+  type Change,
+} from "../../placement/changes.ts";
+import { changeProblem, factsIn, forceProblem, type MemberFacts } from "../../placement/guards.ts";
+import { keysProblem } from "../../placement/key_kinds.ts";
+import { KEYS_KEY } from "../../placement/store_keys.ts";
+import type { Entropy } from "../../ports.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { ConfigRequest } from "../../protocol/request.ts";
+import type { Core } from "../core/core.ts";
+import type { Adoption } from "./adoption.ts";
+import type { Learner } from "./learner.ts";
+import { changedMeanwhile, type Proposals } from "./proposals.ts";
+import type { Reports } from "./reports.ts";
+import type { Voter } from "./voter.ts";
+import { wishedContent } from "./wish.ts";
+
+const PROPOSALS_MAX = 16;
+
+export interface InitiatorOptions {
+  readonly core: Core;
+  readonly entropy: Entropy;
+  readonly tlsProblem: () => string | undefined;
+  /** Why this replica serves no clients. It then takes no changes from them or from files either. */
+  readonly refusal: () => Failure | undefined;
+}
+
+export class Initiator {
+  readonly #options: InitiatorOptions;
+  readonly #core: Core;
+  readonly #voter: Voter;
+  readonly #proposals: Proposals;
+  readonly #reports: Reports;
+  readonly #learner: Learner;
+  readonly #adoption: Adoption;
+  /** A former member that has keys to hand over. Its call counts only while the same configuration runs. */
+  #call: { readonly member: ClusterTable; readonly during: Known } | undefined;
+
+  constructor(
+    options: InitiatorOptions,
+    parts: {
+      readonly voter: Voter;
+      readonly proposals: Proposals;
+      readonly reports: Reports;
+      readonly learner: Learner;
+      readonly adoption: Adoption;
+    },
+  ) {
+    this.#options = options;
+    this.#core = options.core;
+    this.#voter = parts.voter;
+    this.#proposals = parts.proposals;
+    this.#reports = parts.reports;
+    this.#learner = parts.learner;
+    this.#adoption = parts.adoption;
+  }
+
+  /** What the guards need to know of this replica. */
+  get facts(): MemberFacts {
+    const { selfId: id, store } = this.#core;
+    return { id, entryBytes: store.entryBytesMax ?? 0, tlsProblem: this.#options.tlsProblem() };
+  }
+
+  /** Proposes the change that a client asks for. `then` gets no failure if it was chosen. */
+  onRequest(
+    request: Extract<ConfigRequest, { readonly op: "configure" }>,
+    then: (failure?: Failure) => void,
+  ): void {
+    const { chosen } = this.#voter;
+    if (request.number !== chosen.number) return then(changedMeanwhile(chosen.number));
+    const next = this.#successor(request, { checksAddresses: true });
+    if (!next.ok) return then(next.failure);
+    if (request.force && !this.#core.config.isFromEnvironment) {
+      const needless = forceProblem(chosen.value, votersOf(chosen.value).filter((id) => this.#canVote(id)));
+      if (needless !== undefined) return then({ code: "malformed_request", ...needless });
+    }
+    this.#propose(next.value, then, request);
+  }
+
+  /** A former member wants to hand over its keys. During a move it has to call again later. */
+  onReturned(member: ClusterTable): void {
+    if (this.#adoption.mover === undefined) this.#call = { member, during: this.#adoption.running };
+  }
+
+  /** Proposes what no client has to ask for. */
+  tick(): void {
+    const { peers } = this.#core;
+    if (this.#proposals.count > 0 || !this.#isProposer) return;
+    // A dead peer may never send what it has reported.
+    if (this.#learner.isJoining || this.#adoption.isBehind(peers.aliveOf(peers.ids()))) return;
+    const next = this.#next();
+    this.#call = undefined;
+    if (next !== undefined && configOf(next).ok) this.#propose(next, () => {});
+  }
+
+  get #returned(): ClusterTable | undefined {
+    return this.#call?.during === this.#adoption.running ? this.#call.member : undefined;
+  }
+
+  /** Whether this is the live voter with the lowest id. Others may propose too, but would get in its way. */
+  get #isProposer(): boolean {
+    const { selfId, peers } = this.#core;
+    // A former member may know no other member than this one.
+    if (this.#returned !== undefined) return true;
+    const { mover, wish } = this.#adoption;
+    if (mover === undefined && wish === undefined) return false;
+    const sharesWish = (id: ReplicaId): boolean => {
+      const report = this.#reports.of(id);
+      return !!report?.edit && report.wish === wish?.report.wish;
+    };
+    // Every member knows the next step of a move, but only one with the same edits would propose a wish.
+    const isAble = (id: ReplicaId): boolean => peers.isAlive(id) && (mover !== undefined || sharesWish(id));
+    return votersOf(this.#adoption.running.value).find((id) => id === selfId || isAble(id)) === selfId;
+  }
+
+  #next(): Agreed | undefined {
+    const { peers, warnings } = this.#core;
+    const { running, mover, wish } = this.#adoption;
+    if (mover !== undefined) return mover.next();
+    if (this.#returned !== undefined) return afterReturn(running.value, this.#returned);
+    const content = wish && wishedContent(wish, peers.ids(), this.#reports);
+    const next = content && this.#successor({ content });
+    if (next?.ok === false) {
+      warnings.set("edit", `the edited cluster files cannot be applied; ${next.failure.message}`);
+    }
+    return next?.ok ? next.value : undefined;
+  }
+
+  /** The configuration after a change, if this replica may propose it. */
+  #successor(change: Change, { checksAddresses = false } = {}): Result<Agreed, Failure> {
+    const { store } = this.#core;
+    const { value } = this.#voter.chosen;
+    const refusal = this.#options.refusal();
+    if (refusal !== undefined) return fail(refusal);
+    if (this.#proposals.count >= PROPOSALS_MAX) {
+      return fail({ code: "overloaded", message: `${PROPOSALS_MAX} changes are waiting; try again` });
+    }
+    const refuse = (problem: string) =>
+      fail({ code: "malformed_request", message: `nothing has changed: ${problem}` } as const);
+    const next = afterChange(value, change);
+    if (!next.ok) return refuse(next.failure);
+    const config = configOf(next.value);
+    if (!config.ok) return refuse(problemsText(config.failure));
+    const problem = (checksAddresses && addressProblem(value, next.value, (id) => this.#isUp(id))) ||
+      keysProblem(store.get(KEYS_KEY), config.value)?.message;
+    if (problem) return refuse(problem);
+    const others = this.#core.peers.ids().map((id) =>
+      factsIn(id, this.#reports.of(id) ?? {}, this.#isUp(id))
+    );
+    const objection = changeProblem(value, next.value, [this.facts, ...others]);
+    if (objection !== undefined) return fail({ code: "malformed_request", ...objection });
+    const isView = this.#core.config.isFromEnvironment;
+    if (isView && [...config.value.keyspaces.values()].some(({ mode }) => mode === "strong")) {
+      return refuse(
+        "a cluster without a cluster file changes its members without a majority, so it has no strong keyspaces",
+      );
+    }
+    return ok({
+      ...next.value,
+      format: FORMAT,
+      identity: value.identity ?? this.#newIdentity(membersOf(value)),
+      ...(value.identity === undefined && { founders: membersOf(value) }),
+    });
+  }
+
+  #newIdentity(members: readonly ReplicaId[]): string {
+    const { core: { config }, entropy } = this.#options;
+    // The halves of a cluster without a file may each make the first change, and must know each other afterwards.
+    if (config.isFromEnvironment && members.length > 1) return contentHash({ members });
+    return `${entropy.uint32().toString(16)}.${entropy.uint32().toString(16)}`;
+  }
+
+  /** Has a configuration chosen. A cluster without a file favours availability, and needs no majority. */
+  #propose(
+    value: Agreed,
+    then: (failure?: Failure) => void,
+    { force }: { readonly force?: boolean | undefined } = {},
+  ): void {
+    const { selfId, config, queue, peers } = this.#core;
+    const base = this.#voter.chosen;
+    const voters = votersOf(base.value);
+    // A peer that has not been dialled yet may well be up.
+    const able = voters.filter((id) => this.#isUp(id) || (peers.has(id) && peers.isUntried(id)));
+    const lacksMajority = 2 * able.length <= voters.length;
+    // A new directory would undo all that the cluster has agreed on since its file was written.
+    const mayForce = config.isFromEnvironment && !this.#learner.isUnjoined;
+    if (force || (mayForce && lacksMajority)) {
+      mark("configuration: a change forced");
+      this.#voter.learn(afterForce(base.number, value, { by: selfId, wallMs: queue.now.wallMs }));
+      return this.#voter.answer(undefined, () => then());
+    }
+    this.#proposals.add(value, (failure) => {
+      // The votes have not come, and no other change has won instead.
+      const isAlone = failure !== undefined && mayForce && this.#voter.chosen === base;
+      return isAlone ? this.#propose(value, then, { force: true }) : then(failure);
+    });
+  }
+
+  #canVote(id: ReplicaId): boolean {
+    const report = id === this.#core.selfId ? this.#voter.latest.vote : this.#reports.of(id);
+    // The previous release does not report that it abstains.
+    return this.#isUp(id) && report !== undefined && !report.abstains && !this.#core.peers.older.includes(id);
+  }
+
+  #isUp(id: ReplicaId): boolean {
+    const { selfId, peers } = this.#core;
+    return id === selfId || (peers.has(id) && peers.isAlive(id));
+  }
+}

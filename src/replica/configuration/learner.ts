@@ -1,0 +1,151 @@
+/** Decides what a configuration from another replica means: news, a lost branch, or another cluster of the same name. @module */
+import { mark } from "../../base/mark.ts";
+import { branchOf, isWithout, membersOf } from "../../config/agreed.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { Known } from "../../messages/configuration.ts";
+import type { Agreed } from "../../protocol/agreed.ts";
+import type { Core } from "../core/core.ts";
+import { belongingOf } from "../directory/belonging.ts";
+import type { Directory } from "../directory/directory.ts";
+import type { Reports } from "./reports.ts";
+import type { Voter } from "./voter.ts";
+
+/** Another cluster is forgotten when it has been silent for this long. */
+const RIVAL_MS = 5000;
+
+export interface LearnerOptions {
+  readonly core: Core;
+  /** See `ReplicaOptions`. */
+  readonly formerEpochs: readonly string[];
+  readonly directory: Directory;
+  /** Whether the replica has no keys, no Raft group, and no write under way. */
+  readonly isEmpty: () => boolean;
+}
+
+export class Learner {
+  readonly #options: LearnerOptions;
+  readonly #core: Core;
+  readonly #voter: Voter;
+  readonly #reports: Reports;
+  /** The configuration with which this replica has stayed, because a newer one would take its keys with it. */
+  #orphaned: Known | undefined;
+  /** The last replica of another cluster that has claimed this one as a member. */
+  #rival: { readonly id: ReplicaId; readonly heardMs: number } | undefined;
+  #isJoining = false;
+
+  constructor(options: LearnerOptions, parts: { readonly voter: Voter; readonly reports: Reports }) {
+    this.#options = options;
+    this.#core = options.core;
+    this.#voter = parts.voter;
+    this.#reports = parts.reports;
+  }
+
+  /** Whether the replica has only its own file, and does not know yet whether that is the cluster's. */
+  get isUnjoined(): boolean {
+    return this.#voter.chosen.number === 0 && this.#options.directory.isNew;
+  }
+
+  /** Whether the directory is being reset, so that this empty replica can join another cluster. */
+  get isJoining(): boolean {
+    return this.#isJoining;
+  }
+
+  get orphaned(): Known | undefined {
+    return this.#orphaned;
+  }
+
+  get rival(): ReplicaId | undefined {
+    return this.#rival?.id;
+  }
+
+  tick(): void {
+    const { queue, warnings } = this.#core;
+    if (this.#rival === undefined || queue.now.monotonicMs - this.#rival.heardMs <= RIVAL_MS) return;
+    this.#rival = undefined;
+    warnings.clear("second_cluster");
+  }
+
+  /** Learns a configuration from any replica. Returns whether it belongs to this cluster. */
+  learn(from: ReplicaId, chosen: Known): boolean {
+    const { core: { selfId, queue, warnings }, directory, isEmpty } = this.#options;
+    const belonging = belongingOf({
+      selfId,
+      from,
+      own: this.#voter.chosen.value,
+      theirs: chosen.value,
+      isUnjoined: this.isUnjoined,
+      knowsFounders: directory.knowsFounders,
+      hasPredecessor: directory.lineage.hasPredecessor,
+      knew: this.#firstKnownTo(from),
+    });
+    if (belonging === "unrelated") return false;
+    if (belonging === "own") return this.#learnOwn(chosen);
+    if (belonging !== "rival" && isEmpty()) {
+      if (!this.#isJoining) this.#join(chosen);
+      return false;
+    }
+    const members = membersOf(chosen.value).join(" ");
+    warnings.set("second_cluster", `another cluster of the same name lists ${selfId} too: ${members}`);
+    this.#rival = { id: from, heardMs: queue.now.monotonicMs };
+    if (belonging === "earlier") directory.onAstray();
+    return false;
+  }
+
+  /** Which directory of this replica a peer has met first. */
+  #firstKnownTo(peer: ReplicaId): "none" | "this directory" | "another directory" {
+    const first = this.#reports.firstEpochAt(peer);
+    if (first === undefined) return "none";
+    return [this.#core.epoch, ...this.#options.formerEpochs].includes(first)
+      ? "this directory"
+      : "another directory";
+  }
+
+  /** The directory first forgets that it was complete. After a crash it would otherwise count there, without keys. */
+  #join(chosen: Known): void {
+    mark("configuration: an empty cluster joins another one");
+    this.#isJoining = true;
+    this.#options.directory.beginAgain((isStored) => {
+      this.#isJoining = false;
+      if (!isStored) return;
+      this.#voter.learn(chosen, { isForeign: true });
+      this.#voter.change({ mayFound: undefined });
+    });
+  }
+
+  /** Returns false for a configuration of another branch, on which no vote may build. */
+  #learnOwn(chosen: Known): boolean {
+    const { selfId, config } = this.#core;
+    const own = this.#voter.chosen;
+    if (chosen.number === own.number) {
+      return own.number === 0 || branchOf(chosen.value) === branchOf(own.value);
+    }
+    if (chosen.number > own.number && isWithout(chosen.value, selfId)) {
+      // A new replica may have been started before it is added.
+      if (this.isUnjoined) return true;
+      if (this.#isOrphanedBy(chosen.value)) {
+        mark("configuration: a member of a lost branch asks to hand over its keys");
+        this.#orphaned = own;
+        return false;
+      }
+      if (config.isFromEnvironment && !isWithout(own.value, selfId)) {
+        this.#voter.change({ lastAsMember: own });
+      }
+    }
+    this.#voter.learn(chosen);
+    return true;
+  }
+
+  /**
+   * A server without a file sets its data aside when it leaves. If it has joined on a branch that lost, the winners do
+   * not know that it has any.
+   */
+  #isOrphanedBy({ absent = {}, forced }: Agreed): boolean {
+    if ((forced?.number ?? 0) <= this.#voter.chosen.number) return false;
+    const { core: { selfId, config }, isEmpty } = this.#options;
+    // A replica that was leaving anyway hands its keys over in that move.
+    const isStaying = !isWithout({ content: this.#voter.chosen.value.content }, selfId);
+    // The winners expect the writes of a member that they have removed while it was silent.
+    const isExpected = Object.hasOwn(absent, selfId);
+    return config.isFromEnvironment === true && isStaying && !isExpected && !isEmpty();
+  }
+}

@@ -1,0 +1,49 @@
+/** What an edited cluster file asks for, and when the files of the members ask for the same. @module */
+import { type ClusterTable, contentHash, isWithout, memberTables } from "../../config/agreed.ts";
+import { editsText, placingEdits, withEdits } from "../../config/edits.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import type { ConfigurationReport } from "../../messages/heartbeat.ts";
+import type { Reports } from "./reports.ts";
+import { type ConfigurationStart, openEdits } from "./stored.ts";
+
+export interface Wish {
+  /** The agreed content with all edits of the file. */
+  readonly whole: ClusterTable;
+  /** The same with only the edits that place keys; undefined if there are none. */
+  readonly placing: ClusterTable | undefined;
+  /** Names the edits that place keys. */
+  readonly placingText: string;
+  /** The hashes of `whole` and `placing`, by which the members compare their files. */
+  readonly report: Pick<ConfigurationReport, "edit" | "wish">;
+}
+
+/** Undefined if the file has no open edits. */
+export function wishOf(content: ClusterTable, start: ConfigurationStart): Wish | undefined {
+  const edits = openEdits(start);
+  if (edits.length === 0) return undefined;
+  const placed = placingEdits(edits);
+  const whole = withEdits(content, edits);
+  const placing = placed.length > 0 ? withEdits(content, placed) : undefined;
+  const report = { edit: tableHash(whole), ...(placing && { wish: tableHash(placing) }) };
+  return { whole, placing, placingText: editsText(placed), report };
+}
+
+/** The content that the files of all remaining members ask for, if any. */
+export function wishedContent(
+  { whole, placing, report }: Wish,
+  peers: readonly ReplicaId[],
+  reports: Reports,
+): ClusterTable | undefined {
+  const staying = peers.filter((id) => !isWithout({ content: placing ?? whole }, id));
+  // A single wrong file must not remove all other members.
+  if (2 * (staying.length + 1) < peers.length + 1) return undefined;
+  if (staying.every((id) => reports.of(id)?.edit === report.edit)) return whole;
+  // The files may differ in settings, which each replica then keeps to itself.
+  return staying.every((id) => reports.of(id)?.wish === report.wish) ? placing : undefined;
+}
+
+/** A hash that does not depend on the order of the members. */
+function tableHash(content: ClusterTable): string {
+  const members = memberTables(content).toSorted((a, b) => a.id < b.id ? -1 : 1);
+  return contentHash({ ...content, replica: members });
+}
