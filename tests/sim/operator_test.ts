@@ -831,3 +831,21 @@ story("a copy that is late for a restore stays on a former replica", {
   }
   await assertKeepsCopy(lab, r2);
 });
+
+story("a disk that returns does not found a keyspace again that was purged, and created while it was away", {
+  founderCount: 3,
+  keyspaces: { items: 3, locks: 1 },
+}, async (lab, [r1]) => {
+  await must(lab, "keyspace drop locks --purge --yes");
+  const disk = replaceDirectory(lab, r1, "runs without its disk");
+  r1.file = fileOf(lab.newest.value.content)!;
+  r1.start();
+  await lab.pause(2000);
+  await must(lab, "keyspace create locks keys=text mode=strong replication=1");
+  await lab.pause(1000);
+  assert(r1.directory.groupOf("locks") !== undefined);
+  replaceDirectory(lab, r1, "gets its disk back", disk);
+  r1.start();
+  await lab.pause(3000);
+  assertEquals(r1.directory.groupOf("locks"), undefined);
+});

@@ -30,7 +30,7 @@ import { decodeText, encodeText } from "../../base/bytes.ts";
 import { mark } from "../../base/mark.ts";
 import type { Heartbeat, LineageFields, Start } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { CEILING_KEY, decodeStamp, FILLED_KEY, LINEAGE_KEY } from "../../placement/store_keys.ts";
+import { CEILING_KEY, decodeStamp, FILLED_KEY, groupKey, LINEAGE_KEY } from "../../placement/store_keys.ts";
 import type { Entropy, StoreWrite } from "../../ports.ts";
 import { type Stamp, stampOf } from "../../versions/stamp.ts";
 import type { Core } from "../core/core.ts";
@@ -62,6 +62,8 @@ export interface LineageRecord {
     readonly cause: Doubt;
     /** The number of a configuration that may have further such keyspaces, until the replica runs it. */
     readonly until?: number | undefined;
+    /** By keyspace: the end of a log that was deleted before another directory took this one's place. */
+    readonly deleted?: Readonly<Record<string, string | undefined>> | undefined;
   };
   /** The number of the start at which the directory last went back. */
   readonly wentBack?: number | undefined;
@@ -180,9 +182,21 @@ export class Lineage {
     return false;
   }
 
-  /** Why this replica may have had a copy of a strong keyspace that it lacks now; undefined if it had none. */
+  /**
+   * Why this replica may have had a copy of a strong keyspace that it lacks now; undefined if it had none. The deletion
+   * of a log explains the lack, unless another directory may have got a new copy afterwards.
+   */
   doubtOf(keyspace: string): Doubt | undefined {
-    return this.#doubted?.keyspaces.includes(keyspace) ? this.#doubted.cause : undefined;
+    if (!this.#doubted?.keyspaces.includes(keyspace)) return undefined;
+    const deleted = this.#deletedLogOf(keyspace);
+    return deleted === undefined || deleted === this.#doubted.deleted?.[keyspace]
+      ? this.#doubted.cause
+      : undefined;
+  }
+
+  #deletedLogOf(keyspace: string): string | undefined {
+    const end = this.#options.core.store.get(groupKey(keyspace, "x"));
+    return end && decodeText(end);
   }
 
   /**
@@ -249,6 +263,7 @@ export class Lineage {
       mark("lineage: an earlier directory is back");
       // Raft knows the two directories apart, but the other one has voted on the configuration under the same id.
       this.#superseded = this.#starts.at(-1)!.number;
+      this.#doubt(this.#doubted?.cause ?? "replaced");
       this.#storeWith(this.#unstored ?? this.#options.onSuperseded);
     }
   }
@@ -303,7 +318,15 @@ export class Lineage {
     const strong = [...keyspaces.values()].filter(({ mode }) => mode === "strong");
     const until = Math.max(this.#newest, this.#doubted?.until ?? 0);
     const isBehind = until > (agreement?.number ?? Infinity);
-    this.#doubted = { keyspaces: strong.map(({ name }) => name), cause, until: isBehind ? until : undefined };
+    const deleted = this.#superseded === undefined
+      ? undefined
+      : Object.fromEntries(strong.map(({ name }) => [name, this.#deletedLogOf(name)]));
+    this.#doubted = {
+      keyspaces: strong.map(({ name }) => name),
+      cause,
+      deleted,
+      until: isBehind ? until : undefined,
+    };
     this.#isChanged = true;
   }
 

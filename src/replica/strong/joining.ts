@@ -10,7 +10,6 @@ import type { FoundAnswer, GroupMessage } from "../../messages/group.ts";
 import { firstMembership, Founding } from "./founding.ts";
 import { replicaOf } from "./members.ts";
 import { BEGIN, directoryOf, type GroupOptions, NEW_STATE, newGroupId } from "./options.ts";
-import { hasDeletedLog } from "./state/deleted_log.ts";
 import type { FoundGroup } from "./state/raft_store.ts";
 import type { Member } from "./member.ts";
 import type { Problem } from "./states.ts";
@@ -147,12 +146,9 @@ export class Joining {
     });
   }
 
-  /** Why this replica may have had a copy that it lacks now. A copy that it deleted after a move does not count. */
+  /** Why this replica may have had a copy that it lacks now. */
   get #doubt(): Doubt | undefined {
-    const { name } = this.#member.keyspace;
-    return hasDeletedLog(this.#options.core.store, name)
-      ? undefined
-      : this.#options.directory.lineage.doubtOf(name);
+    return this.#options.directory.lineage.doubtOf(this.#member.keyspace.name);
   }
 
   get #freeAnswer(): FoundAnswer {
