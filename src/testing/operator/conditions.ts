@@ -2,7 +2,7 @@
 import { Random } from "../../base/random.ts";
 import { drawFaults, type Drawn, DRAWN_FAULTS } from "../../sim/faults/draw.ts";
 import { drawClocks, drawDisk, drawNetwork } from "../../sim/scenario/draw.ts";
-import type { Scenario } from "../../sim/scenario/scenario.ts";
+import type { FaultKind, Scenario } from "../../sim/scenario/scenario.ts";
 
 export type Conditions = Pick<Scenario, "network" | "disk" | "clocks" | "faults">;
 
@@ -16,6 +16,9 @@ export const CALM: Conditions = {
 
 /** These faults need the careful operator of a scenario. */
 const NOT_DRAWN: readonly Drawn[] = ["wipe", "rot", "reconfigure"];
+
+/** In the search for a bug of Raft, these mostly hit the leader. */
+const AIMED: readonly FaultKind[] = ["kill", "partition"];
 
 /** Longer than the operator works. */
 const END_MS = 120_000;
@@ -43,6 +46,10 @@ export function drawConditions(
       endMs: END_MS,
       changeCount: 0,
       moveTimesMs: [],
-    }),
+    }).map((fault) =>
+      given !== undefined && AIMED.includes(fault.kind) && random.chance(700)
+        ? { ...fault, replicas: ["leader"] }
+        : fault
+    ),
   };
 }

@@ -90,6 +90,8 @@ export class Lab implements Surroundings {
       ...parts,
       disturbances: this.disturbances,
       mayStrike: () => !this.#isCalm,
+      leader: () =>
+        this.#isCalm ? undefined : this.replicas.find(({ groups }) => groups[0]?.role === "leader")?.id,
     });
   }
 

@@ -18,6 +18,8 @@ const START_MS = 3000;
 const AFTERWARDS_MS = 1000;
 /** Fills a Raft log fast enough for snapshots. */
 const BUSY = { meanMs: 120, valueChars: 4000 };
+/** Makes snapshots of many parts. */
+const LARGE = { ...BUSY, keyCount: 60, getPerMille: 200 };
 
 export interface OperatorResult extends SpanCounts {
   readonly seed: number;
@@ -74,7 +76,7 @@ function drawRaftPlan(random: Random): Plan {
 
 async function operateDrawn(lab: Lab, raftFaults: RunOptions["raftFaults"]): Promise<SpanCounts | undefined> {
   const wipes = raftFaults?.includes("wipe") ? [MACHINE_STEPS.wipe!] : [];
-  const traffic = new Traffic(lab, raftFaults && BUSY);
+  const traffic = new Traffic(lab, raftFaults && (wipes.length > 0 ? LARGE : BUSY));
   lab.disturbances.start();
   lab.accidents.start(lab.conditions.faults);
   await operate(lab, () => traffic.during(drawSteps(lab, wipes)));

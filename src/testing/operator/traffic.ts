@@ -27,7 +27,7 @@ export class Traffic {
   readonly #clients: readonly Iterator<Step>[];
   #valueCount = 0;
 
-  constructor(lab: Lab, given: Partial<StepProfile> = {}) {
+  constructor(lab: Lab, given: Partial<StepProfile> & { readonly keyCount?: number } = {}) {
     const { world, numbers, replicas } = this.#lab = lab;
     const random = this.#random = world.draw("traffic");
     const sessions = lab.copies === undefined && random.chance(SESSIONS_PER_MILLE);
@@ -42,7 +42,7 @@ export class Traffic {
     const [habits, [writes, reads], keyCount] = [
       drawHabits(random),
       random.pick(LEVELS),
-      random.pick([1, 2, 4, 8]),
+      given.keyCount ?? random.pick([1, 2, 4, 8]),
     ];
     this.#clients = Array.from(
       { length: random.between(3, CLIENTS_MAX) },
