@@ -29,7 +29,7 @@ export async function clientCommand(args: readonly string[]): Promise<number> {
 }
 
 /** Undefined unless `args` call one of `verbs` by its name, with flags that it accepts, and ask for no help. */
-function plainCall(
+export function plainCall(
   args: readonly string[],
   verbs: readonly Verb[],
 ): { readonly verb: Verb; readonly given: Arguments } | undefined {

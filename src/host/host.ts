@@ -230,6 +230,7 @@ export class Host {
     const gauge = new MachineGauge(dataDirectory);
     return new Replica({
       ...{ config, start, id, epoch, formerEpochs, log, leaves, acceptLoss, isRestored },
+      command: this.#options.command,
       entropy: new DenoEntropy(),
       store: engine.reader,
       space: engine.space,

@@ -12,6 +12,7 @@ export interface HostOptions {
   /** See `ReplicaOptions`. */
   readonly config: ClusterConfig;
   readonly start?: ConfigurationStart;
+  readonly command?: string | undefined;
   readonly id: ReplicaId;
   readonly dataDirectory: string;
   readonly listen?: Listen;

@@ -15,7 +15,7 @@ import {
 import type { ConfigurationReport } from "../messages/heartbeat.ts";
 import type { Agreed } from "../protocol/agreed.ts";
 import type { Failure } from "../protocol/failure.ts";
-import { startWith } from "../protocol/remedy.ts";
+import { PREFER_TLS, startWith } from "../protocol/remedy.ts";
 import { keyspacesOf } from "./keyspace.ts";
 
 export type Objection = Pick<Failure, "message" | "advice" | "remedy">;
@@ -97,7 +97,7 @@ function tlsProblem(
         'nothing has changed: with tls = "off", tokens and cluster files that require TLS cannot connect',
         "if you want that, set it to preferred first",
       ),
-      remedy: { text: "allows connections without TLS", command: "quartet client setting tls preferred" },
+      remedy: PREFER_TLS,
     };
   }
   if (TLS_MODES.indexOf(after.tls) <= TLS_MODES.indexOf(before.tls)) return undefined;

@@ -1,5 +1,6 @@
 /**
  * The way out of a failure or a problem, as data. The simulated operator follows nothing else, and so tests it.
+ * Every kind is made here, so that `tests/cluster/remedies_test.ts` can demand a run of each in a real shell.
  * @module
  */
 import { list, record, type Shape, text, word } from "./shape.ts";
@@ -24,22 +25,117 @@ export const REMEDY: Shape<Remedy> = record({
   "loses?": text("the data that is given up"),
 });
 
-/** Starts replicas once with these flags. */
-export function startWith(on: readonly string[], flags: string, text: string): Remedy {
-  return { text, command: `quartet replica --id ${on.length === 1 ? on[0] : "ID"} ${flags}`.trimEnd(), on };
+/** Starts replicas in a way that gives up no data. */
+export function startWith(on: readonly string[], flags: "" | "--restore", text: string): Remedy {
+  return startOnce(on, flags, text);
+}
+
+/** Without its `--data`, a replica would begin with a new, empty directory. */
+function startOnce(on: readonly string[], flags: string, text: string): Remedy {
+  const id = on.length === 1 ? on[0] : "ID";
+  return { text, command: `quartet replica --config FILE --id ${id} --data DIR ${flags}`.trimEnd(), on };
+}
+
+/** The flags for one start, each after a space; undefined if the remedy starts no replica. */
+export function startFlagsOf({ command }: Remedy): string | undefined {
+  return /^(?:[A-Z_]+=.* )?quartet replica .*?((?: --rebuild| --restore| --accept-loss \S+)*)$/.exec(command)
+    ?.[1];
+}
+
+/** Puts the usual command of a replica in the place of the general one. */
+export function startedBy(remedy: Remedy, usual: string): Remedy {
+  const flags = startFlagsOf(remedy);
+  return flags === undefined ? remedy : { ...remedy, command: usual + flags };
+}
+
+export function startAgain(id: string): Remedy {
+  return startWith(
+    [id],
+    "",
+    `starts ${id} as before; on a new machine with its address, an empty directory will do`,
+  );
 }
 
 export function rebuild(id: string): Remedy {
   return {
-    ...startWith([id], "--rebuild", `${id} sets its directory aside, and copies its keys from the others`),
+    ...startOnce([id], "--rebuild", `${id} sets its directory aside, and copies its keys from the others`),
     loses: `writes that only ${id} has`,
   };
 }
 
 export function acceptLoss(id: string, keyspace: string): Remedy {
   return {
-    ...startWith([id], `--accept-loss ${keyspace}`, `${keyspace} goes on from the copy of ${id}`),
+    ...startOnce([id], `--accept-loss ${keyspace}`, `${keyspace} goes on from the copy of ${id}`),
     loses: `the writes to ${keyspace} that ${id} lacks`,
+  };
+}
+
+/** `accepted` are the keyspaces that the refused start has named already. */
+export function giveUpLastCopy(
+  id: string,
+  keyspaces: readonly string[],
+  accepted: readonly string[],
+): Remedy {
+  return {
+    ...startOnce([id], `--rebuild --accept-loss ${[...accepted, ...keyspaces]}`, `${id} begins empty`),
+    loses: `the keys of ${keyspaces.join(", ")} on ${id}`,
+  };
+}
+
+/** The last resort for a strong keyspace. */
+export function beginEmpty(id: string, keyspace: string): Remedy {
+  return {
+    ...startOnce([id], `--accept-loss ${keyspace}`, `${keyspace} begins again, empty`),
+    loses: `all keys of ${keyspace}`,
+  };
+}
+
+/** A replica that kept the HTTP address of the lost machine could not listen. */
+export function replaceMachine(id: string, { hasHttp }: { readonly hasHttp: boolean }): Remedy {
+  return {
+    text: `gives ${id} the address of a new machine, where you then start it`,
+    command: `quartet client member replace ${id} ${id} HOST:PORT${
+      hasHttp ? " --http HOST:HTTP_PORT" : ""
+    } --yes`,
+    if_lost: id,
+  };
+}
+
+export function removeMachine(id: string): Remedy {
+  return {
+    text: `the cluster goes on without ${id}`,
+    command: `quartet client member remove ${id} --gone --yes`,
+    if_lost: id,
+    loses: `writes that only ${id} has`,
+  };
+}
+
+export function forgetMachine(id: string): Remedy {
+  return {
+    ...removeMachine(id),
+    text: `the move stops waiting for ${id}`,
+    command: `quartet client member forget ${id} --yes`,
+  };
+}
+
+export function fewerCopies(leaving: readonly string[], command: string): Remedy {
+  return { text: `goes on without ${leaving.join(" ")}, and with fewer copies of each key`, command };
+}
+
+/** For a dropped keyspace, of whose replicas some have `left`. */
+export function createFromRest(keyspace: string, left: readonly string[], command: string): Remedy {
+  return {
+    text: `creates ${keyspace} with what its remaining replicas have`,
+    command,
+    loses: `the writes to ${keyspace} that only ${left.join(" ")} had`,
+  };
+}
+
+export function freeName(keyspace: string, command: string): Remedy {
+  return {
+    text: `frees the name ${keyspace} for an empty keyspace`,
+    command,
+    loses: `the keys of ${keyspace}`,
   };
 }
 
@@ -48,9 +144,21 @@ export function useAgreedFile(on: readonly string[]): Remedy {
   return {
     text:
       "saves the agreed configuration; add the cluster file's lines for the secret and certificates at its top, " +
-      "give it mode 600, and start the replica with it in place of that file",
+      "give it mode 600, copy it over the cluster file of the replica, and start the replica",
     command: "quartet client config > agreed.toml",
     on,
+  };
+}
+
+/** Until the first change, the client takes the members from its own file. */
+export function updateClientFile(strangers: readonly string[]): Remedy {
+  return {
+    text:
+      `saves the agreed configuration, which has no ${
+        strangers.join(" ")
+      }; add the lines for the secret and ` +
+      "certificates at its top, give it mode 600, and copy it over the cluster file of this client",
+    command: useAgreedFile([]).command,
   };
 }
 
@@ -63,4 +171,14 @@ export const FORCE: Remedy = {
   text: "makes the change without a majority, which is right only if the others are lost for good",
   command: "quartet client apply --force",
   loses: "changes and writes that only the other replicas know",
+};
+
+export const PREFER_TLS: Remedy = {
+  text: "allows connections without TLS",
+  command: "quartet client setting tls preferred",
+};
+
+export const SHOW_STATUS: Remedy = {
+  text: "shows how the keyspace can go on",
+  command: "quartet client status",
 };

@@ -202,6 +202,11 @@ export const STATUS = record({
     "quartet_recovering",
   ),
   "reason?": text("why the replica does not count or vote, and what to do"),
+  "start?": record({
+    command: text("starts it in the same way again, without the flags that are meant for one start"),
+    file: flag("whether it has a cluster file"),
+    http: flag("whether it has an HTTP address"),
+  }, "how the replica was started"),
   "remedies?": list(REMEDY, "what this replica advises, if a problem of its own needs an operator"),
   disk_full: flag("whether writes are refused because the disk is full", "quartet_disk_full"),
   uptime_ms: number("time since the start of the replica", "quartet_uptime_seconds"),

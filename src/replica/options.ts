@@ -38,6 +38,8 @@ export interface ReplicaOptions {
     Status,
     "commit" | "digest" | "machine" | "security" | "storage" | "faults"
   >;
+  /** The command that starts this replica, for remedies. */
+  readonly command?: string | undefined;
   /** Why the host has no usable certificate; undefined if it has one. */
   readonly tlsProblem?: () => string | undefined;
   /** The memory use of the process or of V8's heap, and its limit; undefined if there is no limit. */

@@ -358,7 +358,8 @@ export class Replica {
       topology,
       peers,
     } = this.#parts;
-    const { config, id, epoch, version } = this.#options;
+    const { config, id, epoch, version, command } = this.#options;
+    const http = config.members.some((member) => member.id === id && member.http !== undefined);
     const warnings = shared.warnings.list();
     const remedies = [
       ...configuration?.remedies ?? [],
@@ -375,6 +376,7 @@ export class Replica {
       ready: requests.refusal === undefined,
       recovering: !directory.counts,
       ...this.#parts.reason(),
+      ...(command !== undefined && { start: { command, file: !config.isFromEnvironment, http } }),
       ...(remedies.length > 0 && { remedies }),
       disk_full: this.#queue.lacksSpace,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),

@@ -8,7 +8,7 @@ import { isWithout, memberTables } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { configIn, knownIn } from "../host/member_client.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
-import { rebuild, type Remedy, useAgreedFile } from "../protocol/remedy.ts";
+import { rebuild, type Remedy } from "../protocol/remedy.ts";
 import {
   CONFIGURATION_FILE,
   type ConfigurationStart,
@@ -131,12 +131,12 @@ async function findCluster(
           `no replica "${id}" in the file (known: ${others.join(" ")}), and none of these answers`,
           `if ${id} is being added, start it again when the cluster runs`,
         );
-        return fail({ ...problem, mayPass: true, remedy: useAgreedFile([id]) });
+        return fail({ ...problem, mayPass: true });
       }
       if (members.clock.nowMs() > endMs) {
         const problem = advised(
           `the cluster has no replica ${id}`,
-          `add it with quartet client member add ${id}, and start it again`,
+          `add it with quartet client member add ${id} HOST:PORT, and start it again`,
         );
         return fail({ ...problem, mayPass: true });
       }

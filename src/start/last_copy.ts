@@ -3,7 +3,7 @@ import { isWithout } from "../config/agreed.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import { type Keyspace, keyspacesOf } from "../placement/keyspace.ts";
 import { dataRange, groupRange } from "../placement/store_keys.ts";
-import { startWith } from "../protocol/remedy.ts";
+import { giveUpLastCopy } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
 import { runningConfig } from "../replica/configuration/stored.ts";
 import { mergeOf } from "../replica/merge.ts";
@@ -59,11 +59,7 @@ export async function lastCopyProblem(
       keyspace.isSharedBy(id, peer) && !hasCopy(keyspace, statuses.find((each) => each.id === peer))
     )
   );
-  const accepted = `--rebuild --accept-loss ${[...acceptLoss, ...names]}`;
-  const remedy = {
-    ...startWith([id], accepted, `${id} begins empty`),
-    loses: `the keys of ${names.join(", ")} on ${id}`,
-  };
+  const remedy = giveUpLastCopy(id, names, acceptLoss);
   return { message: refusal(names, { needed, dropped }), remedy };
 }
 
@@ -102,7 +98,7 @@ function hasCopy({ name, config }: Keyspace, status: Status | undefined): boolea
 }
 
 /** The keyspaces that have values or a Raft log in the directory; all of them if it cannot be read. */
-async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
+export async function withData({ disk }: Site, keyspaces: readonly string[]): Promise<readonly string[]> {
   try {
     if (!(await disk.list()).some((name) => name === MANIFEST || /^(log|table)-/.test(name))) return [];
     const store = await readStore(disk, mergeOf({ keyspaces: new Map() }));

@@ -26,7 +26,7 @@ export async function foreignProblem(
     ...prefixed(`${site.directory}: `, wrongOwner(owner, who)),
     remedy: startWith(
       [who.id],
-      "--data DIR",
+      "",
       `starts ${who.id} with its own directory, or with an empty one`,
     ),
   };

@@ -3,8 +3,14 @@ import {
   acceptLoss,
   rebuild,
   type Remedy,
+  removeMachine,
+  replaceMachine,
+  startAgain,
+  startedBy,
+  startFlagsOf,
   startWith,
   stopForeign,
+  updateClientFile,
   useAgreedFile,
 } from "../protocol/remedy.ts";
 import type { Status } from "../protocol/status.ts";
@@ -17,21 +23,48 @@ import {
   splitGroups,
 } from "./groups.ts";
 
+/** The start of a member without a cluster file, whose own command is not known. */
+const VIEW_COMMAND = "VIEW=MEMBERS IPPORT=ADDRESS K=COPIES quartet replica --data DIR";
+
 /** `asked` has the ids of all members. */
 export function remediesOf(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
+  const hasFile = !statuses.some(({ start }) => start?.file === false);
+  return generalRemedies(asked, statuses).flatMap((remedy) => {
+    const usual = statuses.find(({ id }) => id === remedy.on?.join())?.start?.command;
+    if (usual !== undefined && startFlagsOf(remedy) !== undefined) return startedBy(remedy, usual);
+    return hasFile ? remedy : withoutFile(remedy);
+  });
+}
+
+/** Without a cluster file, `VIEW` lists the members, and the id of a member is its address. */
+function withoutFile(remedy: Remedy): Remedy[] {
+  const { command, on = [] } = remedy;
+  if (on.length === 0) return command.includes(" member forget ") ? [remedy] : [];
+  const isAboutFile = command === useAgreedFile(on).command;
+  const general = isAboutFile
+    ? startWith(on, "", `starts ${on.join(" ")} with all present members in VIEW`)
+    : remedy;
+  return [startedBy(general, VIEW_COMMAND)];
+}
+
+function generalRemedies(asked: readonly string[], statuses: readonly Status[]): Remedy[] {
   const strays = straysAmong(statuses);
   const silent = asked.filter((id) => !statuses.some((status) => status.id === id));
   const own = statuses.flatMap(({ remedies = [] }) => remedies);
-  const withFile = (ids: readonly string[]): Remedy[] =>
-    statuses.length > 0 ? ids.map((id) => useAgreedFile([id])) : [];
+  const withFile = (ids: readonly string[]): Remedy[] => ids.map((id) => useAgreedFile([id]));
+  if (statuses.length === 0) return silent.map(startAgain);
   // Those that do not answer may have what the others lack.
   if (silent.length > 0) {
+    const hasHttp = statuses.some(({ start }) => start?.http);
+    const forgetting = (id: string): Remedy | undefined => own.find(({ if_lost }) => if_lost === id);
+    const listed = silent.filter((id) => statuses.some(({ peers }) => peers.some((peer) => peer.id === id)));
+    const strangers = silent.filter((id) => !listed.includes(id));
     return [
       ...silent.map(startAgain),
-      ...statuses.length > 0
-        ? silent.map((id) => own.find(({ if_lost }) => if_lost === id) ?? replaceMachine(id))
-        : [],
+      ...strangers.length > 0 ? [updateClientFile(strangers)] : [],
+      ...listed.map((id) => forgetting(id) ?? replaceMachine(id, { hasHttp })),
       ...withFile(silent),
+      ...listed.filter((id) => forgetting(id) === undefined).map(removeMachine),
     ];
   }
   const unasked = unaskedMembers(asked, statuses.filter(({ id }) => !strays.includes(id)));
@@ -117,18 +150,6 @@ function unaskedMembers(asked: readonly string[], statuses: readonly Status[]): 
   if (missed.length === 0) return [];
   const unjoined = statuses.filter(({ directory }) => directory === "new").map(({ id }) => id);
   return [...missed.map(startAgain), ...[...missed, ...unjoined].map((id) => useAgreedFile([id]))];
-}
-
-function startAgain(id: string): Remedy {
-  return startWith([id], "", `starts ${id}; on a new machine with its address, an empty directory will do`);
-}
-
-function replaceMachine(id: string): Remedy {
-  return {
-    text: `gives ${id} the address of a new machine, where you then start it`,
-    command: `quartet client member replace ${id} ${id} HOST:PORT --yes`,
-    if_lost: id,
-  };
 }
 
 function lostMajorities(statuses: readonly Status[]): Remedy[] {

@@ -29,7 +29,7 @@ Deno.test("A new directory that waits for a member that the client does not know
   const r1 = new ReplicaStage({ memberCount: 2 });
   r1.tick();
   assertEquals(remediesOf(["r1"], [r1.status()]).map(({ command, on }) => `${on}: ${command}`), [
-    "r2: quartet replica --id r2",
+    "r2: quartet replica --config FILE --id r2 --data DIR",
     "r2: quartet client config > agreed.toml",
     "r1: quartet client config > agreed.toml",
   ]);

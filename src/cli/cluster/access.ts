@@ -16,12 +16,15 @@ import { DEFAULT_FILE, defaultFile, exists, LOCAL_FILE } from "./default_file.ts
 import { presentCluster } from "./present.ts";
 import { findRunningCluster, remoteMember, SEARCHED } from "./running_cluster.ts";
 import { findSecret } from "../../config/file/secret.ts";
-import { ownAccount } from "../../config/file/local_record.ts";
+import { findRecord, ownAccount } from "../../config/file/local_record.ts";
 import { isSameMark, type LocalMark, markText, type Sender } from "../../config/local.ts";
 import { type Output, writeNote } from "../text/output.ts";
 import { parseToken } from "../../protocol/rights.ts";
 import { withoutQuotes } from "../../protocol/secret_text.ts";
 import { certificatesIn } from "../../transport/tls/certificate.ts";
+import type { Invocation } from "../text/remedy_text.ts";
+import { shellWord } from "../text/shell.ts";
+import { dirname, join, resolve } from "@std/path";
 
 /**
  * How much longer than a replica's request timeout the client waits, if the addresses come from a cluster
@@ -54,6 +57,7 @@ export async function accessOf(
   timeoutMs: number | undefined,
   output: Output,
 ): Promise<Access> {
+  output.invocation = { flags };
   const connect = flags.get("connect");
   const coordinator = flags.get("coordinator");
   if (connect !== undefined) {
@@ -81,6 +85,8 @@ export async function accessOf(
   }
   const config = await configOf(path);
   const { members, cluster, settings } = config;
+  const local = await ownLocalCluster(config, path);
+  output.invocation = { flags, local };
   const credentials = {
     ...await credentialsIn(flags, config),
     local: withGuessNoted(config.local, path, output),
@@ -100,7 +106,7 @@ export async function accessOf(
     areAllMembers: true,
     coordinator,
     timeoutMs: timeoutMs ?? settings.requestTimeoutMs + GRACE_MS,
-    wayOut: await startAdvice(members, path),
+    wayOut: await startAdvice(members, path, local?.words),
   };
   const isKnown = coordinator === undefined || members.some(({ id }) => id === coordinator);
   const replicas = isKnown ? members : await membersNow(options);
@@ -215,14 +221,37 @@ function requireMember(
   throw new UsageError(`--coordinator ${coordinator}: no such replica in ${where}; known: ${known}`);
 }
 
+/** The local cluster that this user has started from the file, if any. */
+async function ownLocalCluster(
+  { local, members }: ClusterConfig,
+  path: string,
+): Promise<Invocation["local"]> {
+  const data = local?.mark?.account === ownAccount() ? findRecord(path)?.record.data : undefined;
+  if (data === undefined) return undefined;
+  // The record may have been moved with its directory, and then names the former place of the data.
+  const isBeside = path === LOCAL_FILE || data === resolve(dirname(path), "data") || !await exists(data);
+  return {
+    words: configWords(path) + (isBeside ? "" : ` --data ${shellWord(data)}`),
+    ids: members.map(({ id }) => id),
+    hasSupervisor: await exists(join(data, "cluster.json")),
+  };
+}
+
+function configWords(path: string): string {
+  return path === DEFAULT_FILE || path === LOCAL_FILE ? "" : ` --config ${shellWord(path)}`;
+}
+
 /** Advice on how to start the cluster; undefined if some replicas may be on other machines. */
-async function startAdvice(members: ClusterConfig["members"], path: string): Promise<string | undefined> {
+async function startAdvice(
+  members: ClusterConfig["members"],
+  path: string,
+  words = configWords(path),
+): Promise<string | undefined> {
   if (remoteMember(members) !== undefined) return undefined;
-  const config = path === DEFAULT_FILE || path === LOCAL_FILE ? "" : ` --config ${path}`;
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
-  if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${config} starts it`;
-  return `${typedProgram()} replica --local ${members.length}${config} starts it`;
+  if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${words} starts it`;
+  return `${typedProgram()} replica --local ${members.length}${words} starts it`;
 }
 
 /** The credentials of the file or else of the environment, with what the flags and `QUARTET_TOKEN` add. Throws `UsageError`. */

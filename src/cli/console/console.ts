@@ -16,8 +16,8 @@ import { CommandReader, endsTooEarly, quoteWord, readTypedLine } from "./words.t
 const HISTORY_SIZE = 1000;
 
 /** Runs the lines that the user types until the user exits. Returns the exit code. */
-export async function runConsole(session: Session, history: HistoryFile, isJson: boolean): Promise<number> {
-  await new Console(session, history, isJson).over;
+export async function runConsole(session: Session, history: HistoryFile, output: Output): Promise<number> {
+  await new Console(session, history, output).over;
   return 0;
 }
 
@@ -26,7 +26,7 @@ class Console {
   readonly over: Promise<void>;
   readonly #session: Session;
   readonly #history: HistoryFile;
-  readonly #isJson: boolean;
+  readonly #output: Output;
   readonly #terminal: Interface;
   /** Typed lines that are queued until the running command finishes. */
   #lines: string[] = [];
@@ -36,10 +36,10 @@ class Console {
   #running: AbortController | undefined;
   #isClosed = false;
 
-  constructor(session: Session, history: HistoryFile, isJson: boolean) {
+  constructor(session: Session, history: HistoryFile, output: Output) {
     this.#session = session;
     this.#history = history;
-    this.#isJson = isJson;
+    this.#output = output;
     const terminal = createInterface({
       input: process.stdin,
       output: process.stdout,
@@ -115,7 +115,8 @@ class Console {
       this.#running = new AbortController();
       // Show no prompt before text that is typed while a command runs.
       this.#terminal.setPrompt("");
-      const output = new Output({ isJson: this.#isJson, aside: (write) => this.#aside(write) });
+      const { isJson, invocation } = this.#output;
+      const output = new Output({ isJson, invocation, aside: (write) => this.#aside(write) });
       const code = await this.#session.run(command, output, this.#running.signal);
       this.#running = undefined;
       if (this.#session.isOver) return this.#terminal.close();
@@ -200,7 +201,7 @@ class Console {
   async #onLost(replica: string): Promise<void> {
     const { state } = this.#session;
     // A running command reports the failure itself.
-    if (replica !== state.coordinator || this.#running !== undefined || this.#isJson) return;
+    if (replica !== state.coordinator || this.#running !== undefined || this.#output.isJson) return;
     const message = await this.#session.checkCoordinator(new Output({ isJson: false }).paintOut);
     if (message === undefined || this.#isClosed) return;
     this.#say(message);

@@ -25,7 +25,10 @@ export async function runScript(
   for await (const { text, line } of commandsOf(lines)) {
     exitCode ??= 0;
     if (isBlankLine(text)) continue;
-    const code = await session.run(text, output.isJson ? new Output({ isJson: true, line }) : output);
+    const code = await session.run(
+      text,
+      output.isJson ? new Output({ isJson: true, line, invocation: output.invocation }) : output,
+    );
     if (code !== 0) {
       // If a quote may have ended a value too early, stop despite --keep-going. Why: the next lines may be
       // the rest of the value, not commands.

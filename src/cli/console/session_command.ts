@@ -61,7 +61,7 @@ export async function sessionCommand(command: SessionCommand): Promise<number | 
     );
     const message = await session.checkCoordinator(output.paintErr);
     if (message !== undefined) output.note(message);
-    return await runConsole(session, history, output.isJson);
+    return await runConsole(session, history, output);
   } finally {
     caller.close();
   }

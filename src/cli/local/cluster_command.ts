@@ -38,6 +38,8 @@ export interface ClusterWords {
   readonly verb: string | undefined;
   /** Ids of replicas. */
   readonly names: readonly string[];
+  /** What `restart` adds to the command of each replica. */
+  readonly startFlags: readonly string[];
   /** Whether a command without a verb starts the cluster in the background. */
   readonly isDetached: boolean;
   /** Whether `logs` also shows new lines. */
@@ -47,7 +49,7 @@ export interface ClusterWords {
 /** Starts the cluster or runs a verb. Throws `UsageError`, or an error with a message for the user. */
 export async function clusterCommand(
   setup: ClusterSetup,
-  { verb, names, isDetached, isFollowing }: ClusterWords,
+  { verb, names, startFlags, isDetached, isFollowing }: ClusterWords,
 ): Promise<void> {
   if (verb === undefined && isDetached) return await superviseInBackground(setup);
   if (verb === undefined) return await supervise(setup, { isDetached: false });
@@ -56,7 +58,7 @@ export async function clusterCommand(
   checkWords(setup, verb, ids);
   if (verb === "logs") return await showLogs(setup, ids, { isFollowing });
   if (verb === "clean") return print(await clean(setup, ids));
-  await control(setup, verb, ids);
+  await control(setup, verb, ids, startFlags);
 }
 
 function print(text: string): void {
@@ -79,7 +81,12 @@ function checkWords({ config, clusterCommand }: ClusterSetup, verb: string, ids:
  * Sends a verb to the supervisor. If the supervisor or its `cluster.json` is missing, only `start` and `stop`
  * of the whole cluster can succeed.
  */
-async function control(setup: ClusterSetup, verb: string, ids: readonly string[]): Promise<void> {
+async function control(
+  setup: ClusterSetup,
+  verb: string,
+  ids: readonly string[],
+  startFlags: readonly string[],
+): Promise<void> {
   const { dataDirectory, configFile, config, clusterCommand } = setup;
   const cluster = findCluster(dataDirectory);
   const { file, supervisor, replicas } = cluster;
@@ -92,7 +99,7 @@ async function control(setup: ClusterSetup, verb: string, ids: readonly string[]
     }
     // Restart the replicas one at a time. Why: the rest of the cluster keeps answering.
     const batches = verb === "restart" ? ids.map((id) => [id]) : [ids];
-    for (const batch of batches) print(await askSupervisor(file, verb, ...batch));
+    for (const batch of batches) print(await askSupervisor(file, verb, ...batch, ...startFlags));
   } else if (replicas.length > 0) {
     if (verb === "stop" && ids.length === 0) return print(await endLeftovers(dataDirectory, cluster));
     const pidOf = (id: string): string => String(replicas.find((replica) => replica.id === id)?.pid ?? "-");

@@ -17,6 +17,12 @@ export const LOCAL_FLAGS: Flags = {
   private: { help: "give the cluster a secret that only you can read; later starts keep it" },
   detach: { help: "start in the background", short: "d" },
   follow: { help: "with logs: also show new lines", short: "f" },
+  rebuild: { help: "with restart: set the data aside and refill the replica from the others" },
+  restore: { help: "with restart: start from a copy of the data directory" },
+  "accept-loss": {
+    value: "KEYSPACE",
+    help: "with restart: continue a strong keyspace from this replica alone",
+  },
   help: { help: "show this text", short: "h" },
 };
 

@@ -62,6 +62,7 @@ export async function localCommand(
   if (flags.has("private") && !isStart && verb !== SUPERVISE_VERB) {
     throw new UsageError("--private belongs to the start of a whole cluster; later commands do not need it");
   }
+  const startFlags = startFlagsIn(flags, verb);
   const given = flags.get("config");
   const path = given ?? (await exists(DEFAULT_FILE) ? DEFAULT_FILE : LOCAL_FILE);
   const isGenerated = path === LOCAL_FILE && given === undefined;
@@ -100,9 +101,21 @@ export async function localCommand(
   await clusterCommand(setup, {
     verb,
     names: words,
+    startFlags,
     isDetached: flags.has("detach"),
     isFollowing: flags.has("follow"),
   });
+}
+
+/** The flags that `restart` passes on to its replicas, one word each. */
+function startFlagsIn(flags: Arguments["flags"], verb: string | undefined): string[] {
+  const names = ["rebuild", "restore", "accept-loss"].filter((name) => flags.has(name));
+  if (names.length > 0 && verb !== "restart") {
+    throw new UsageError(`--${names[0]} is for single replicas; name them with the verb restart`);
+  }
+  return names.map((name) =>
+    flags.get(name) ? `--${name}=${flags.get(name)!.replaceAll(" ", "")}` : `--${name}`
+  );
 }
 
 function checkFlags(flags: Arguments["flags"]): void {

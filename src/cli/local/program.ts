@@ -4,6 +4,7 @@
  */
 import { basename, fromFileUrl, isAbsolute, join, relative } from "@std/path";
 import { attempt } from "../../base/attempt.ts";
+import { shellWord } from "../text/shell.ts";
 
 /**
  * The V8 flags for replicas, used with `deno run` and `deno compile`. By default, V8 lets garbage grow to
@@ -107,8 +108,5 @@ export function shortPath(path: string): string {
 
 /** The path from `shortPath`, quoted for a shell if necessary. */
 export function typedPath(path: string): string {
-  const short = shortPath(path);
-  // Windows shells take a backslash literally, and no Windows path contains a double quote.
-  if (Deno.build.os === "windows") return /[^\w.:\\/~+-]/.test(short) ? `"${short}"` : short;
-  return /^[\w./:@%+,=-]+$/.test(short) ? short : `'${short.replaceAll("'", "'\\''")}'`;
+  return shellWord(shortPath(path));
 }

@@ -29,7 +29,7 @@ import { placesOf } from "./ports.ts";
 import { stopOnSignals } from "./signals.ts";
 import { followLogs } from "./log_file.ts";
 import { identify, ignoreMissing } from "./os_process.ts";
-import { shortPath, typedPath } from "./program.ts";
+import { shortPath } from "./program.ts";
 import { ReplicaProcess } from "./replica_process.ts";
 
 /** The internal verb that runs the supervisor in the background. */
@@ -158,12 +158,13 @@ class Supervisor {
   }
 
   /** Runs a verb that controls the cluster. `stop` without ids also ends this supervisor. */
-  async run(verb: string, ids: readonly string[] = []): Promise<ControlReply> {
+  async run(verb: string, words: readonly string[] = []): Promise<ControlReply> {
+    const { ids = [], flags } = Object.groupBy(words, (word) => word.startsWith("--") ? "flags" : "ids");
     const unknown = ids.find((id) => !this.#replicas.some((replica) => replica.id === id));
     if (unknown !== undefined) return { ok: false, text: `this cluster was started without ${unknown}` };
     if (verb === "status") return { ok: true, text: this.table() };
     if (verb === "stop" && ids.length === 0) return await (this.#stopped ??= this.#stopAll());
-    const reply = await this.#each(verb, ids);
+    const reply = await this.#each(verb, ids, flags);
     if (reply.ok && /start$/.test(verb)) await this.#waitUntilConnected();
     return reply;
   }
@@ -191,13 +192,17 @@ class Supervisor {
   }
 
   /** Applies a verb to the given replicas, or to all replicas if `ids` is empty. */
-  async #each(verb: string, ids: readonly string[] = []): Promise<ControlReply> {
+  async #each(
+    verb: string,
+    ids: readonly string[] = [],
+    flags: readonly string[] = [],
+  ): Promise<ControlReply> {
     const isOfAll = (id: string): boolean => verb !== "start" || !this.claim.removed.includes(id);
     const chosen = this.#replicas.filter(({ id }) => ids.length === 0 ? isOfAll(id) : ids.includes(id));
     // `start` first reports the replicas that are already running.
     if (verb === "start") chosen.sort((a, b) => Number(!a.process) - Number(!b.process));
     const replies = await Promise.all(chosen.map((replica) =>
-      this.#act(verb, replica).then(
+      this.#act(verb, replica, flags).then(
         (text) => ({ ok: true, text }),
         ({ message }) => ({ ok: false, text: `cannot ${verb}: ${message}` }),
       )
@@ -209,12 +214,12 @@ class Supervisor {
    * Applies a verb to one replica. Resolves to a message for the user. Rejects if the verb fails or is not
    * allowed in the replica's current state.
    */
-  async #act(verb: string, replica: ReplicaProcess): Promise<string> {
+  async #act(verb: string, replica: ReplicaProcess, flags: readonly string[]): Promise<string> {
     const { id, state } = replica;
     const { clusterCommand } = this.setup;
     if (verb === "restart" || verb === "start") {
       if (verb === "restart" || state === "lost") await replica.stop();
-      return await this.#start(replica);
+      return await this.#start(replica, flags);
     }
     if (!replica.process && verb === "stop") return `${id} is not running`;
     if (!replica.process) throw new Error(`${id} is not running; start it: ${clusterCommand} start ${id}`);
@@ -234,10 +239,10 @@ class Supervisor {
     return `${id} ${done[verb]}`;
   }
 
-  async #start(replica: ReplicaProcess): Promise<string> {
+  async #start(replica: ReplicaProcess, flags: readonly string[]): Promise<string> {
     if (replica.process) return `${replica.id} is already running`;
     const { config: { members, local }, clusterCommand } = this.setup;
-    const started = replica.start();
+    const started = replica.start(flags);
     this.#save();
     await started.catch((error) => {
       const places = placesOf(members.filter(({ id }) => id === replica.id));
@@ -247,11 +252,8 @@ class Supervisor {
         );
       }
       if (replica.exitCode !== EXIT_DAMAGED) throw error;
-      // `--rebuild` works only when a replica is started on its own. Moving the data directory has the same
-      // effect.
-      const move = `mv ${typedPath(replica.dataDirectory)} ${typedPath(`${replica.dataDirectory}.damaged`)}`;
       throw new Error(
-        `${error.message}\nTo rebuild ${replica.id} from the other replicas: ${move}, then start it again`,
+        `${error.message}\nTo rebuild ${replica.id} from the other replicas: ${clusterCommand} restart ${replica.id} --rebuild`,
       );
     });
     return `${replica.id} is ready`;

@@ -1,5 +1,4 @@
 /** `quartet replica`: runs or checks one replica, or runs `--local`, `verify` or `dump`. @module */
-import { dirname, join, resolve } from "@std/path";
 import { type ClusterConfig, placeText } from "../../config/cluster.ts";
 import { DirectoryInUseError, openLockedDisk } from "../../host/data_directory.ts";
 import { DirectoryLostError } from "../../host/deno_disk.ts";
@@ -40,7 +39,6 @@ import { Output, writeNote } from "../text/output.ts";
 import { wrapLine } from "../text/table.ts";
 import type { LocalVerb } from "../text/verb.ts";
 import { checkReplica, idProblem } from "./check.ts";
-import type { Consents } from "../../start/consent.ts";
 import { exitOf, findingLines, findingsObject } from "./finding.ts";
 import { REPLICA_FLAGS, replicaPage } from "./help.ts";
 import { inspectorPage, INSPECTORS } from "./inspect/inspectors.ts";
@@ -57,7 +55,10 @@ import { finishEmptying, setAside } from "../../start/set_aside.ts";
 import { siteAt } from "../../start/site.ts";
 import { prepareStart, type StartPorts } from "../../start/start.ts";
 import { type Launch, openView } from "../../start/view.ts";
-import { hasView } from "../../start/view_start.ts";
+import { withData } from "../../start/last_copy.ts";
+import { startedBy } from "../../protocol/remedy.ts";
+import { startLines } from "../text/remedy_text.ts";
+import { consentsIn, dataDirectoryOf, isViewStart, usualCommand } from "./start_line.ts";
 
 /** Exit code for temporary problems, such as an address in use, and for most failures of `--local`. */
 const EXIT_UNAVAILABLE = ERRORS.unavailable.exit;
@@ -145,7 +146,7 @@ async function check(flags: Arguments["flags"]): Promise<number> {
   if (change !== undefined) {
     throw new UsageError(`--check changes nothing, so it excludes --${change}; remove one of them`);
   }
-  if (isViewStart(flags)) {
+  if (isViewStart(flags, environment())) {
     throw new UsageError(
       "--check needs a cluster file, but VIEW, IPPORT or PORT is set; add --config FILE",
     );
@@ -170,17 +171,13 @@ async function check(flags: Arguments["flags"]): Promise<number> {
   return exitOf(findings);
 }
 
-function dataDirectoryOf(flags: Arguments["flags"], path: string, id: string): string {
-  return resolve(flags.get("data") ?? join(dirname(path), "data", id));
-}
-
 async function run(flags: Arguments["flags"]): Promise<number> {
   if (flags.has("rebuild") && flags.has("restore")) {
     throw new UsageError(
       "--restore keeps the data directory, and --rebuild sets it aside; remove one of them",
     );
   }
-  if (isViewStart(flags)) return await runView(flags);
+  if (isViewStart(flags, environment())) return await runView(flags);
   const path = flags.get("config") ?? await defaultFile();
   const config = await readConfigFile(path);
   if (!config.ok) {
@@ -197,11 +194,6 @@ async function run(flags: Arguments["flags"]): Promise<number> {
   const dataDirectory = dataDirectoryOf(flags, path, id);
   await finishEmptying(dataDirectory);
   return await runReplica({ id, dataDirectory, file: config.value }, { flags, path });
-}
-
-/** Whether environment variables replace the cluster file. */
-function isViewStart(flags: Arguments["flags"]): boolean {
-  return !flags.has("config") && !flags.has("id") && hasView(environment());
 }
 
 function environment(): ReadonlyMap<string, string> {
@@ -239,6 +231,7 @@ async function runReplica(
 ): Promise<number> {
   const { id, dataDirectory } = process;
   const listen = listenIn(flags);
+  const command = usualCommand(flags, environment(), { path, dataDirectory });
   const stdout = new LineQueue(Deno.stdout);
   const stderr = new LineQueue(Deno.stderr);
   const log = openLog(flags);
@@ -274,12 +267,20 @@ async function runReplica(
       { onFound, tryAddresses: () => void tryAddresses(addresses), ...startPorts(process, log) },
     );
     if (!prepared.ok) {
-      return await refuse(
-        prepared.failure.message,
-        prepared.failure.mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE,
-      );
+      const { message, mayPass, remedy } = prepared.failure;
+      const exitCode = await refuse(message, mayPass ? EXIT_UNAVAILABLE : EXIT_MISUSE);
+      for (const line of startLines(remedy && startedBy(remedy, command))) stderr.write(line);
+      return exitCode;
     }
     const { start, acceptLoss } = prepared.value;
+    if (acceptLoss.length > 0 && !flags.has("rebuild")) {
+      const stored = await isDirectory(dataDirectory)
+        ? await withData(siteAt(dataDirectory), acceptLoss)
+        : [];
+      for (const name of acceptLoss) {
+        if (!stored.includes(name)) stderr.write(noCopyText(name, dataDirectory));
+      }
+    }
     return await runProcess({
       ...{
         ...process,
@@ -288,6 +289,7 @@ async function runReplica(
         acceptLoss,
         isRestored: flags.has("restore"),
         listen,
+        command,
         print: (line) => stdout.write(line),
         printError: writeNote,
       },
@@ -326,9 +328,9 @@ async function checkCertificate(config: ClusterConfig, id: string, path: string)
   }
 }
 
-function consentsIn(flags: Arguments["flags"]): Consents {
-  const acceptLoss = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
-  return { isRebuilt: flags.has("rebuild"), acceptLoss };
+function noCopyText(keyspace: string, dataDirectory: string): string {
+  return `warning: ${dataDirectory} has no copy of ${keyspace}. Unless another replica has one, --accept-loss ` +
+    `begins ${keyspace} again, empty. If you expected a copy, stop this replica and check --data`;
 }
 
 function openLog(flags: Arguments["flags"]): HostLog {

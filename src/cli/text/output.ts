@@ -6,6 +6,7 @@ import type pc from "picocolors";
 import { escaped, printable, printableLines, UNSAFE } from "../../base/printable.ts";
 import { colours } from "./late_packages.cjs";
 import { wrapLine } from "./table.ts";
+import type { Invocation } from "./remedy_text.ts";
 
 /** Functions that colour text, or return it unchanged if colours are off. */
 export type Paint = Omit<ReturnType<typeof pc.createColors>, "isColorSupported">;
@@ -15,6 +16,7 @@ const NO_COLOURS = new Proxy({} as Paint, { get: () => String });
 /** Options of `Output`. */
 export interface OutputOptions {
   readonly isJson: boolean;
+  readonly invocation?: Invocation;
   /** Line number of the command in a script; each JSON object contains it. */
   readonly line?: number;
   /** Wraps each write, so that an interactive console can hide and redraw its input line. */
@@ -30,6 +32,8 @@ export class Output {
   /** Columns of the terminal; undefined for a pipe or a file, where only help pages are wrapped. */
   readonly widthOut: number | undefined;
   readonly widthErr: number | undefined;
+  /** What the remedies need that are printed here. It is set when the cluster has been found. */
+  invocation: Invocation;
 
   #isTerminal: boolean | undefined;
   #isSilenced = false;
@@ -40,6 +44,7 @@ export class Output {
     const { isJson } = options;
     this.#options = options;
     this.isJson = isJson;
+    this.invocation = options.invocation ?? { flags: new Map() };
     this.paintOut = hasColour(Deno.stdout) ? colours() : NO_COLOURS;
     this.paintErr = hasColour(Deno.stderr) ? colours() : NO_COLOURS;
     this.widthOut = widthOfTerminal(Deno.stdout);
@@ -48,7 +53,7 @@ export class Output {
 
   /** Returns an `Output` with the same options in `--json` mode. */
   asJson(): Output {
-    return this.isJson ? this : new Output({ ...this.#options, isJson: true });
+    return this.isJson ? this : new Output({ ...this.#options, isJson: true, invocation: this.invocation });
   }
 
   /** Discards all further output. Called when the user stops waiting for a command. */
@@ -67,9 +72,10 @@ export class Output {
   }
 
   /** Writes a receipt, warning or error to stderr, wrapped on a terminal. With `--json` it writes nothing. */
-  note(text: string): void {
+  note(text: string, { isWrapped = true } = {}): void {
     if (this.isJson || this.#isSilenced) return;
-    this.#aside(() => writeNote(text.split("\n").map((line) => wrapLine(line, this.widthErr)).join("\n")));
+    const widthMax = isWrapped ? this.widthErr : undefined;
+    this.#aside(() => writeNote(text.split("\n").map((line) => wrapLine(line, widthMax)).join("\n")));
   }
 
   /**

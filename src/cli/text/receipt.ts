@@ -11,6 +11,7 @@ import { printable } from "../../base/printable.ts";
 import { joinParts } from "./table.ts";
 import { replicaOf, versionText } from "../../view/steps.ts";
 import { ageText, expiryText, momentText } from "../../view/time.ts";
+import { startLines, typedRemedy } from "./remedy_text.ts";
 
 /** Options for formatting a receipt, the summary line that is printed after a request. */
 export interface ReceiptOptions {
@@ -179,14 +180,25 @@ export function failureObject(failure: Failure): Record<string, unknown> {
 
 /** Prints a failure as text or JSON, and returns its exit code. */
 export function reportFailure(
-  failure: Failure,
+  general: Failure,
   output: Output,
   { isRead = false }: { readonly isRead?: boolean } = {},
 ): number {
+  const failure = withTypedRemedy(general, output);
   if (output.isJson) output.json(failureObject(failure));
   else {
     const { paintErr: paint, widthErr: widthMax } = output;
     output.note(failureText(failure, { isRead, nowMs: Date.now(), paint, widthMax }));
+    for (const line of startLines(failure.remedy)) output.note(line, { isWrapped: false });
   }
   return ERRORS[failure.code].exit;
+}
+
+/** The message may quote the command of the remedy. */
+export function withTypedRemedy(failure: Failure, { invocation }: Output): Failure {
+  const { message, advice, remedy: general } = failure;
+  if (general === undefined) return failure;
+  const remedy = typedRemedy(general, invocation);
+  const typed = (text: string): string => text.replace(general.command, () => remedy.command);
+  return { ...failure, message: typed(message), ...(advice && { advice: typed(advice) }), remedy };
 }

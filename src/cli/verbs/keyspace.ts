@@ -10,6 +10,7 @@ import { valueOf, withKeyspace, withoutKeyspace } from "../cluster/edits.ts";
 import { type Arguments, UsageError, wordCountError } from "../text/arguments.ts";
 import { defineVerb, OTHER_WORDS, WORD } from "../text/syntax.ts";
 import type { Action, Verb } from "../text/verb.ts";
+import { createFromRest, freeName } from "../../protocol/remedy.ts";
 
 /** The `keyspace` verb. */
 export const KEYSPACE: Verb = defineVerb({
@@ -92,17 +93,13 @@ function lossProblem(
     });
     return {
       ...advised(loss.cause, `none remains, so first free the name: ${command}`),
-      remedy: { text: `frees the name ${name} for an empty keyspace`, command, loses: `the keys of ${name}` },
+      remedy: freeName(name, command),
     };
   }
   if (isAccepted) return undefined;
   const command = commandLine("keyspace", { ...typed, flags: flags.set("accept-loss", "") });
   return {
     ...advised(loss.cause, `get back what the others have: ${command}`),
-    remedy: {
-      text: `creates ${name} with what its remaining replicas have`,
-      command,
-      loses: `the writes to ${name} that only ${loss.left.join(" ")} had`,
-    },
+    remedy: createFromRest(name, loss.left, command),
   };
 }

@@ -3,7 +3,7 @@ import { advised } from "../../base/problem.ts";
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type ClusterTable, isWithout, memberTables, votersOf } from "../../config/agreed.ts";
 import type { Objection } from "../../placement/guards.ts";
-import { FORCE } from "../../protocol/remedy.ts";
+import { fewerCopies, FORCE } from "../../protocol/remedy.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
 import {
   CHANGE_FLAGS,
@@ -39,7 +39,7 @@ export const MEMBER: Verb = defineVerb({
   member forget ID                    stop waiting for a removed replica that never returns
 
 Start a new replica before or after the command, with a file that has the addresses of the cluster:
-quartet replica --id ID --config cluster.toml. If the replica that you remove is down, the change waits until it is back.
+quartet replica --config FILE --id ID --data DIR. If the replica that you remove is down, the change waits until it is back.
 Add --gone if it never returns, because its machine is lost; writes that only this replica has acknowledged are lost too.
 If a keyspace has more copies than replicas remain, add --fewer-copies. If most replicas are lost, name them all and add --force.
 
@@ -151,8 +151,7 @@ function tooFewMembers(current: Agreed, content: ClusterTable, { leaving, down, 
       `${condition} with fewer copies: ${command}`,
     ),
     remedy: {
-      text: `goes on without ${ids.join(" ")}, and with fewer copies of each key`,
-      command,
+      ...fewerCopies(ids, command),
       ...(isGone && {
         if_lost: others[0] ?? leaving[0]!,
         loses: needsForce ? FORCE.loses! : `writes that only ${ids.join(" ")} had`,

@@ -20,9 +20,10 @@ import { presentCluster } from "../cluster/present.ts";
 import { moveLines, type MoveView } from "../view/change_plan.ts";
 import { explainSilence } from "../view/cluster.ts";
 import { askStatuses } from "../../view/ask_statuses.ts";
-import { healthIn } from "../../view/health.ts";
+import { type Health, healthIn } from "../../view/health.ts";
 import { hintsText, stateOf, statusesIn, type StatusView } from "../../view/statuses.ts";
 import { clusterTables, headedTable, healthLines, joinTables } from "../view/page.ts";
+import { type Invocation, startLines, typedRemedy } from "../text/remedy_text.ts";
 
 /** The `status` verb. */
 export const STATUS: Verb = defineVerb({
@@ -70,7 +71,7 @@ EXAMPLES
       const found = await askMembers(call);
       if (!found.ok) return reportFailure(found.failure, output);
       const views = found.value;
-      const { state } = healthIn(views);
+      const { state, remedies } = typedHealth(views, output.invocation);
       if (flags.check && state === "unknown") {
         return reportFailure(lacksMonitor("status --check"), output);
       }
@@ -78,11 +79,15 @@ EXAMPLES
       const move = isAnyUp ? await findMove(call, views) : undefined;
       const files = await differingFiles(call, views);
       if (output.isJson) {
-        output.json({ ...statusObject(views, isAnyUp, move), ...(files.length > 0 && { files }) });
+        output.json({
+          ...statusObject(views, isAnyUp, move, output.invocation),
+          ...(files.length > 0 && { files }),
+        });
       } else {
         const page = joinTables([
           pageLines(views, output.paintOut, output.widthOut, move),
           fileLines(files, output.widthOut),
+          startLines(remedies?.[0]),
         ]);
         for (const line of page) output.line(line);
       }
@@ -146,8 +151,9 @@ function watch(call: Call, times: RefreshTimes): Promise<number> {
   return refresh(call, times, (views, screen) => {
     // Shows the move that the previous refresh found. Why: this function cannot wait for `findMove`.
     findMove(call, views).then((found) => move = found, () => {});
-    if (output.isJson) output.json(statusObject(views, statusesIn(views).length > 0, move));
-    else {screen.draw(
+    if (output.isJson) {
+      output.json(statusObject(views, statusesIn(views).length > 0, move, output.invocation));
+    } else {screen.draw(
         pageLines(views, output.paintOut, screen.size?.columns, move).flatMap((line) => line.split("\n")),
       );}
   });
@@ -270,15 +276,23 @@ function seesText({ peers }: Status): string {
   return dead === "" ? alive : `${alive}, not ${dead}`;
 }
 
+function typedHealth(views: readonly StatusView[], invocation: Invocation): Health {
+  const health = healthIn(views);
+  const isAnyUp = statusesIn(views).length > 0;
+  const remedies = health.remedies?.map((remedy) => typedRemedy(remedy, invocation, { isAnyUp }));
+  return { ...health, ...(remedies && { remedies }) };
+}
+
 /** The object that `status --json` prints. */
 export function statusObject(
   views: readonly StatusView[],
   isAnyUp: boolean,
   move?: MoveView,
+  invocation: Invocation = { flags: new Map() },
 ): Record<string, unknown> {
   return {
     ok: isAnyUp,
-    health: healthIn(views),
+    health: typedHealth(views, invocation),
     ...(move && { move }),
     replicas: views.map(({ replica: { id, host, port }, result }) => ({
       id,

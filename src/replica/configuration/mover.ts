@@ -29,7 +29,7 @@ import type { ReplicaId } from "../../membership/replica_id.ts";
 import { afterStep, beforeJoint } from "../../placement/changes.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
 import type { Agreed } from "../../protocol/agreed.ts";
-import type { Remedy } from "../../protocol/remedy.ts";
+import { forgetMachine, type Remedy } from "../../protocol/remedy.ts";
 import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import type { Known } from "../../messages/configuration.ts";
@@ -99,12 +99,7 @@ export class Mover {
   /** A member that leaves cannot get another address, so the way out differs from that for one that stays. */
   get remedies(): Remedy[] {
     const { peers } = this.#options.core;
-    return this.#awaited.filter((id) => this.#isLeaving(id) && !peers.isAlive(id)).map((id) => ({
-      text: `the move stops waiting for ${id}`,
-      command: `quartet client member forget ${id} --yes`,
-      if_lost: id,
-      loses: `writes that only ${id} has`,
-    }));
+    return this.#awaited.filter((id) => this.#isLeaving(id) && !peers.isAlive(id)).map(forgetMachine);
   }
 
   /** The configuration that should follow now, if any. */

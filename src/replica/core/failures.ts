@@ -6,7 +6,7 @@ import type { Keyspace, Quorum } from "../../placement/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import type { Level } from "../../protocol/level.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../../protocol/limits.ts";
-import { rebuild } from "../../protocol/remedy.ts";
+import { rebuild, SHOW_STATUS } from "../../protocol/remedy.ts";
 import { isWrite, type Request } from "../../protocol/request.ts";
 import { type Stamp, wallMsOf } from "../../versions/stamp.ts";
 import type { MemoryGuard } from "./memory_guard.ts";
@@ -523,7 +523,7 @@ export function noLeader(
     live: voting.length,
     // Only `status` compares the copies, and knows on which replica --accept-loss loses the least.
     ...(isMajorityLost &&
-      { remedy: { text: "shows how the keyspace can go on", command: "quartet client status" } }),
+      { remedy: SHOW_STATUS }),
   };
 }
 

@@ -3,7 +3,7 @@ import { mark } from "../../base/mark.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import { RaftLog } from "../../consensus/raft_log.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
-import { acceptLoss } from "../../protocol/remedy.ts";
+import { beginEmpty } from "../../protocol/remedy.ts";
 import type { Doubt } from "../directory/lineage.ts";
 import type { Command } from "../../messages/command.ts";
 import type { FoundAnswer, GroupMessage } from "../../messages/group.ts";
@@ -40,7 +40,7 @@ export class Joining {
         losers.join(" ")
       } lost the directories that may have had one: put ` +
       `these back, or start ${selfId} once with --accept-loss ${name} to begin again, empty`;
-    return { reason, remedy: acceptLoss(selfId, name) };
+    return { reason, remedy: beginEmpty(selfId, name) };
   }
 
   /** Goes on as the member that the store has. */

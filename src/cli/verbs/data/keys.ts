@@ -20,6 +20,7 @@ import {
   type ReceiptOptions,
   receiptText,
   replyObject,
+  withTypedRemedy,
 } from "../../text/receipt.ts";
 import { foundIn, siblingLines } from "../../text/sibling_text.ts";
 import {
@@ -400,7 +401,7 @@ export async function perform(
   };
   const isConditional = "expect" in request || request.op === "increment";
   if (!result.ok) {
-    if (output.isJson) output.json(failureObject(result.failure));
+    if (output.isJson) output.json(failureObject(withTypedRemedy(result.failure, output)));
     else output.note(failureText(result.failure, options));
     noteAdvice(await withKeyspaces(call, result.failure), result.failure, {
       key: request.key,

@@ -1,0 +1,46 @@
+/** What the command line of a replica says about its start, and the command that repeats that start. @module */
+import { dirname, join, resolve } from "@std/path";
+import type { Consents } from "../../start/consent.ts";
+import { hasView, VIEW_ENVIRONMENT } from "../../start/view_start.ts";
+import type { Arguments } from "../text/arguments.ts";
+import { flagWords, shellWord } from "../text/shell.ts";
+
+type Flags = Arguments["flags"];
+type Environment = ReadonlyMap<string, string>;
+
+/** Never a secret itself, because the status shows the command. */
+const VARIABLES = ["QUARTET_LISTEN", "QUARTET_LISTEN_HTTP", "QUARTET_SECRET_FILE", "QUARTET_OLD_SECRET_FILE"];
+
+/** Whether environment variables replace the cluster file. */
+export function isViewStart(flags: Flags, environment: Environment): boolean {
+  return !flags.has("config") && !flags.has("id") && hasView(environment);
+}
+
+export function dataDirectoryOf(flags: Flags, path: string, id: string): string {
+  return resolve(flags.get("data") ?? join(dirname(path), "data", id));
+}
+
+export function consentsIn(flags: Flags): Consents {
+  const acceptLoss = flags.get("accept-loss")?.split(",").map((name) => name.trim()) ?? [];
+  return { isRebuilt: flags.has("rebuild"), acceptLoss };
+}
+
+/** Starts the same replica from any directory, without the flags that are meant for one start. */
+export function usualCommand(
+  flags: Flags,
+  environment: Environment,
+  { path, dataDirectory }: { readonly path: string; readonly dataDirectory: string },
+): string {
+  const isView = isViewStart(flags, environment);
+  const variables = [...isView ? VIEW_ENVIRONMENT.map(([name]) => name) : [], ...VARIABLES].flatMap(
+    (name) => {
+      const value = environment.get(name)?.trim();
+      return value ? `${name}=${shellWord(name.endsWith("_FILE") ? resolve(value) : value)}` : [];
+    },
+  );
+  const given = new Map(flags).set("data", dataDirectory);
+  if (!isView) given.set("config", resolve(path));
+  if (flags.has("log")) given.set("log", resolve(flags.get("log")!));
+  const kept = ["config", "id", "data", "listen", "listen-http", "log", "log-format", "insecure"];
+  return [...variables, "quartet replica", ...flagWords(given, kept)].join(" ");
+}

@@ -1,0 +1,41 @@
+/** Fits a remedy to the way in which the user has reached the cluster, so that it cannot act on another one. @module */
+import { printable } from "../../base/printable.ts";
+import { type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
+import type { Arguments } from "./arguments.ts";
+import { flagWords } from "./shell.ts";
+
+const ACCESS_FLAGS = ["config", "connect", "tls", "authority"];
+
+export interface Invocation {
+  /** The flags of the client. */
+  readonly flags: Arguments["flags"];
+  /** Set if the user has started a local cluster from the client's file. */
+  readonly local?: {
+    /** The `--config` and `--data` that name it, each after a space. */
+    readonly words: string;
+    readonly ids: readonly string[];
+    readonly hasSupervisor: boolean;
+  } | undefined;
+}
+
+export function typedRemedy(remedy: Remedy, { flags, local }: Invocation, { isAnyUp = true } = {}): Remedy {
+  const { command, on = [] } = remedy;
+  if (startFlagsOf(remedy) === undefined) {
+    const missing = ACCESS_FLAGS.filter((name) => !command.split(" ").includes(`--${name}`));
+    const client = ["quartet client", ...flagWords(flags, missing)];
+    return { ...remedy, command: command.replace(/^quartet client/, () => client.join(" ")) };
+  }
+  if (local === undefined || !on.every((id) => local.ids.includes(id))) return remedy;
+  if (!isAnyUp) return startedBy(remedy, `quartet replica --local start${local.words}`);
+  if (!local.hasSupervisor) return remedy;
+  return startedBy(remedy, `quartet replica --local restart ${on.join(" ")}${local.words}`);
+}
+
+/** A message names only the flag that a start needs. These lines have the whole command; other remedies get none. */
+export function startLines(remedy: Remedy | undefined): string[] {
+  if (remedy === undefined || !startFlagsOf(remedy)) return [];
+  const { text, loses, command, on = [] } = remedy;
+  const where = `${on.length > 1 ? "machines" : "machine"} of ${on.join(" ")}`;
+  return [`with this start on the ${where}, ${text}${loses ? `; it gives up ${loses}` : ""}:`, `  ${command}`]
+    .map(printable);
+}

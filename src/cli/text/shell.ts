@@ -1,0 +1,15 @@
+/** Words of a command that is printed for a person to run. @module */
+import type { Arguments } from "./arguments.ts";
+
+export function shellWord(word: string): string {
+  // Windows shells take a backslash literally, and no Windows path contains a double quote.
+  if (Deno.build.os === "windows") return /[^\w.:\\/~+-]/.test(word) ? `"${word}"` : word;
+  return /^[\w./:@%+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** Those of the named flags that were given, with their values. */
+export function flagWords(flags: Arguments["flags"], names: readonly string[]): string[] {
+  return names.filter((name) => flags.has(name)).map((name) =>
+    flags.get(name) ? `--${name} ${shellWord(flags.get(name)!)}` : `--${name}`
+  );
+}
