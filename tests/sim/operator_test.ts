@@ -789,7 +789,7 @@ async function assertKeepsCopy(lab: Lab, { id }: Machine): Promise<void> {
   await lab.pause(6000);
   const { problems, remedies } = (await runClient(lab, "status")).health as Health;
   assertStringIncludes(problems.join(), `ledger was restored without the copy of ${id}`);
-  assertEquals(remedies?.[0]?.command, `quartet replica --id ${id} --accept-loss ledger`);
+  assertEquals(remedies?.[0]?.command, `${lab.machine(id)!.command} --accept-loss ledger`);
 }
 
 const LATE_PLAN = { ids: [2, 1], founderCount: 1, keyspaces: { ledger: 1 } };

@@ -104,6 +104,8 @@ export interface SimReplicaOptions {
 
 /** Decides what a process starts with, and watches its store. */
 export interface Supervisor {
+  /** See `ReplicaOptions`. */
+  readonly command: string;
   /** What the checks before the start have found. */
   launch(): { readonly start: ConfigurationStart; readonly flags: StartFlags };
   /** Runs the checks, and then starts the process. */
@@ -611,6 +613,7 @@ export class SimReplica implements SimEndpoint {
       store: store.reader,
       space: engine.space,
       version: "sim",
+      command: supervisor?.command,
       hostStatus: supervisor && (() => ({ digest: digestOf(config) })),
       ...flags,
       witness: (keyspace) => this.#witnessOf(keyspace),

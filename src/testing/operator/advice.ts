@@ -1,16 +1,18 @@
 /**
- * The operator after the faults, who reads `status`, runs the first remedy, and repeats. All that it knows beyond that
- * is the cluster file of its cluster, and which machines are lost.
+ * The operator after the faults, who reads `status`, runs the first remedy as it is printed, and repeats. It knows only
+ * its own cluster file, which machines are lost, and the words in capitals of `filledIn`.
  * @module
  */
-import { configOf, isWithout } from "../../config/agreed.ts";
-import type { Remedy } from "../../protocol/remedy.ts";
+import { type ClusterTable, configOf, isWithout } from "../../config/agreed.ts";
+import { type Remedy, startedBy, startFlagsOf } from "../../protocol/remedy.ts";
 import type { Health } from "../../view/health.ts";
 import type { Lab } from "./lab.ts";
-import { addressOf, fileOf } from "./plan.ts";
+import { nameOf } from "./loss_judge.ts";
 import type { Machine } from "./machine.ts";
+import { createLine, fileOf, HTTP_PORT, pathsOf, PORT } from "./plan.ts";
 import { replaceDirectory, startWith, swapDisks } from "./steps.ts";
-import { runClient } from "./terminal.ts";
+import { parseStart, runClient, runCommand } from "./terminal.ts";
+import type { Status } from "../../protocol/status.ts";
 
 const POLL_MS = 1000;
 
@@ -22,31 +24,50 @@ const POLLS_BEFORE_OTHERS = 2;
 const IDLE_POLLS_MAX = 30;
 const REMEDIES_MAX = 16;
 
-/** Whether the cluster has become healthy. If not, that is a violation. */
+/** Whether the cluster has become healthy, with its dropped keyspaces back. If not, that is a violation. */
 export async function followAdvice(lab: Lab): Promise<boolean> {
+  if (!await reachHealth(lab)) return false;
+  const { dropped = {} } = lab.newest.value;
+  const owed = Object.keys(dropped).filter((name) =>
+    lab.judge.owed().some(({ keyspace }) => keyspace === name)
+  );
+  for (const name of owed) {
+    const line = createLine(name, Math.min(dropped[name]!.replication, lab.members.length));
+    await followRefusal(lab, await runClient(lab, line), { command: line });
+    if (!await reachHealth(lab)) return false;
+    if (!lab.keyspaces.includes(name)) {
+      lab.world.violate("stranded", `${name} was dropped, and cannot return`);
+    }
+  }
+  return true;
+}
+
+async function reachHealth(lab: Lab): Promise<boolean> {
   const random = lab.world.draw("new machines");
   const hasNewAddress = new Set(lab.machines.filter(() => lab.copies === undefined && random.chance(500)));
-  const isPossible = ({ on = [], if_lost }: Remedy, _: number, all: readonly Remedy[]): boolean => {
-    const isElsewhere = (id: string): boolean =>
-      hasNewAddress.has(lab.machine(id)!) && all.some((each) => each.if_lost === id);
-    return if_lost === undefined
-      ? !on.some((id) => lab.machine(id)!.isLost && isElsewhere(id))
-      : lab.machine(if_lost)!.isLost;
-  };
   const tried = new Set<string>();
+  const unreported = new Set(lab.members.filter((machine) => hadOnlyCopy(lab, machine)));
   let [last, stood, idle, followed] = ["", 0, 0, 0];
   for (;;) {
     await lab.pause(POLL_MS);
-    const { health, move } = await statusOf(lab);
+    const { health, move, replicas } = await statusOf(lab);
+    for (const { id, status } of replicas) {
+      if (status?.warnings?.some(({ name }) => name === "keys_lost")) unreported.delete(lab.machine(id)!);
+    }
     freeDisks(lab, { isLastResort: idle > IDLE_POLLS_MAX / 2 && !move?.waits_for?.includes("not equal") });
-    const possible = health.remedies?.filter(isPossible) ?? [];
+    const possible = possibleAmong(health.remedies ?? [], lab, hasNewAddress);
     // One that has not helped gives way to the next.
     const remedy = possible.find((each) => !tried.has(JSON.stringify(each))) ??
       possible[followed % possible.length];
     const text = JSON.stringify(remedy ?? health.state === "healthy");
     stood = text === last ? stood + 1 : 1;
     last = text;
-    if (health.state === "healthy" && move === undefined && stood >= POLLS_BEFORE_OTHERS) return true;
+    if (health.state === "healthy" && move === undefined && stood >= POLLS_BEFORE_OTHERS) {
+      for (const { id } of unreported) {
+        lab.world.violate("silent_loss", `keys were lost with ${id}, and status never said so`);
+      }
+      return true;
+    }
     if (++idle > IDLE_POLLS_MAX || followed > REMEDIES_MAX) {
       const kind = followed > REMEDIES_MAX ? "advice_fails" : "no_advice";
       lab.world.violate(kind, JSON.stringify([remedy?.command, ...health.problems, move?.waits_for]));
@@ -60,12 +81,49 @@ export async function followAdvice(lab: Lab): Promise<boolean> {
   }
 }
 
-async function statusOf(
-  lab: Lab,
-): Promise<{ readonly health: Health; readonly move?: { readonly waits_for?: string } }> {
+/** Whether a lost machine had the only copy of an eventual key, while a member that still runs knew it. */
+function hadOnlyCopy(lab: Lab, { id, isLost }: Machine): boolean {
+  let isKnown = false;
+  return isLost && [...lab.judge.writes.values()].some((write) => {
+    isKnown ||= lab.members.some(({ replica, directory }) => replica.isReady && directory.has(write.value));
+    return isKnown && write.acknowledged?.number === lab.newest.number &&
+      lab.judge.holdersOf(write)?.join() === id &&
+      lab.placementOf(write.keyspace)!.config.mode === "eventual";
+  });
+}
+
+/**
+ * A lost machine gets a successor at its address, or at another one, or none. The operator does without one only while
+ * `status` sees a cluster that could go on, which it shows by a remedy for that loss.
+ */
+function possibleAmong(all: readonly Remedy[], lab: Lab, hasNewAddress: ReadonlySet<Machine>): Remedy[] {
+  const { hasNoSpare = false } = lab.plan;
+  const isMissing = (id: string): boolean =>
+    lab.machine(id)!.isLost && (hasNoSpare || hasNewAddress.has(lab.machine(id)!)) &&
+    all.some(({ if_lost }) => if_lost === id);
+  return all.filter(({ command, on = [], if_lost }) =>
+    if_lost === undefined
+      ? !on.some(isMissing)
+      : lab.machine(if_lost)!.isLost && !(hasNoSpare && command.includes("HOST:"))
+  );
+}
+
+interface Report {
+  readonly ok: boolean;
+  readonly health: Health;
+  readonly replicas: readonly { readonly id: string; readonly status?: Status }[];
+  readonly move?: { readonly waits_for?: string };
+}
+
+async function statusOf(lab: Lab): Promise<Report> {
+  if (lab.copies === undefined) return await runClient(lab, "status") as unknown as Report;
+  // Without a file, the client needs the address of a member that runs, and learns the others from it.
   const config = configOf(lab.newest.value);
   if (config.ok) lab.file = config.value;
-  return await runClient(lab, "status") as { readonly health: Health };
+  const report = await runClient(lab, "status") as unknown as Report;
+  if (report.ok) return report;
+  const remedies = lab.members.map(({ id, command }) => ({ text: "starts as before", command, on: [id] }));
+  return { ...report, health: { ...report.health, remedies } };
 }
 
 /** The disk of a replica that is being replaced must not keep the others from copying its keys. */
@@ -77,60 +135,120 @@ function freeDisks(
 }
 
 /** Runs a remedy, and if that fails, the remedy of the failure. */
-async function follow(lab: Lab, { command, on = [], if_lost }: Remedy): Promise<void> {
+async function follow(lab: Lab, remedy: Remedy): Promise<void> {
+  const { command, on = [], if_lost = "" } = remedy;
   const machines = on.map((id) => lab.machine(id)!);
-  let next: Remedy | undefined;
-  if (command.startsWith("quartet replica")) next = await start(lab, machines, command);
-  else if (command === "kill PID") machines.forEach((machine) => machine.stop());
-  else if (command.startsWith("quartet client config >")) next = await replaceFiles(lab, machines);
-  else {
-    const lost = lab.machine(if_lost ?? "");
-    const line = command.replace("quartet client ", "").replace(
-      "HOST:PORT",
-      () => addressOf({ host: newHostOf(lost!) }),
-    );
-    const { ok, error, remedy } = await runClient(lab, line);
-    if (lost !== undefined && command.includes("HOST:PORT") && (ok || error === "timeout")) {
-      Object.assign(lost, { host: newHostOf(lost), isLost: false });
-    }
-    next = remedy as Remedy | undefined;
-    if (next !== undefined) next = { if_lost, ...next };
+  if (command === "kill PID") return machines.forEach((machine) => machine.stop());
+  if (command.includes(" > ")) return await replaceFiles(lab, machines, command);
+  if (command.includes("quartet replica")) {
+    for (const machine of machines) await start(lab, machine, command);
+    return await followStarts(lab, machines, command);
   }
+  const lost = lab.machine(if_lost);
+  const printed = await runCommand(lab, lost === undefined ? command : filledIn(command, lab, lost));
+  if (lost !== undefined && command.includes(newHostOf(lost)) || command.includes("HOST:")) {
+    if (printed.ok || printed.error === "timeout") {
+      Object.assign(lost!, { host: newHostOf(lost!), isLost: false });
+    }
+  }
+  await followRefusal(lab, printed, remedy);
+}
+
+/** A refusal will not pass by itself, so it must have a way out. */
+async function followRefusal(
+  lab: Lab,
+  { error, message, remedy }: Readonly<Record<string, unknown>>,
+  { command, if_lost }: Pick<Remedy, "command" | "if_lost">,
+): Promise<void> {
+  if (remedy === undefined) {
+    if (error === "malformed_request") lab.world.violate("no_way_out", `${command}: ${message}`);
+    return;
+  }
+  const next = { if_lost, ...remedy as Remedy };
+  const isRight = next.if_lost === undefined || lab.machine(next.if_lost)!.isLost;
+  if (isRight && next.command !== command) await follow(lab, next);
+}
+
+async function followStarts(lab: Lab, machines: readonly Machine[], command: string): Promise<void> {
+  await lab.pause(POLL_MS);
+  const next = machines.map(printedRemedy).find(Boolean);
   if (next !== undefined && next.command !== command) await follow(lab, next);
+}
+
+/** Of the remedies of a refused start, `quartet replica` prints those that add a flag. */
+function printedRemedy({ refusal, command }: Machine): Remedy | undefined {
+  const remedy = refusal?.remedy;
+  return remedy && startFlagsOf(remedy) ? startedBy(remedy, command) : undefined;
+}
+
+/** Replaces the words in capitals, and nothing else. */
+function filledIn(command: string, lab: Lab, machine: Machine): string {
+  const { file, data } = pathsOf(lab.plan, machine.id);
+  const words: Readonly<Record<string, unknown>> = {
+    ID: machine.id,
+    FILE: file,
+    DIR: data,
+    HOST: newHostOf(machine),
+    PORT,
+    HTTP_PORT,
+    MEMBERS: [...new Set([...lab.members, machine])].map(({ host }) => `${host}:8080`),
+    ADDRESS: `${machine.host}:8080`,
+    COPIES: lab.copies,
+  };
+  return command.replaceAll(/\b[A-Z_]+\b(?!=)/g, (word) => `${words[word] ?? word}`);
 }
 
 function newHostOf({ host }: Machine): string {
   return host.replace(/^10\.0\./, "10.1.");
 }
 
-async function start(lab: Lab, machines: readonly Machine[], command: string): Promise<Remedy | undefined> {
-  const acceptLoss = /--accept-loss (\S+)/.exec(command)?.[1]?.split(",");
-  for (const machine of machines) {
-    if (command.includes("--data")) await giveOwnDirectory(lab, machine);
-    machine.isLost = false;
-    startWith(lab, machine, {
-      ...(command.includes("--rebuild") && { isRebuilt: true }),
-      ...(command.includes("--restore") && { isRestored: true }),
-      ...(acceptLoss !== undefined && { acceptLoss }),
-    });
+async function start(lab: Lab, machine: Machine, command: string): Promise<void> {
+  const parsed = parseStart(lab, machine, filledIn(command, lab, machine));
+  if (parsed === undefined) {
+    return lab.world.violate(
+      "wrong_command",
+      `${command} does not start ${machine.id} with its file and its directory`,
+    );
   }
-  await lab.pause(POLL_MS);
-  return machines.map(({ refusal }) => refusal?.remedy).find(Boolean);
+  const { file, line } = parsed;
+  if (command.includes("--data DIR")) await giveOwnDirectory(lab, machine);
+  if (!line.isRebuilt) line.acceptLoss?.forEach((keyspace) => expectBestCopy(lab, machine, keyspace));
+  Object.assign(machine, { file, isLost: false });
+  startWith(lab, machine, line);
 }
 
-/** The replica gets its own directory if another machine has it, and otherwise an empty one. */
+/** The advice must not give up a copy that has all acknowledged writes of the chosen one, and more. */
+function expectBestCopy({ judge, members, world }: Lab, chosen: Machine, keyspace: string): void {
+  const owed = judge.owed().filter((write) => write.keyspace === keyspace);
+  const kept = owed.filter(({ value }) => chosen.directory.has(value));
+  for (const { id, directory } of members.filter(({ replica }) => replica.isReady)) {
+    const more = owed.find((write) => directory.has(write.value) && !kept.includes(write));
+    if (more !== undefined && kept.every(({ value }) => directory.has(value))) {
+      world.violate(
+        "worse_copy",
+        `the advice keeps the copy of ${chosen.id}, but ${id} has ${nameOf(more)} too`,
+      );
+    }
+  }
+}
+
+/** In place of another replica's directory, a machine gets its own if that is to be found, and otherwise an empty one. */
 async function giveOwnDirectory(lab: Lab, machine: Machine): Promise<void> {
+  if ((await machine.owner() ?? machine.id) === machine.id) return;
   for (const other of lab.machines) {
     if (other !== machine && await other.owner() === machine.id) return swapDisks(lab, machine, other);
   }
   replaceDirectory(lab, machine, "gets an empty directory");
 }
 
-async function replaceFiles(lab: Lab, machines: readonly Machine[]): Promise<Remedy | undefined> {
-  const file = fileOf(lab.newest.value.content)!;
-  lab.world.trace(`$ the files of ${machines.map(({ id }) => id).join(" ")} are replaced`);
+/** Starts the replicas with the file that the command writes. Without any, the file is for the client. */
+async function replaceFiles(lab: Lab, machines: readonly Machine[], command: string): Promise<void> {
+  const { ok, content } = await runCommand(lab, command.split(" > ")[0]!);
+  if (!ok) return;
+  if (machines.length === 0) lab.file = fileOf(content as ClusterTable)!;
   for (const machine of machines) {
-    machine.file = { ...file, isFromEnvironment: machine.file.isFromEnvironment };
+    Object.assign(machine, { file: fileOf(content as ClusterTable)!, isLost: false });
+    startWith(lab, machine, {});
   }
-  return await start(lab, machines, "");
+  await followStarts(lab, machines, command);
 }

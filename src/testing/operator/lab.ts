@@ -46,6 +46,7 @@ export class Lab implements Surroundings {
   readonly requestTimeoutsMs: number[] = [];
   /** The founders first. */
   readonly machines: readonly Machine[];
+  readonly plan: Plan;
   readonly founderCount: number;
   /** `K` of a cluster without a file; undefined for a cluster with one. */
   readonly copies: number | undefined;
@@ -64,9 +65,10 @@ export class Lab implements Surroundings {
 
   constructor(
     world: SimWorld,
-    { ids, founderCount, copies, keyspaces }: Plan,
+    plan: Plan,
     conditionsOf: (ids: string[]) => Conditions,
   ) {
+    const { ids, founderCount, copies } = this.plan = plan;
     this.world = world;
     this.judge = new LossJudge(world, this);
     this.founderCount = founderCount;
@@ -76,7 +78,7 @@ export class Lab implements Surroundings {
       id: copies === undefined ? `r${n}` : idOf({ host: `10.0.0.${n}`, port: 8080 }),
     }));
     const founders = places.slice(0, founderCount);
-    this.file = copies === undefined ? firstFile(founders, keyspaces) : this.viewOf(founders[0]!, founders);
+    this.file = copies === undefined ? firstFile(founders, plan) : this.viewOf(founders[0]!, founders);
     this.newest = { number: 0, value: { content: this.file.content } };
     this.#place(this.file);
     this.spans = new Spans(world);

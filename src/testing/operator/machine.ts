@@ -24,6 +24,7 @@ import type { Spans } from "./spans.ts";
 import { Directory } from "./directory.ts";
 import type { Consent, LossJudge, Scene } from "./loss_judge.ts";
 import { ownerAt } from "../../start/owner.ts";
+import { commandOf, type Plan } from "./plan.ts";
 
 /** The flags of `quartet replica` that an operator gives in trouble. */
 export interface CommandLine extends StartFlags {
@@ -45,6 +46,7 @@ export interface Surroundings extends Scene {
   readonly spans: Spans;
   readonly conditions: Conditions;
   readonly accidents: Accidents;
+  readonly plan: Plan;
   readonly copies: number | undefined;
   readonly newest: Known;
   onChosen(by: "product" | "operator"): void;
@@ -159,7 +161,7 @@ export class Machine implements Supervisor {
 
   /** The replica to which the directory belongs. */
   async owner(): Promise<string | undefined> {
-    await this.#writeFiles();
+    if (this.#files !== undefined) await this.#writeFiles();
     return (await ownerAt(this.#site))?.id;
   }
 
@@ -168,6 +170,10 @@ export class Machine implements Supervisor {
     const { disk } = this.replica;
     const files = this.#files ?? new Map(disk.names().map((name) => [name, disk.peek(name).slice()]));
     return { directory: this.directory.copy(), files };
+  }
+
+  get command(): string {
+    return commandOf(this.#lab.plan, this);
   }
 
   launch(): ReturnType<Supervisor["launch"]> {
@@ -270,7 +276,8 @@ export class Machine implements Supervisor {
   }
 
   #listenProblem({ members }: ClusterConfig): StartProblem | undefined {
-    if (members.some(({ id, host }) => id === this.id && host === this.host)) return undefined;
+    const own = members.find(({ id }) => id === this.id);
+    if (own?.host === this.host && (own.http ?? own).host === this.host) return undefined;
     return { message: `${this.id} cannot listen on its address` };
   }
 

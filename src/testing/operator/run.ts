@@ -7,7 +7,7 @@ import { followAdvice } from "./advice.ts";
 import { Clients } from "./clients.ts";
 import { CALM, drawConditions } from "./conditions.ts";
 import { Lab, type Step } from "./lab.ts";
-import { drawPlan, type Plan } from "./plan.ts";
+import { drawPlan, drawSetup, type Plan } from "./plan.ts";
 import { expectConvergence, judgeSpans, type SpanCounts } from "./span_judges.ts";
 import { drawKinds, MACHINE_STEPS } from "./steps.ts";
 import { Traffic } from "./traffic.ts";
@@ -45,7 +45,7 @@ export async function runOperator(
   const world = new SimWorld({ seed, onTrace });
   const lab = new Lab(
     world,
-    plan ?? (raftFaults ? drawRaftPlan : drawPlan)(world.draw("lab")),
+    plan ?? (raftFaults ? drawRaftPlan : drawSetup)(world.draw("lab")),
     (ids) => story ? CALM : drawConditions(seed, ids, raftFaults),
   );
   let counts: SpanCounts | undefined;

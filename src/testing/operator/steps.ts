@@ -10,7 +10,7 @@ import { type ClusterTable, membersOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { withEdits } from "../../config/edits.ts";
 import type { Lab, Step } from "./lab.ts";
-import { addressOf, fileOf, KINDS } from "./plan.ts";
+import { createLine, fileOf, KINDS, memberOf, OWN_NAMES } from "./plan.ts";
 import type { CommandLine, Machine, Stowed } from "./machine.ts";
 import { runClient } from "./terminal.ts";
 
@@ -36,7 +36,7 @@ function some(lab: Lab, random: Random): Machine[] {
 /** Mostly one that the operator's file has, and often its last, so that steps meet in one keyspace. */
 function keyspace({ file }: Lab, random: Random): string {
   const names = [...file.keyspaces.keys()];
-  return random.pick(random.pick([names.slice(-1), names.slice(-1), names, Object.keys(KINDS)]));
+  return random.pick(random.pick([names.slice(-1), names.slice(-1), names, OWN_NAMES]));
 }
 
 /** One keyspace, or all that the operator's file has. */
@@ -121,7 +121,7 @@ function drawEdit(lab: Lab, random: Random): (content: ClusterTable) => ClusterT
       }]);
     }
     const edited = kind === 2
-      ? withMember(content, { id: joining.id, address: addressOf(joining), http: undefined })
+      ? withMember(content, memberOf(lab.plan, joining))
       : withoutMember(content, leaving.id);
     return edited.ok ? edited.value : content;
   };
@@ -132,11 +132,7 @@ function edited(file: ClusterConfig, edit: (content: ClusterTable) => ClusterTab
 }
 
 function startNewcomer(lab: Lab, random: Random, machine: Machine): void {
-  const listed = withMember(lab.file.content, {
-    id: machine.id,
-    address: addressOf(machine),
-    http: undefined,
-  });
+  const listed = withMember(lab.file.content, memberOf(lab.plan, machine));
   machine.file = lab.copies !== undefined
     ? lab.viewOf(machine, random.chance(750) ? [machine] : [...founders(lab), machine])
     : listed.ok && random.chance(600)
@@ -174,8 +170,7 @@ export async function changePeers(
 }
 
 function create(lab: Lab, random: Random, name: string): Promise<unknown> {
-  const options = Object.entries({ ...KINDS[name], replication: random.between(1, 3) });
-  return runClient(lab, `keyspace create ${name} ${options.map((option) => option.join("=")).join(" ")}`);
+  return runClient(lab, createLine(name, random.between(1, 3)));
 }
 
 export const MACHINE_STEPS: Readonly<Record<string, Step>> = {
@@ -305,7 +300,8 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
         `replace ${any(lab, random).id}`,
         `replace --gone ${any(lab, random).id}`,
       ]);
-      return runClient(lab, `member ${verb} ${machine.id} ${addressOf(machine)} --yes`);
+      const { id, address, http } = memberOf(lab.plan, machine);
+      return runClient(lab, `member ${verb} ${id} ${address}${http ? ` --http ${http}` : ""} --yes`);
     }),
   remove: (lab, random) =>
     runClient(
@@ -324,7 +320,7 @@ const FILE_STEPS: Readonly<Record<string, Step>> = {
     }
   },
   async create(lab, random): Promise<void> {
-    for (const name of Object.keys(KINDS)) if (random.chance(600)) await create(lab, random, name);
+    for (const name of OWN_NAMES) if (random.chance(600)) await create(lab, random, name);
   },
   async drop(lab, random): Promise<void> {
     for (const name of keyspaces(lab, random)) {
@@ -400,6 +396,7 @@ export function drawKinds(lab: Lab, random: Random): Step[] {
   return [
     ...random.chance(300) ? [MACHINE_STEPS.stop!] : [],
     ...random.chance(200) ? [MACHINE_STEPS.skew!] : [],
+    ...lab.plan.hasNoSpare ? [MACHINE_STEPS.lose!] : [],
     ...oneOrTwo(MACHINE_STEPS, random),
     ...lab.changes,
   ];

@@ -1,52 +1,79 @@
-/** Runs the verbs of `quartet client` against a simulated cluster. @module */
+/** Runs command lines against a simulated cluster, through the parsers of `quartet client` and `quartet replica`. @module */
+import { resolve } from "@std/path";
 import { ok } from "../../base/failure.ts";
+import { plainCall } from "../../cli/client_command.ts";
 import { CHANGE_FLAGS, changeConfiguration, changeOptions } from "../../cli/cluster/change.ts";
-import { parseArguments, UsageError } from "../../cli/text/arguments.ts";
+import { DEFAULT_FILE } from "../../cli/cluster/default_file.ts";
+import { splitWords } from "../../cli/console/words.ts";
+import { REPLICA_FLAGS } from "../../cli/replica/help.ts";
+import { consentsIn, dataDirectoryOf, isViewStart } from "../../cli/replica/start_line.ts";
+import { type Arguments, parseArguments, UsageError } from "../../cli/text/arguments.ts";
 import { Output } from "../../cli/text/output.ts";
 import { parseFlags } from "../../cli/text/syntax.ts";
-import type { Action } from "../../cli/text/verb.ts";
+import type { Action, Verb } from "../../cli/text/verb.ts";
 import { APPLY } from "../../cli/verbs/apply.ts";
+import { CONFIG } from "../../cli/verbs/config.ts";
 import { KEYSPACE } from "../../cli/verbs/keyspace.ts";
 import { MEMBER } from "../../cli/verbs/member.ts";
 import { SETTING } from "../../cli/verbs/setting.ts";
 import { STATUS } from "../../cli/verbs/status.ts";
 import { UPGRADE } from "../../cli/verbs/upgrade.ts";
+import { parseView } from "../../start/view_start.ts";
 import type { Lab } from "./lab.ts";
+import type { CommandLine, Machine } from "./machine.ts";
+import { HOME, pathsOf } from "./plan.ts";
 
-const VERBS = [APPLY, KEYSPACE, MEMBER, SETTING, STATUS, UPGRADE];
+const VERBS = [APPLY, CONFIG, KEYSPACE, MEMBER, SETTING, STATUS, UPGRADE];
 const TIMEOUT_MS = 8000;
 
-class Kept extends Output {
-  last: Readonly<Record<string, unknown>> = {};
+type Printed = Readonly<Record<string, unknown>>;
 
-  override json(value: Readonly<Record<string, unknown>>): void {
+class Kept extends Output {
+  last: Printed = {};
+
+  override json(value: Printed): void {
     this.last = value;
   }
 }
 
-/** Runs a command with `--json` and the operator's file. Returns what it has printed. */
-export async function runClient(lab: Lab, line: string): Promise<Readonly<Record<string, unknown>>> {
+/** Runs a verb with the operator's file. Returns what `--json` prints. */
+export function runClient(lab: Lab, line: string): Promise<Printed> {
+  const flags = lab.plan.isInstalled ? `--config ${pathsOf(lab.plan).file} ` : "";
+  return runCommand(lab, `quartet client ${flags}${line}`);
+}
+
+/** Runs a whole command of the client. It is a violation if that would not find the cluster. */
+export async function runCommand(lab: Lab, command: string): Promise<Printed> {
   const { file: config, world } = lab;
-  const [caller, output] = [lab.callerOf(config), new Kept({ isJson: true })];
-  if (line !== "status") world.trace(`$ quartet client ${line}`);
+  const parsed = plainCall(splitWords(command).slice(2), VERBS);
+  if (parsed === undefined || fileIn(parsed.given) !== pathsOf(lab.plan).file) {
+    world.violate("wrong_command", `${command} does not reach the cluster`);
+    return {};
+  }
+  const { verb, given } = parsed;
+  const caller = lab.callerOf(config);
+  const output = new Kept({ isJson: true, invocation: given });
+  if (verb !== STATUS) world.trace(`$ ${command}`);
   try {
-    await actionOf(line, lab)({ caller, output, config, isStdinTaken: true, timeoutMs: TIMEOUT_MS });
+    await actionOf(verb, given, lab)({ caller, output, config, isStdinTaken: true, timeoutMs: TIMEOUT_MS });
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     output.json({ ok: false, message: error.message });
   } finally {
     caller.close();
   }
-  if (line !== "status") {
-    world.trace(`  ${line}: ${output.last.ok ? `ok ${output.last.changes}` : output.last.message}`);
+  const { ok, changes = "", message } = output.last;
+  if (verb !== STATUS) {
+    world.trace(`  ${[verb.name, ...given.words].join(" ")}: ${ok ? `ok ${changes}` : message}`);
   }
   return output.last;
 }
 
-function actionOf(line: string, { file: { content } }: Lab): Action {
-  const [name, ...words] = line.split(" ");
-  const verb = VERBS.find((each) => each.name === name)!;
-  const given = parseArguments(words, verb.flags);
+function fileIn({ flags }: Arguments): string {
+  return resolve(HOME, flags.get("config") ?? DEFAULT_FILE);
+}
+
+function actionOf(verb: Verb, given: Arguments, { file: { content } }: Lab): Action {
   if (verb !== APPLY || given.flags.has("cancel")) return verb.parse(given);
   // `apply` itself would read the file from a real disk.
   const options = {
@@ -54,4 +81,27 @@ function actionOf(line: string, { file: { content } }: Lab): Action {
     isForced: given.flags.has("force"),
   };
   return (call) => changeConfiguration(call, () => ok(content), options);
+}
+
+/** What a command starts on a machine; undefined unless that is its replica, with its file and its directory. */
+export function parseStart(
+  lab: Lab,
+  machine: Machine,
+  command: string,
+): Pick<Machine, "file" | "line"> | undefined {
+  const words = splitWords(command);
+  const program = words.indexOf("quartet");
+  const environment = new Map(words.slice(0, program).map((word) => word.split("=") as [string, string]));
+  const given = parseArguments(words.slice(program + 2), REPLICA_FLAGS);
+  const { flags } = given;
+  const line: CommandLine = { ...consentsIn(flags), isRestored: flags.has("restore") };
+  const paths = pathsOf(lab.plan, machine.id);
+  if (dataDirectoryOf(flags, fileIn(given), machine.id) !== paths.data) return undefined;
+  if (!isViewStart(flags, environment)) {
+    const isOwn = lab.copies === undefined && fileIn(given) === paths.file && flags.get("id") === machine.id;
+    return isOwn ? { file: machine.file, line } : undefined;
+  }
+  const view = parseView(environment);
+  if (!view.ok || view.value.id !== machine.id || environment.get("K") !== `${lab.copies}`) return undefined;
+  return { file: lab.viewOf(machine, view.value.config.members), line };
 }
