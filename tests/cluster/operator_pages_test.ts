@@ -4,17 +4,13 @@
  * @module
  */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { join } from "@std/path";
-import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import { ROOT } from "../../scripts/repository.ts";
 import { manualPage } from "../../src/manual/manual.ts";
-import type { Health } from "../../src/view/health.ts";
 import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { AUTHORITY, Openssl } from "../harness/certificate_sets.ts";
-import { eventually } from "../../src/testing/eventually.ts";
-import { LoneMachine, type RunningCommand } from "../harness/lone_machine.ts";
+import { LoneMachine } from "../harness/lone_machine.ts";
 import { whyNoNamespaces } from "../harness/namespaces.ts";
-import { binaryUnderTest } from "../harness/processes.ts";
+import { commandOf, ManualSite, UNIT } from "../harness/manual_site.ts";
 
 const NOT_RUN = {
   "docker build": "image_test.ts builds the image with buildah",
@@ -22,7 +18,6 @@ const NOT_RUN = {
 };
 
 const IDS = ["r1", "r2", "r3"];
-const UNIT = join(ROOT, "scripts/lab/quartet@.service");
 
 /** Each line of the shell blocks, and each other block as a whole. */
 const EXAMPLES = ["operation", "troubleshooting", "security", "backup", "configuration"]
@@ -46,24 +41,10 @@ function mentioned(page: string, text: string): string {
   return found.slice(1, -1);
 }
 
-function commandOf(unit: string): string {
-  return unit.match(/^ExecStart=(.*)$/m)![1]!.replaceAll("$$", "$").replaceAll("%%", "%");
-}
-
-/** The machines of the pages. */
-class Site {
-  readonly #machine: LoneMachine;
-  readonly #replicas = new Map<string, RunningCommand>();
-
-  constructor(machine: LoneMachine) {
-    this.#machine = machine;
-  }
-
-  /** Runs a line that must succeed, and returns its output. */
-  async shell(line: string): Promise<string> {
-    const { code, stdout, stderr } = await this.#machine.run(this.#machine.directory, ...this.#words(line));
-    assertEquals(code, 0, `${line}\n${stdout}${stderr}`);
-    return stdout;
+class Site extends ManualSite {
+  /** There is nobody to confirm a change. */
+  override shell(line: string): Promise<string> {
+    return super.shell(line.replaceAll(/client (member|apply).*/g, "$& --yes"));
   }
 
   /** Runs the examples that contain these texts, and returns their output. */
@@ -71,59 +52,14 @@ class Site {
     return await this.shell(texts.map(example).join("\n"));
   }
 
-  write(name: string, text: string, mode = 0o600): void {
-    Deno.writeTextFileSync(join(this.#machine.directory, name), text, { mode });
-  }
-
-  /** Starts or restarts a replica, by default as its service does. */
-  async start(id: string, line = commandOf(Deno.readTextFileSync(UNIT)).replaceAll("%i", id)): Promise<void> {
-    const words = this.#words(`exec env ${line} 2>&1`);
-    await this.stop(id);
-    const replica = await this.#machine.startCommand(this.#machine.directory, words, "");
-    this.#replicas.set(id, replica);
-    await eventually(() => /^(ready|error:) /m.test(replica.output()), { withinMs: 60_000, what: line });
-    assert(/^ready /m.test(replica.output()), replica.output());
-  }
-
   async systemctl(text: string): Promise<void> {
     await this.start(example(text).match(/^systemctl (?:enable --now|restart) quartet@(\w+)$/)![1]!);
-  }
-
-  async stop(...ids: string[]): Promise<void> {
-    for (const id of ids) {
-      // A removed replica has stopped by itself.
-      await this.#replicas.get(id)?.end("SIGTERM").catch(() => {});
-      this.#replicas.delete(id);
-    }
-  }
-
-  async loseDisks(...ids: string[]): Promise<void> {
-    await this.stop(...ids);
-    for (const id of ids) await this.shell(`rm -r /var/lib/quartet/${id}`);
-  }
-
-  /** Moves the system's paths into the temporary directory. */
-  rooted(text: string): string {
-    return text.replaceAll(/(?<=[ ="])\/(?=etc\/|var\/|usr\/local\/)/g, `${this.#machine.directory}/`);
-  }
-
-  #words(line: string): string[] {
-    const root = this.#machine.directory;
-    // The user quartet exists only in that directory, and there is nobody to confirm a change.
-    const script = this.rooted(line)
-      .replace(/^useradd/m, `$& --prefix ${root}`)
-      .replace(/^systemctl enable --now/, `systemctl --root ${root} enable`)
-      .replaceAll("-o quartet", `-o "$(grep ^quartet: ${root}/etc/passwd | cut -d: -f3)"`)
-      .replaceAll(/client (member|apply).*/g, "$& --yes");
-    return ["env", `PATH=${root}:${Deno.env.get("PATH")}`, "no_proxy=*", "sh", "-ec", script];
   }
 }
 
 async function install(site: Site): Promise<void> {
-  const program = quartetProgram(binaryUnderTest()).map((word) => `'${word}'`).join(" ");
-  site.write("quartet", `#!/bin/sh\nexec ${program} "$@"`, 0o755);
+  await site.prepare();
   site.write("quartet@.service", Deno.readTextFileSync(UNIT));
-  await site.shell("for n in 1 2 3 4 5; do ip address add 10.0.0.$n/32 dev lo; done");
   await site.shell("mkdir -p /usr/local/bin /etc/systemd/system /var/backups; touch /etc/passwd /etc/group");
   await site.run("init 10.", "useradd", "install -m 755", "install -d", "install -m 600", "install -m 644");
   await Promise.all([
@@ -172,17 +108,6 @@ async function backUp(site: Site): Promise<void> {
   await site.shell(commandOf(example("[Timer]")));
   site.write("people.csv", "email,name\nada@example.com,Ada\n");
   await site.run("client export", "client import", "restore --cancel", "client repair");
-}
-
-/** Follows the remedy for a wrong cluster file, which must leave the only file with the secret intact. */
-async function replaceFile(site: Site): Promise<void> {
-  await site.stop("r3");
-  const { health } = JSON.parse(await site.shell("quartet client status --json"));
-  const { command } = (health as Health).remedies!.find(({ command }) => command.includes("config"))!;
-  await site.shell(`cp cluster.toml before.toml; ${command}; cmp cluster.toml before.toml`);
-  await site.shell(`grep ^secret cluster.toml | cat - ${command.split("> ")[1]} > /etc/quartet/cluster.toml`);
-  await site.start("r3");
-  await site.run("wait up");
 }
 
 async function recover(site: Site): Promise<void> {
@@ -247,7 +172,7 @@ Deno.test(
   async () => {
     await using machine = await LoneMachine.make();
     const site = new Site(machine);
-    for (const part of [install, operate, secure, backUp, replaceFile, recover, startFromBackup]) {
+    for (const part of [install, operate, secure, backUp, recover, startFromBackup]) {
       await part(site);
     }
     await useOwnAuthority(site, new Openssl(machine.directory));
