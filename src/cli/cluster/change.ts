@@ -21,7 +21,7 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { acceptLoss, FORCE } from "../../protocol/remedy.ts";
+import { acceptLoss, FORCE, startWith } from "../../protocol/remedy.ts";
 import type { Status } from "../../protocol/status.ts";
 import { groupsOf, latestLog } from "../../view/groups.ts";
 import type { Request } from "../../protocol/request.ts";
@@ -307,17 +307,32 @@ async function planChange(
     },
     replicas,
     refusal: (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
-      majorityProblem(leaderless, statusesIn(views).filter(({ id }) => !gone.includes(id))),
+      majorityProblem(leaderless, statusesIn(views).filter(({ id }) => !gone.includes(id)), gone),
   });
 }
 
 /** Without a majority a strong keyspace cannot move, and the change would never end. */
-function majorityProblem([keyspace]: readonly string[], staying: readonly Status[]): Objection | undefined {
+function majorityProblem(
+  [keyspace]: readonly string[],
+  staying: readonly Status[],
+  gone: readonly string[],
+): Objection | undefined {
   if (keyspace === undefined) return undefined;
   const cause = `keyspace ${keyspace} has lost its majority`;
   const members = groupsOf(staying).get(keyspace);
   if (members === undefined) {
     return advised(cause, `start one of its replicas with --accept-loss ${keyspace} first`);
+  }
+  // Without a copy, --accept-loss waits for the other replicas, which may have one.
+  if (members.every(({ group }) => group.role === "outside")) {
+    const lost = gone.join(" ");
+    return {
+      ...advised(`${cause}, and no replica that answers has a copy`, `first start ${lost}, if need be empty`),
+      remedy: {
+        ...startWith(gone, "", `starts ${lost}, if need be empty`),
+        loses: `the keys of ${keyspace} that only ${lost} had`,
+      },
+    };
   }
   const { id } = latestLog(members);
   return {
