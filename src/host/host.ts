@@ -133,7 +133,7 @@ export class Host {
       certificates.watch(this.#chores.repeat, () => this.#onCertificate()),
     );
     this.#onCertificate();
-    this.#ticker.start();
+    this.#ticker.tick();
   }
 
   /**

@@ -21,9 +21,6 @@ export interface TickerOptions {
 export class Ticker {
   readonly #options: TickerOptions;
   #cancel = (): void => {};
-  /** When the timer fires; `Infinity` if there is none. */
-  #timerMs = Infinity;
-  #restEndMs = 0;
   #tickedMs = 0;
   #hasTicked = false;
   #isResting = false;
@@ -34,17 +31,26 @@ export class Ticker {
   }
 
   /** Ticks now, and from then on. */
-  start(): void {
-    this.#onTimer();
-  }
+  readonly tick = (): void => {
+    const { tickMs, nowMs, tick } = this.#options;
+    const restedMs = this.#isResting ? Math.min(nowMs() - this.#tickedMs, REST_MS_MAX + tickMs) : tickMs;
+    this.#tickedMs = nowMs();
+    this.#hasTicked = true;
+    this.#isResting = false;
+    this.#arm(tickMs);
+    tick(Math.round(restedMs / tickMs));
+  };
 
   /** Ends a turn with `flush`. */
   endTurn(flush: () => void): void {
-    if (this.#isResting && !this.#hasTicked) this.#tick();
+    if (this.#isResting) this.tick();
     flush();
-    if (!this.#hasTicked) return;
+    if (!this.#hasTicked || this.#isStopped) return;
     this.#hasTicked = false;
-    this.#plan();
+    const { tickMs, restMs } = this.#options;
+    const count = Math.ceil(Math.min(restMs(), REST_MS_MAX) / tickMs);
+    this.#isResting = count > 1;
+    if (this.#isResting) this.#arm(count * tickMs);
   }
 
   stop(): void {
@@ -53,38 +59,8 @@ export class Ticker {
     this.#cancel();
   }
 
-  readonly #onTimer = (): void => {
-    this.#timerMs = Infinity;
-    const leftMs = this.#restEndMs - this.#options.nowMs();
-    if (leftMs > 0) return this.#arm(leftMs);
-    this.#tick();
-    // The tick of a paused replica starts no turn.
-    this.#plan();
-  };
-
-  #tick(): void {
-    const { tickMs, nowMs, tick } = this.#options;
-    const before = Math.floor(this.#tickedMs / tickMs);
-    this.#tickedMs = nowMs();
-    this.#hasTicked = true;
-    const passed = Math.floor(this.#tickedMs / tickMs) - before;
-    tick(this.#isResting ? Math.min(passed, Math.ceil(REST_MS_MAX / tickMs) + 1) : 1);
-  }
-
-  #plan(): void {
-    if (this.#isStopped) return;
-    const restMs = Math.max(0, Math.min(this.#options.restMs(), REST_MS_MAX));
-    this.#isResting = restMs > 0;
-    this.#restEndMs = this.#tickedMs + restMs;
-    // Most events only extend the rest. The timer then stays, because replacing it costs an extra turn.
-    if (this.#timerMs > this.#options.nowMs() + restMs + this.#options.tickMs) this.#arm(restMs);
-  }
-
-  #arm(restMs: number): void {
-    const { tickMs, nowMs, after } = this.#options;
-    const delayMs = tickMs * Math.max(1, Math.ceil(restMs / tickMs));
+  #arm(delayMs: number): void {
     this.#cancel();
-    this.#timerMs = nowMs() + delayMs;
-    this.#cancel = after(delayMs, this.#onTimer);
+    this.#cancel = this.#options.after(delayMs, this.tick);
   }
 }

@@ -18,7 +18,7 @@ Deno.test("A replica gets ticks at its deadlines and with its events while it re
     if (atMs >= timer.atMs) timer.run();
     ticker.endTurn(() => {});
   };
-  timer.run = () => ticker.start();
+  timer.run = ticker.tick;
   turn(0, 0);
   turn(5, 1000);
   turn(timer.atMs, 95);

@@ -661,7 +661,7 @@ export class SimReplica implements SimEndpoint {
     this.#flags = {};
     this.#damage.onStarted();
     store.judgeAll();
-    ticker.start();
+    ticker.tick();
   }
 
   /** What the replica starts with; undefined if the directory says that it was removed. */
