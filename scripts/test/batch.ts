@@ -27,7 +27,7 @@ export interface BatchResult {
 }
 
 /** These tests have packages of their own, which nobody else should have to download. */
-const BROWSER_TESTS = "tests/browser/";
+export const BROWSER_TESTS = "tests/browser/";
 
 /**
  * Tests and their processes are over before V8's last compiler pays off, and no core is free for its threads. A

@@ -2,7 +2,7 @@
 import { resolve } from "@std/path";
 import { print } from "../print.ts";
 import { ROOT } from "../repository.ts";
-import { type Batch, runBatch } from "./batch.ts";
+import { type Batch, BROWSER_TESTS, runBatch } from "./batch.ts";
 import { costsOfFiles, deal } from "./costs.ts";
 import { describeFailures } from "./output.ts";
 import { runPool } from "./pool.ts";
@@ -88,8 +88,9 @@ function batchesOf(
   const leavingWork = paths.filter((path) => texts.get(path)!.includes(LEAVES_WORK));
   const slow = readList(SLOW_LIST);
   const waiting = slow.filter((path) => WAITS.test(texts.get(path) ?? ""));
+  const inBrowser = paths.filter((path) => path.startsWith(BROWSER_TESTS));
   const alone = new Set(
-    [...waiting, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
+    [...waiting, ...inBrowser, ...shippedPaths, ...leavingWork].filter((path) => paths.includes(path)),
   );
   const shared = paths.filter((path) => !alone.has(path));
   const costOf = costsOfFiles({ isQuickOnly: except !== undefined });
