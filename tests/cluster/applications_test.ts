@@ -148,6 +148,8 @@ const PLACEHOLDERS: Readonly<Record<string, string>> = {
 const ONLY_NAMED = /^quartet (client( fault| lock| workload| token create)?|replica --local)$/;
 /** `operator_pages_test.ts` runs these, because they need a secret or other machines. */
 const FOR_OPERATORS = /^quartet client (certificate|secret|--connect)/;
+/** These need three replicas, of which some are lost; see `fewer_machines_test.ts` and `remedies_test.ts`. */
+const AFTER_A_LOSS = /^quartet client member remove .* --gone/;
 
 async function sentences(terminal: Terminal): Promise<void> {
   const text = README + manualTopics().map(({ name }) => manualPage(name)).join("");
@@ -155,7 +157,7 @@ async function sentences(terminal: Terminal): Promise<void> {
   assert(commands.delete(START));
   // In this order, r2 is killed after the commands of clients, and before its directory is verified.
   for (const command of [...commands].sort()) {
-    if (ONLY_NAMED.test(command) || FOR_OPERATORS.test(command)) continue;
+    if ([ONLY_NAMED, FOR_OPERATORS, AFTER_A_LOSS].some((pattern) => pattern.test(command))) continue;
     const line = command.replace(" …", "").replaceAll(/[A-Z]+/g, (word) => PLACEHOLDERS[word] ?? word);
     await terminal.run(line.replace(/client (apply|delete).*/, "$& --yes"));
   }
