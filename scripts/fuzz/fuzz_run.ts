@@ -65,7 +65,8 @@ export async function fuzz(run: FuzzRun): Promise<{ readonly summary: Summary; r
   if (!parsed.ok) throw new Error(parsed.failure.join("; "));
   const { secret, settings } = parsed.value;
   const authority = settings.tls === "off" ? undefined : await authorityCertificate(secret!);
-  const config = { ...parsed.value, authority };
+  // `local` has a function, which cannot be sent to a thread.
+  const config = { ...parsed.value, authority, local: undefined };
   const replicas = config.members.filter(({ id }) => id !== ABSENT_ID);
   const link = new TcpLink(config);
   const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: ANSWER_WITHIN_MS });
