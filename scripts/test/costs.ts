@@ -5,7 +5,7 @@ import { AFTER_FILE } from "./registration.ts";
 import type { TestResult } from "./results.ts";
 import { DEAR_LIST } from "./selection.ts";
 
-/** For each file, the milliseconds of its quick tests and of the others. An outdated table only costs time. */
+/** For each file, the CPU milliseconds of its quick tests, and the duration of the others, which may start processes. */
 export const COSTS_FILE = "tests/costs.json";
 
 /** For all quick tests, without loading them. */
@@ -52,9 +52,10 @@ export function deal(paths: readonly string[], count: number, costOf: (path: str
 /** Replaces the costs of the files in `results`, and drops those of files that are not in `paths`. */
 export function writeCosts(results: readonly TestResult[], isQuick: IsQuick, paths: readonly string[]): void {
   const costs = readCosts();
-  const msOf = (some: readonly TestResult[]): number => 10 * Math.round(100 * secondsOf(some));
+  const msOf = (seconds: number): number => 10 * Math.round(100 * seconds);
   for (const [file, own] of Map.groupBy(results, ({ file }) => file)) {
-    costs[file] = [msOf(own.filter(isQuick)), msOf(own.filter((each) => !isQuick(each)))];
+    const others = own.reduce((sum, each) => isQuick(each) ? sum : sum + each.seconds, 0);
+    costs[file] = [msOf(secondsOf(own.filter(isQuick))), msOf(others)];
   }
   const lines = paths.filter((path) => costs[path]?.some((ms) => ms > FILE_MS))
     .map((path) => `  "${path}": [${costs[path]!.join(", ")}]`);
