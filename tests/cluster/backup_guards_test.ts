@@ -202,10 +202,15 @@ guardTest("restore: --since does not trust the index of a log that has begun aga
   await writeBackup(`${at}/stale`, { ledger: { index: 900, doubt } }, { a: ["1"] }, {
     written_ms: yesterdayMs,
   });
-  await writeBackup(`${at}/new`, { ledger: { index: 5 } }, { a: ["2"] });
+  await writeBackup(`${at}/new`, { ledger: { index: 5 } }, { a: ["2"] }, { written_ms: Date.now() });
   await writeBackup(`${at}/left`, { ledger: { index: 5, doubt } }, { a: ["2"] }, { written_ms: Date.now() });
   for (const name of ["new", "left"]) {
     await run(`restore @/${name} --merge --since @/old`, "ledger: 1 written");
+  }
+  // After --accept-loss, a later backup without doubt may have older values.
+  for (const written_ms of [yesterdayMs - 1000, undefined]) {
+    await writeBackup(`${at}/back`, { ledger: { index: 5 } }, { a: ["0"] }, { written_ms });
+    await run("restore @/back --merge --since @/old", "ledger: 0 written");
   }
   for (const name of ["old", "stale"]) {
     await run(`restore @/${name} --merge --since @/new`, "ledger: 0 written");

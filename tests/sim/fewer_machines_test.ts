@@ -102,3 +102,16 @@ story("when the cluster grows again, member add says how to get more than one co
   assertEquals(lines, ["setting items.replication 2", "setting ledger.replication 2"]);
   for (const line of lines!) assertEquals((await must(lab, line)).notice, undefined);
 });
+
+Deno.test("fewer machines: a replica that stays is started before any loss is accepted", async () => {
+  const { violation } = await runOperator(1, {
+    plan: { ids: [1, 2, 3, 4, 5], founderCount: 5, keyspaces: { ledger: 5 } },
+    async story(lab): Promise<void> {
+      for (const id of ["r2", "r3", "r4", "r5"]) lab.machine(id)!.stop();
+      await lab.pause(3000);
+      const remedy = await remedyOf(lab, "member remove r3 r4 r5 --gone --fewer-copies --force --yes");
+      assert(remedy.includes("--id r2") && !remedy.includes("--accept-loss"), remedy);
+    },
+  });
+  assert(violation === undefined, violation?.sentence);
+});

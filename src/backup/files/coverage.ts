@@ -92,9 +92,8 @@ type Snapshot = Saved & { readonly beganMs: number };
  */
 function laterThan(last: Snapshot, own: Snapshot): (entry: Entry) => boolean {
   return ({ written_ms }) => {
-    // A backup without doubt has every write from before it began.
-    const wasCurrentMs = own.doubt === undefined ? own.beganMs : written_ms ?? -Infinity;
-    if (wasCurrentMs > last.beganMs + CLOSE_MS) return true;
+    // The date of a backup proves nothing: after `--accept-loss`, a later one may have older values.
+    if (written_ms !== undefined && written_ms > last.beganMs + CLOSE_MS) return true;
     if (last.doubt === undefined && (written_ms ?? own.beganMs) < last.beganMs - CLOSE_MS) return false;
     return own.index! > last.index!;
   };

@@ -21,8 +21,7 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { acceptLoss, FORCE, startWith } from "../../protocol/remedy.ts";
-import type { Status } from "../../protocol/status.ts";
+import { acceptLoss, FORCE, startAgain, startWith } from "../../protocol/remedy.ts";
 import { groupsOf, latestLog } from "../../view/groups.ts";
 import type { Request } from "../../protocol/request.ts";
 import { quoteWord } from "../console/words.ts";
@@ -307,19 +306,19 @@ async function planChange(
     },
     replicas,
     refusal: (next.ok ? changeProblem(current, next.value, facts) : undefined) ??
-      majorityProblem(leaderless, statusesIn(views).filter(({ id }) => !gone.includes(id)), gone),
+      majorityProblem(leaderless, views.filter(({ replica }) => !gone.includes(replica.id)), gone),
   });
 }
 
 /** Without a majority a strong keyspace cannot move, and the change would never end. */
 function majorityProblem(
   [keyspace]: readonly string[],
-  staying: readonly Status[],
+  staying: readonly StatusView[],
   gone: readonly string[],
 ): Objection | undefined {
   if (keyspace === undefined) return undefined;
   const cause = `keyspace ${keyspace} has lost its majority`;
-  const members = groupsOf(staying).get(keyspace);
+  const members = groupsOf(statusesIn(staying)).get(keyspace);
   if (members === undefined) {
     return advised(cause, `start one of its replicas with --accept-loss ${keyspace} first`);
   }
@@ -332,6 +331,19 @@ function majorityProblem(
         ...startWith(gone, "", `starts ${lost}, if need be empty`),
         loses: `the keys of ${keyspace} that only ${lost} had`,
       },
+    };
+  }
+  const voters = members.flatMap(({ group }) => group.members).filter(({ learner }) => !learner);
+  const silent = staying.find(({ replica, result }) =>
+    !result.ok && voters.some(({ id }) => id === replica.id)
+  )?.replica.id;
+  if (silent !== undefined) {
+    return {
+      ...advised(
+        `${cause}, and ${silent} may have the most recent copy`,
+        `start ${silent} first, or remove it too`,
+      ),
+      remedy: startAgain(silent),
     };
   }
   const { id } = latestLog(members);

@@ -38,9 +38,12 @@ export function usualCommand(
       return value ? `${name}=${shellWord(name.endsWith("_FILE") ? resolve(value) : value)}` : [];
     },
   );
+  // A shell that lacks the secret must fail, and not start the replica open.
+  const secrets = ["QUARTET_SECRET", "QUARTET_OLD_SECRET"].filter((name) => environment.has(name))
+    .map((name) => `${name}="\${${name}:?}"`);
   const given = new Map(flags).set("data", dataDirectory);
   if (!isView) given.set("config", resolve(path));
   if (flags.has("log")) given.set("log", resolve(flags.get("log")!));
   const kept = ["config", "id", "data", "listen", "listen-http", "log", "log-format", "insecure"];
-  return [...variables, "quartet replica", ...flagWords(given, kept)].join(" ");
+  return [...variables, ...secrets, "quartet replica", ...flagWords(given, kept)].join(" ");
 }
