@@ -158,15 +158,17 @@ function lostMajorities(statuses: readonly Status[]): Remedy[] {
     const hasNoVoter = joined.length > 0 &&
       joined.every(({ group }) => !group.voter && group.role !== "leader");
     if (!hasNoVoter && !isMajorityLost(members, (voter) => members.some(({ id }) => id === voter))) return [];
-    // A member without a log, or with only a part of a snapshot, cannot go on. It also keeps a new group from forming.
-    const whole = joined.filter(({ group: { last, applied, commit } }) =>
-      last > 0 && (applied > 0 || commit === 0)
-    );
-    return whole.length > 0 ? goOnFromLatest(whole, keyspace) : rebuild(latestLog(joined).id);
+    return goOnFromLatest(joined, keyspace);
   });
 }
 
-function goOnFromLatest(copies: readonly MemberView[], keyspace: string): Remedy {
+/** The remedy for a strong keyspace without a majority. Requires: `joined` is not empty. */
+export function goOnFromLatest(joined: readonly MemberView[], keyspace: string): Remedy {
+  // A member without a log, or with only a part of a snapshot, cannot go on. It also keeps a new group from forming.
+  const copies = joined.filter(({ group: { last, applied, commit } }) =>
+    last > 0 && (applied > 0 || commit === 0)
+  );
+  if (copies.length === 0) return rebuild(latestLog(joined).id);
   const remedy = acceptLoss(latestLog(copies).id, keyspace);
   const unknown = copies.filter(isOfUnknownAge).map(({ id }) => id).join(" ");
   if (copies.length === 1 || unknown === "") return remedy;

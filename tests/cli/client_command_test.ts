@@ -152,6 +152,8 @@ Deno.test("if all replicas of a local cluster are down, the message shows how to
   assertEquals(put.code, 5);
   assertMatch(put.stderr, /^unavailable: no replica can be reached \(r1: .*\); is the cluster running\?/);
   assertStringIncludes(put.stderr, way);
+  // That command would begin with empty directories.
+  assertStringIncludes(put.stderr, "unless its replicas have run with --data");
   for (const verb of ["status", "inspect"]) {
     const { code, stderr } = await cluster.client(verb);
     assertEquals(code, 5);

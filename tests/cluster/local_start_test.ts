@@ -50,6 +50,12 @@ Deno.test({
     const [, again = ""] = /r2 was ended by SIGKILL; start it again: (.*)/.exec(cluster.output()) ?? [];
     assertEquals((await machine.run(here, "sh", "-c", again)).stdout, "r2 is ready\n");
 
+    const rebuild = ["replica", "--local", "restart", "r2", "--rebuild"];
+    assertEquals((await machine.quartet(here, ...rebuild)).stdout, "r2 is ready\n");
+    const repeated = await machine.quartet(here, ...rebuild);
+    assertMatch(repeated.stderr, /r2 runs, but --rebuild is ignored/);
+    assertEquals(repeated.code, 5);
+
     const running = [...cluster.output().matchAll(/^r[134] +\S+ +\S+ +(\d+)/gm)].map(([, id]) =>
       identify(Number(id))
     );

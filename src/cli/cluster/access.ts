@@ -106,7 +106,7 @@ export async function accessOf(
     areAllMembers: true,
     coordinator,
     timeoutMs: timeoutMs ?? settings.requestTimeoutMs + GRACE_MS,
-    wayOut: await startAdvice(members, path, local?.words),
+    wayOut: await startAdvice(members, path, local),
   };
   const isKnown = coordinator === undefined || members.some(({ id }) => id === coordinator);
   const replicas = isKnown ? members : await membersNow(options);
@@ -245,13 +245,17 @@ function configWords(path: string): string {
 async function startAdvice(
   members: ClusterConfig["members"],
   path: string,
-  words = configWords(path),
+  local: Invocation["local"],
 ): Promise<string | undefined> {
   if (remoteMember(members) !== undefined) return undefined;
   // `deno task` works only in the source repository. An installed command usually runs in another directory.
   const hasTasks = runningExecutable() === undefined && await exists("scripts/cluster.ts");
-  if (hasTasks && path !== LOCAL_FILE) return `deno task cluster -d${words} starts it`;
-  return `${typedProgram()} replica --local ${members.length}${words} starts it`;
+  const command = hasTasks && path !== LOCAL_FILE
+    ? "deno task cluster -d"
+    : `${typedProgram()} replica --local ${members.length}`;
+  if (local !== undefined) return `${command}${local.words} starts it`;
+  const unless = "unless its replicas have run with --data: then start each as before";
+  return `${command}${configWords(path)} starts it, ${unless}`;
 }
 
 /** The credentials of the file or else of the environment, with what the flags and `QUARTET_TOKEN` add. Throws `UsageError`. */

@@ -21,8 +21,9 @@ import { problemsText } from "../../config/table.ts";
 import type { Agreed, ConfigStatus } from "../../protocol/agreed.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
-import { acceptLoss, FORCE, startAgain, startWith } from "../../protocol/remedy.ts";
-import { groupsOf, latestLog } from "../../view/groups.ts";
+import { FORCE, startAgain, startFlagsOf, startWith } from "../../protocol/remedy.ts";
+import { groupsOf } from "../../view/groups.ts";
+import { goOnFromLatest } from "../../view/remedies.ts";
 import type { Request } from "../../protocol/request.ts";
 import { quoteWord } from "../console/words.ts";
 import type { Arguments } from "../text/arguments.ts";
@@ -346,11 +347,9 @@ function majorityProblem(
       remedy: startAgain(silent),
     };
   }
-  const { id } = latestLog(members);
-  return {
-    ...advised(cause, `restart ${id} with --accept-loss ${keyspace} first, and then repeat this command`),
-    remedy: acceptLoss(id, keyspace),
-  };
+  const remedy = goOnFromLatest(members.filter(({ group }) => group.role !== "outside"), keyspace);
+  const restart = `restart ${remedy.on} with ${startFlagsOf(remedy)!.trim()}`;
+  return { ...advised(cause, `${restart} first, and then repeat this command`), remedy };
 }
 
 async function askAllStatuses(call: Call): Promise<StatusView[]> {

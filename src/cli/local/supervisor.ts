@@ -12,6 +12,7 @@ import { Connection } from "../../client/connection.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { credentialsOf, type Member, placeText } from "../../config/cluster.ts";
 import { reasonOf } from "../../host/disk_error.ts";
+import type { Status } from "../../protocol/status.ts";
 import { writeAll } from "../text/output.ts";
 import { formatTable } from "../text/table.ts";
 import { type ControlReply, serveControl } from "./control.ts";
@@ -242,10 +243,11 @@ class Supervisor {
   async #start(replica: ReplicaProcess, flags: readonly string[]): Promise<string> {
     if (replica.process) return `${replica.id} is already running`;
     const { config: { members, local }, clusterCommand } = this.setup;
+    const member = members.find(({ id }) => id === replica.id)!;
     const started = replica.start(flags);
     this.#save();
     await started.catch((error) => {
-      const places = placesOf(members.filter(({ id }) => id === replica.id));
+      const places = placesOf([member]);
       if (local !== undefined && places.some(({ host, port }) => whyTaken(host, port))) {
         throw new Error(
           `${error.message}\nTo move to free ports: ${clusterCommand} stop, then ${clusterCommand} -d`,
@@ -256,7 +258,17 @@ class Supervisor {
         `${error.message}\nTo rebuild ${replica.id} from the other replicas: ${clusterCommand} restart ${replica.id} --rebuild`,
       );
     });
+    const status = flags.length > 0 ? await this.#statusOf(member).catch(() => undefined) : undefined;
+    const ignored = status?.warnings?.find(({ name }) => name === "consent");
+    if (ignored !== undefined) throw new Error(`${replica.id} runs, but ${ignored.text}`);
     return `${replica.id} is ready`;
+  }
+
+  async #statusOf({ host, port }: Member): Promise<Status | undefined> {
+    const options = { ...credentialsOf(this.setup.config), timeoutMs: STATUS_TIMEOUT_MS };
+    const connection = await Connection.open({ host, port, ...options });
+    const result = await connection.request({ op: "status" }, options).finally(() => connection.close());
+    return result.ok && result.value.kind === "status" ? result.value.status : undefined;
   }
 
   /**
@@ -266,13 +278,11 @@ class Supervisor {
   async #waitUntilConnected(): Promise<void> {
     const { members } = this.setup.config;
     const ready = members.filter((_, index) => this.#replicas[index]!.state === "ready");
-    const options = { ...credentialsOf(this.setup.config), timeoutMs: STATUS_TIMEOUT_MS };
     const full = new Set<string>();
-    const problemsOf = async ({ id, host, port }: Member): Promise<string[]> => {
-      const connection = await Connection.open({ host, port, ...options });
-      const result = await connection.request({ op: "status" }, options).finally(() => connection.close());
-      if (!result.ok || result.value.kind !== "status") return [`${id} does not report its status`];
-      const { recovering, peers, disk_full } = result.value.status;
+    const problemsOf = async (member: Member): Promise<string[]> => {
+      const [{ id }, status] = [member, await this.#statusOf(member)];
+      if (status === undefined) return [`${id} does not report its status`];
+      const { recovering, peers, disk_full } = status;
       if (disk_full) full.add(id);
       // A recovering replica does not count as up. Why: its answers do not count towards any level in
       // eventual keyspaces.

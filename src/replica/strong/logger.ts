@@ -41,7 +41,7 @@ export class GroupLogger {
   onRecoveryForced(): void {
     this.#write(
       "warn",
-      "recovered from this replica alone; entries that only other replicas had are lost",
+      "recovered from this replica alone; its copy replaces those of the other replicas",
     );
   }
 
