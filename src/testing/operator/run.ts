@@ -102,6 +102,10 @@ async function operate(lab: Lab, story: (lab: Lab) => Promise<void>): Promise<vo
   clients.isOver = true;
   lab.calm();
   if (!await followAdvice(lab)) return;
+  // The last configuration of a move may still be on its way.
+  if (lab.members.some(({ directory }) => directory.chosen?.number !== lab.newest.number)) {
+    await lab.pause(1000);
+  }
   expectOneOfEach(lab);
   await clients.readAll();
 }

@@ -8,7 +8,6 @@ import type { Random } from "../../base/random.ts";
 import { withMember, withoutMember } from "../../cli/cluster/edits.ts";
 import { type ClusterTable, membersOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
-import { withEdits } from "../../config/edits.ts";
 import type { Lab, Step } from "./lab.ts";
 import { createLine, fileOf, KINDS, memberOf, OWN_NAMES } from "./plan.ts";
 import type { CommandLine, Machine, Stowed } from "./machine.ts";
@@ -115,10 +114,9 @@ function drawEdit(lab: Lab, random: Random): (content: ClusterTable) => ClusterT
   return (content) => {
     if (kind === 0) return agreed;
     if (kind === 1) {
-      return withEdits(content, [{
-        path: ["keyspace", name],
-        value: { ...KINDS[name], replication: value },
-      }]);
+      const tables = content.keyspace as Record<string, ClusterTable>;
+      const table = { ...tables[name] ?? KINDS[name], replication: value };
+      return { ...content, keyspace: { ...tables, [name]: table } };
     }
     const edited = kind === 2
       ? withMember(content, memberOf(lab.plan, joining))
