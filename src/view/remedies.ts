@@ -57,7 +57,8 @@ function generalRemedies(asked: readonly string[], statuses: readonly Status[]):
   if (silent.length > 0) {
     const hasHttp = statuses.some(({ start }) => start?.http);
     const forgetting = (id: string): Remedy | undefined => own.find(({ if_lost }) => if_lost === id);
-    const listed = silent.filter((id) => statuses.some(({ peers }) => peers.some((peer) => peer.id === id)));
+    const members = statuses.filter(({ id }) => !strays.includes(id));
+    const listed = silent.filter((id) => members.some(({ peers }) => peers.some((peer) => peer.id === id)));
     const strangers = silent.filter((id) => !listed.includes(id));
     return [
       ...silent.map(startAgain),

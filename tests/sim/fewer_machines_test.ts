@@ -115,3 +115,11 @@ Deno.test("fewer machines: a replica that stays is started before any loss is ac
   });
   assert(violation === undefined, violation?.sentence);
 });
+
+Deno.test("fewer machines: there is a way out if all replicas of a strong keyspace are lost", async () => {
+  const { violation } = await runOperator(1, {
+    plan: { ids: [1, 2, 3], founderCount: 3, keyspaces: { ledger: 2 }, hasNoSpare: true },
+    story: (lab) => lose(lab, "r1", "r2"),
+  });
+  assert(violation === undefined, violation?.sentence);
+});

@@ -283,6 +283,8 @@ async function planChange(
     isForced && "without a majority, changes and writes that only the other replicas know are lost",
     !isForced && mayEndUpgrade &&
     "if this cluster was upgraded from quartet 0.1.0, this change makes the upgrade final",
+    call.config?.members.every(({ id }) => !after.members.some((member) => member.id === id)) &&
+    "your cluster file lists none of the members that remain; add them to it, or it will not find the cluster",
     ...singleCopyLines(before, after),
   ].filter(Boolean).join("\n");
   const facts = statusesIn(views).map(({ id, storage, security }) => ({
@@ -319,10 +321,7 @@ function majorityProblem(
 ): Objection | undefined {
   if (keyspace === undefined) return undefined;
   const cause = `keyspace ${keyspace} has lost its majority`;
-  const members = groupsOf(statusesIn(staying)).get(keyspace);
-  if (members === undefined) {
-    return advised(cause, `start one of its replicas with --accept-loss ${keyspace} first`);
-  }
+  const members = groupsOf(statusesIn(staying)).get(keyspace) ?? [];
   // Without a copy, --accept-loss waits for the other replicas, which may have one.
   if (members.every(({ group }) => group.role === "outside")) {
     const lost = gone.join(" ");

@@ -26,6 +26,10 @@ const REMEDIES_MAX = 16;
 
 /** Whether the cluster has become healthy, with its dropped keyspaces back. If not, that is a violation. */
 export async function followAdvice(lab: Lab): Promise<boolean> {
+  // The change that has replaced the last member of the file has said so.
+  if (lab.file.members.every(({ id }) => isWithout(lab.newest.value, id))) {
+    lab.file = fileOf(lab.newest.value.content)!;
+  }
   if (!await reachHealth(lab)) return false;
   const { dropped = {} } = lab.newest.value;
   const owed = Object.keys(dropped).filter((name) =>

@@ -94,7 +94,9 @@ export class Clients {
     const [write, atMs] = [this.#random.pick(earlier), world.queue.nowMs];
     write.isReplaced = true;
     const { result } = await this.#caller.ask(through, { op: "delete", keyspace, key: write.key, level });
-    if (result.ok && level !== "ONE") this.#deleted.set(write, atMs);
+    if (result.ok) world.trace(`acknowledged: the delete of ${nameOf(write)} at ${level} through ${through}`);
+    // As with a put, a replica outside the cluster has only its own word.
+    if (result.ok && level !== "ONE" && this.#lab.directories().has(through)) this.#deleted.set(write, atMs);
     else if (!result.ok && isDefinite(result.failure) && result.failure.code !== "not_found") {
       write.isReplaced = write.fate !== undefined;
     }

@@ -22,6 +22,7 @@ export class Directory {
   /** For each value, the number of entries that have it. */
   #counts = new Map<string, number>();
   #groups = new Map<string, MemberRecord>();
+  #torn = new Set<string>();
 
   has(value: string): boolean {
     return this.#counts.has(value);
@@ -34,6 +35,11 @@ export class Directory {
   /** Its membership in the Raft group of a keyspace. */
   groupOf(keyspace: string): MemberRecord | undefined {
     return this.#groups.get(groupKey(keyspace, "m"));
+  }
+
+  /** Whether it has only a part of a snapshot of a strong keyspace. */
+  isTorn(keyspace: string): boolean {
+    return this.#torn.has(groupKey(keyspace, "a"));
   }
 
   /** Equal for the members that share one Raft log. */
@@ -50,6 +56,7 @@ export class Directory {
     copy.hasJoined = this.hasJoined;
     copy.#counts = new Map(this.#counts);
     copy.#groups = new Map(this.#groups);
+    copy.#torn = new Set(this.#torn);
     return copy;
   }
 
@@ -58,6 +65,7 @@ export class Directory {
     const before = this.values;
     this.#counts.clear();
     this.#groups.clear();
+    this.#torn.clear();
     for (const { key, value } of store.scan(EVERYTHING).entries) this.#count(key, value, 1);
     return before.filter((value) => !this.has(value));
   }
@@ -74,7 +82,9 @@ export class Directory {
 
   #count(key: string, entry: Uint8Array | undefined, by: 1 | -1): string[] {
     if (entry === undefined || key[0] !== "d" && key[0] !== "r") return [];
-    if (key[0] === "r" && key.slice(key.indexOf("\0") + 1) === "m") {
+    const kind = key[0] === "r" && key.slice(key.indexOf("\0") + 1);
+    if (kind === "a") this.#torn[by > 0 && JSON.parse(decodeText(entry)).isTorn ? "add" : "delete"](key);
+    if (kind === "m") {
       if (by < 0) this.#groups.delete(key);
       else this.#groups.set(key, JSON.parse(decodeText(entry)));
     }

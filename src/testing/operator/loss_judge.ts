@@ -97,7 +97,7 @@ export class LossJudge {
       // An earlier restore may have given the write up, and a copy from after it knows that.
       const latest = Math.max(0, ...directories.map(generationOf));
       write.fate = directories.some((each) =>
-          each.has(write.value) && generationOf(each) === latest
+          each.has(write.value) && generationOf(each) === latest && !each.isTorn(write.keyspace)
         ) && !this.#isAccepted(write)
         ? undefined
         : { kind: "taken", how: "no restored copy has it" };

@@ -105,11 +105,10 @@ export class Machine implements Supervisor {
         this.directory.chosen = chosen;
         if (chosen.value.forced?.number === chosen.number) lab.spans.onFork("a change was forced");
         lab.onChosen("product");
-        this.#watchOf(chosen.number)?.onVote(
-          id,
-          vote,
-          this.directory.isCopy ? 0 : this.#directories.indexOf(this.directory) + 1,
-        );
+        // A disk that returns after another one has run is as old as a copy.
+        const ordinal = this.#directories.indexOf(this.directory) + 1;
+        const isOld = this.directory.isCopy || ordinal < this.#directories.length;
+        this.#watchOf(chosen.number)?.onVote(id, vote, isOld ? 0 : ordinal);
       },
       disk: lab.conditions.disk,
       clock: new SimClock(
