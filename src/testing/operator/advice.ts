@@ -26,10 +26,6 @@ const REMEDIES_MAX = 16;
 
 /** Whether the cluster has become healthy, with its dropped keyspaces back. If not, that is a violation. */
 export async function followAdvice(lab: Lab): Promise<boolean> {
-  // The change that has replaced the last member of the file has said so.
-  if (lab.file.members.every(({ id }) => isWithout(lab.newest.value, id))) {
-    lab.file = fileOf(lab.newest.value.content)!;
-  }
   if (!await reachHealth(lab)) return false;
   const { dropped = {} } = lab.newest.value;
   const owed = Object.keys(dropped).filter((name) =>
@@ -70,6 +66,7 @@ async function reachHealth(lab: Lab): Promise<boolean> {
       for (const { id } of unreported) {
         lab.world.violate("silent_loss", `keys were lost with ${id}, and status never said so`);
       }
+      writeOffOthers(lab, replicas.map(({ id }) => lab.machine(id)!));
       return true;
     }
     if (++idle > IDLE_POLLS_MAX || followed > REMEDIES_MAX) {
@@ -82,6 +79,15 @@ async function reachHealth(lab: Lab): Promise<boolean> {
     followed++;
     tried.add(text);
     await follow(lab, remedy);
+  }
+}
+
+/** A forced first change may have founded another cluster. The operator has then given up the rest of the earlier one. */
+function writeOffOthers(lab: Lab, healthy: readonly Machine[]): void {
+  const { forced, identity } = healthy[0]!.directory.chosen?.value ?? {};
+  if (forced === undefined || identity === lab.newest.value.identity) return;
+  for (const machine of lab.machines.filter((each) => !healthy.includes(each))) {
+    replaceDirectory(lab, machine, "is written off");
   }
 }
 
@@ -120,6 +126,10 @@ interface Report {
 }
 
 async function statusOf(lab: Lab): Promise<Report> {
+  // The change that has replaced the last member of the file has said so.
+  if (lab.file.members.every(({ id }) => isWithout(lab.newest.value, id))) {
+    lab.file = fileOf(lab.newest.value.content)!;
+  }
   if (lab.copies === undefined) return await runClient(lab, "status") as unknown as Report;
   // Without a file, the client needs the address of a member that runs, and learns the others from it.
   const config = configOf(lab.newest.value);
@@ -224,7 +234,11 @@ async function start(lab: Lab, machine: Machine, command: string): Promise<void>
 /** The advice must not give up a copy that has all acknowledged writes of the chosen one, and more. */
 function expectBestCopy({ judge, members, world }: Lab, chosen: Machine, keyspace: string): void {
   const owed = judge.owed().filter((write) => write.keyspace === keyspace);
-  const kept = owed.filter(({ value }) => chosen.directory.has(value));
+  // An earlier restore may have given up writes that this copy brings back.
+  const kept = [...judge.writes.values()].filter((write) =>
+    write.keyspace === keyspace && write.acknowledged && !write.isReplaced &&
+    chosen.directory.has(write.value)
+  );
   for (const { id, directory } of members.filter(({ replica }) => replica.isReady)) {
     const more = owed.find((write) => directory.has(write.value) && !kept.includes(write));
     if (more !== undefined && kept.every(({ value }) => directory.has(value))) {

@@ -19,6 +19,8 @@ export class Directory {
   /** The identity of the cluster that existed when it founded another one. */
   foundedBeside: string | undefined;
   isCopy = false;
+  /** Whether it began a cluster on a machine that had had another directory. */
+  hasFoundedAgain = false;
   /** For each value, the number of entries that have it. */
   #counts = new Map<string, number>();
   #groups = new Map<string, MemberRecord>();

@@ -152,6 +152,9 @@ export class Machine implements Supervisor {
     this.#lab.spans.onDirectoryLost(`${this.id} has lost its directory`);
     if (next.files !== undefined) this.#lab.spans.onOldCopy(`${this.id} has an old copy`);
     else if (next.disk !== undefined) this.#lab.spans.onFork(`${this.id} has an earlier disk`, "eventual");
+    if (next.disk !== undefined && (before.directory.hasFoundedAgain || this.directory.hasFoundedAgain)) {
+      this.#lab.spans.onFork(`${this.id} has the disk of another cluster`);
+    }
     this.#lastLine = {};
     this.#closeConsents(() => true);
     this.#lab.onChosen("operator");
@@ -185,6 +188,7 @@ export class Machine implements Supervisor {
 
   onDirectory(state: DirectoryState): void {
     if (state === "founding" && this.#directories.length > 1) {
+      this.directory.hasFoundedAgain = true;
       this.#lab.spans.onFork(`${this.id} founds a cluster again`);
     }
   }
