@@ -34,10 +34,12 @@ export type Belonging =
   | "rival";
 
 export function belongingOf(meeting: Meeting): Belonging {
-  const { selfId, own, theirs, knew, hasPredecessor } = meeting;
+  const { selfId, from, own, theirs, knew, hasPredecessor } = meeting;
   if (isOwn(meeting)) return "own";
   if (isWithout(theirs, selfId) || theirs.identity === undefined) return "unrelated";
-  if (knew === "another directory") return hasPredecessor ? "rival" : "earlier";
+  // A replica that is only joining may have met a stand-in first, so it does not outweigh this directory's peers.
+  const isOverruled = membersOf(own).length > 1 && !votersOf(theirs).includes(from);
+  if (knew === "another directory") return hasPredecessor || isOverruled ? "rival" : "earlier";
   const isAdded = own.identity === undefined && !votersOf(theirs).includes(selfId);
   if (isAdded || membersOf(own).length === 1) return "inviting";
   // The first change may have added the sender, who gets here sooner than the members that this replica knows.

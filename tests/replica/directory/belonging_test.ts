@@ -38,6 +38,7 @@ const CASES: [string, Belonging, Partial<Meeting>][] = [
   ["has never changed", "unrelated", { theirs: FIRST, from: "r9", knew: "another directory" }],
   ["alone knew an earlier directory", "earlier", { knew: "another directory" }],
   ["also knew an earlier directory", "rival", { knew: "another directory", hasPredecessor: true }],
+  ["knew another directory only through a newcomer", "rival", { knew: "another directory", from: "r9" }],
   ["adds a member of an unchanged cluster", "inviting", { theirs: ADDING }],
   ["adds a member of a changed cluster", "rival", { own: OURS, theirs: ADDING }],
   ["does not list a lone replica", "unrelated", { own: { content: content("r1") }, theirs: WITHOUT }],
