@@ -147,7 +147,13 @@ export class Replica {
       default:
         unreachable(event);
     }
-    return this.#parts.peers.withHeartbeats(this.#queue.take());
+    const { peers, directory } = this.#parts;
+    const effects = peers.withHeartbeats(this.#queue.take());
+    if (directory.state !== "astray") return effects;
+    // The second cluster must not win back a replica that was rebuilt in order to leave it.
+    return effects.filter((effect) =>
+      effect.kind !== "send" || !effect.envelope.to.some((id) => peers.has(id))
+    );
   }
 
   /** How long the replica needs no tick, unless an event comes before. */

@@ -849,3 +849,36 @@ story("a disk that returns does not found a keyspace again that was purged, and 
   await lab.pause(3000);
   assertEquals(r1.directory.groupOf("locks"), undefined);
 });
+
+story("a strong keyspace does not begin empty if its only replica is wiped during a move", {
+  ids: [2, 1],
+  founderCount: 1,
+  keyspaces: { ledger: 1 },
+}, async (lab, [r2, r1]) => {
+  startListed(lab, r1);
+  await lab.pause(1000);
+  lab.spawn(runClient(lab, `member replace r2 r1 ${r1.host}:7411 --yes`));
+  while (r1.directory.chosen?.value.step !== "hand over") await lab.pause(1);
+  replaceDirectory(lab, r2, "is wiped");
+  r2.file = r1.file;
+  r2.start();
+  await lab.pause(8000);
+  assertEquals(r1.directory.groupOf("ledger"), undefined);
+});
+
+story("a wiped founder that finds its cluster again reports the keys that are lost", {
+  ids: [1, 2],
+  founderCount: 1,
+  keyspaces: { main: 1 },
+}, async (lab, [r1, r2]) => {
+  startListed(lab, r2);
+  await lab.pause(1000);
+  await must(lab, `member add r2 ${r2.host}:7411 --yes`);
+  replaceDirectory(lab, r1, "is wiped");
+  r2.stop();
+  r1.start();
+  while (r1.replica.status?.directory !== "complete") await lab.pause(1);
+  r2.start();
+  await lab.pause(4000);
+  assert(r1.replica.status.warnings?.some(({ name }) => name === "keys_lost"));
+});

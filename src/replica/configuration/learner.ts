@@ -81,7 +81,7 @@ export class Learner {
     if (belonging === "unrelated") return false;
     if (belonging === "own") return this.#learnOwn(chosen);
     if (belonging !== "rival" && isEmpty()) {
-      if (!this.#isJoining) this.#join(chosen);
+      if (!this.#isJoining) this.#join(chosen, belonging === "earlier" ? "lost" : "joined");
       return false;
     }
     const members = membersOf(chosen.value).join(" ");
@@ -101,10 +101,10 @@ export class Learner {
   }
 
   /** The directory first forgets that it was complete. After a crash it would otherwise count there, without keys. */
-  #join(chosen: Known): void {
+  #join(chosen: Known, cause: "lost" | "joined"): void {
     mark("configuration: an empty cluster joins another one");
     this.#isJoining = true;
-    this.#options.directory.beginAgain((isStored) => {
+    this.#options.directory.beginAgain(cause, (isStored) => {
       this.#isJoining = false;
       if (!isStored) return;
       this.#voter.learn(chosen, { isForeign: true });

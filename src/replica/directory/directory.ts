@@ -218,9 +218,9 @@ export class Directory {
   }
 
   /** Makes it fetch all keys and floors, like a directory that was lost. Requires: it has no data. */
-  beginAgain(done: (isStored: boolean) => void): void {
+  beginAgain(cause: "lost" | "joined", done: (isStored: boolean) => void): void {
     this.#before = undefined;
-    this.#cause = "joined";
+    this.#cause = cause;
     this.#fill(this.#held);
     this.#core.queue.apply(
       [this.#stored.forget(), this.#core.kept.forget()],

@@ -33,7 +33,7 @@ export class Joining {
   get problem(): Problem | undefined {
     const { name } = this.#member.keyspace;
     const { selfId } = this.#options.core;
-    const losers = this.#founding.losers(this.#member.replicas);
+    const losers = this.#losers;
     if (losers.length === 0 || this.missing.length > 0) return undefined;
     const reason =
       `no replica has a copy of ${name}, and ${
@@ -73,7 +73,7 @@ export class Joining {
     if (next.kind === "ask") return this.#member.send(next.names, { kind: "found" });
     if (next.kind === "wait") return;
     // An earlier group may have committed writes, which only an operator can give up.
-    const isLost = this.#founding.losers(replicas).length > 0;
+    const isLost = this.#losers.length > 0;
     if (isLost && !this.#options.acceptsLoss) return;
     // A former replica may still lead the group, and would replace a new one together with its writes.
     if (
@@ -144,6 +144,12 @@ export class Joining {
         member.act((raft) => raft.campaignSoon("founding"));
       } else if (member.state === "founding") member.enter("outside");
     });
+  }
+
+  /** During a move, the group may still have consisted of the former replicas. */
+  get #losers(): readonly ReplicaId[] {
+    const { replicas, keyspace: { formerReplicas } } = this.#member;
+    return [...new Set([replicas, formerReplicas].flatMap((ids) => this.#founding.losers(ids)))];
   }
 
   /** Why this replica may have had a copy that it lacks now. */

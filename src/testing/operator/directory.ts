@@ -34,6 +34,10 @@ export class Directory {
     return [...this.#counts.keys()];
   }
 
+  get hasGroup(): boolean {
+    return this.#groups.size > 0;
+  }
+
   /** Its membership in the Raft group of a keyspace. */
   groupOf(keyspace: string): MemberRecord | undefined {
     return this.#groups.get(groupKey(keyspace, "m"));

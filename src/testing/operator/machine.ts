@@ -40,6 +40,7 @@ export interface Stowed {
 
 /** What a machine uses of its `Lab`. */
 export interface Surroundings extends Scene {
+  readonly members: readonly Machine[];
   readonly world: SimWorld;
   readonly network: SimNetwork;
   readonly judge: LossJudge;
@@ -155,6 +156,8 @@ export class Machine implements Supervisor {
     if (next.disk !== undefined && (before.directory.hasFoundedAgain || this.directory.hasFoundedAgain)) {
       this.#lab.spans.onFork(`${this.id} has the disk of another cluster`);
     }
+    const hasForgotten = (each: Machine): boolean => each.#directories.length > 1 && !each.directory.hasGroup;
+    if (this.#lab.members.every(hasForgotten)) this.#lab.spans.onFork("all directories are lost", "strong");
     this.#lastLine = {};
     this.#closeConsents(() => true);
     this.#lab.onChosen("operator");
