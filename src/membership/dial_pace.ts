@@ -3,10 +3,17 @@
  *
  * A dial that has lost a packet takes far longer than a new one. So a link has some spare dials, which do not wait for
  * the timeout of the one before. They run out, so that a peer that stays silent is not flooded.
+ *
+ * A peer that was linked and has fallen silent is probably frozen or cut off, and more dials would not help. Its link
+ * keeps most spare dials until the peer answers one. A new link may use them all, because the first election waits for it.
  * @module
  */
 
 const SPARE_DIALS = 24;
+const SPARE_DIALS_UNANSWERED = 1;
+
+/** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
+const SILENCE_MIN_MS = 500;
 
 /** A spare dial begins after `redial_cap_ms` divided by this number, but not before `PATIENCE_MS_MIN`. */
 const CAP_PARTS = 12;
@@ -26,24 +33,39 @@ export function dialTimeoutMs(redialCapMs: number): number {
   return Math.max(100, redialCapMs);
 }
 
+/** The time without an answer after which a link is closed and dialled again. */
+export function silenceMsMax(failureTimeoutMs: number): number {
+  return Math.max(SILENCE_MIN_MS, 2 * failureTimeoutMs);
+}
+
 /** The spare dials of one link. */
 export class DialPace {
-  #spareCount = SPARE_DIALS;
+  #usedCount = 0;
+  #allowedCount = SPARE_DIALS;
   #slowestMs = 0;
+
+  /** The pace of a link that has been up before. */
+  static afterOutage(): DialPace {
+    const pace = new DialPace();
+    pace.#allowedCount = SPARE_DIALS_UNANSWERED;
+    return pace;
+  }
 
   /** The silence after which a spare dial begins; undefined if the dial waits for its timeout. */
   patienceMs({ redialCapMs, peerCount }: DialTerms): number | undefined {
     const leastMs = Math.max(PATIENCE_MS_MIN, redialCapMs / CAP_PARTS) * Math.max(1, peerCount / PEERS_MAX);
     const patienceMs = Math.max(leastMs, 2 * this.#slowestMs);
-    return this.#spareCount > 0 && 2 * patienceMs <= dialTimeoutMs(redialCapMs) ? patienceMs : undefined;
+    const hasSpare = this.#usedCount < this.#allowedCount;
+    return hasSpare && 2 * patienceMs <= dialTimeoutMs(redialCapMs) ? patienceMs : undefined;
   }
 
   onSpareDial(): void {
-    this.#spareCount--;
+    this.#usedCount++;
   }
 
   /** Records how long a hello or a welcome took, even a late one. A slow peer thus gets more time. */
   onAnswer(tookMs: number): void {
+    this.#allowedCount = SPARE_DIALS;
     this.#slowestMs = Math.max(this.#slowestMs, tookMs);
   }
 }

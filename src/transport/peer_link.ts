@@ -4,7 +4,7 @@
  * @module
  */
 import { type Member, placeText, type Settings } from "../config/cluster.ts";
-import { DialPace, dialTimeoutMs } from "../membership/dial_pace.ts";
+import { DialPace, dialTimeoutMs, silenceMsMax } from "../membership/dial_pace.ts";
 import { quietMsMax } from "../membership/failure_detector.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
 import type { Failure } from "../protocol/failure.ts";
@@ -66,8 +66,6 @@ export interface LinkContext {
 }
 
 const REDIAL_MIN_MS = 20;
-/** A link is never closed for being silent for less than this time, even with a shorter failure timeout. */
-const SILENCE_MIN_MS = 500;
 /**
  * After this part of the allowed silence the link needs a heartbeat. An answer may take long, as for a watch, and a
  * replica that hears its peer on the other connection sends none by itself.
@@ -157,7 +155,7 @@ export class PeerLink {
         this.#isUp = false;
         if (spentMs > redialCapMs) {
           backoffMs = REDIAL_MIN_MS;
-          this.#pace = new DialPace();
+          this.#pace = DialPace.afterOutage();
         }
         this.#context.onState(this.#member, "down");
       }
@@ -263,7 +261,7 @@ export class PeerLink {
   sweep(nowMs: number): void {
     if (nowMs >= this.#deadlineMs) (this.#channel ?? this.#race)?.close(TOO_LATE);
     if (this.#isUp && !this.#isSecure && nowMs >= this.#encryptMs) this.#encrypt(nowMs);
-    const silenceMs = Math.max(SILENCE_MIN_MS, 2 * this.#context.settings.failureTimeoutMs);
+    const silenceMs = silenceMsMax(this.#context.settings.failureTimeoutMs);
     this.#silentMs = this.#isWaiting ? this.#silentMs + Math.min(nowMs - this.#sweptMs, SWEEP_MAX_MS) : 0;
     this.#sweptMs = nowMs;
     if (this.#silentMs >= silenceMs) this.#channel?.close("no answer in time");

@@ -146,6 +146,7 @@ Deno.test("JSON.md: the examples for scores match the output", () => {
       p99Ms: score["p99_ms"],
       putMs: score["put_ms"],
       forwardedPutMs: score["forwarded_put_ms"],
+      dials: score["dials"],
       leaderlessMs: score["leaderless_ms"],
     }));
     assertEquals(scoreObject(rows as unknown as ScoreRow[]), example);

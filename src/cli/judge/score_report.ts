@@ -18,6 +18,7 @@ export function scoreTable(rows: readonly ScoreRow[]): string[] {
     "messages",
     "per request",
     ...CAUSES,
+    "dials",
     "median",
     "p99",
     "leaderless",
@@ -28,6 +29,7 @@ export function scoreTable(rows: readonly ScoreRow[]): string[] {
     ...[row.requests, row.unanswered, row.failed, row.duplicates, messageCount(row)].map(String),
     perRequest(row).toFixed(1),
     ...CAUSES.map((cause) => String(row.messages[cause])),
+    String(row.dials),
     ...[row.medianMs, row.p99Ms, row.leaderlessMs].map((ms) => `${Math.round(ms)} ms`),
   ]);
   return [
@@ -51,6 +53,7 @@ export function scoreObject(rows: readonly ScoreRow[]): Record<string, unknown> 
       messages: messageCount(row),
       messages_per_request: rounded(perRequest(row)),
       by_cause: row.messages,
+      dials: row.dials,
       median_ms: rounded(row.medianMs),
       p99_ms: rounded(row.p99Ms),
       put_ms: rounded(row.putMs),
@@ -94,8 +97,11 @@ export interface ScoreRow extends Score {
   readonly name: string;
 }
 
+/** Files of earlier versions have no `dials`, and so set no limit for them. */
+type SavedScore = Omit<Score, "problems" | "dials"> & { readonly dials?: number };
+
 /** Saved scores, keyed by scenario name. */
-export type SavedScores = Readonly<Record<string, Omit<Score, "problems">>>;
+export type SavedScores = Readonly<Record<string, SavedScore>>;
 
 /**
  * A scenario fails if a metric exceeds its saved value both by more than this fraction and by more than
@@ -109,11 +115,12 @@ const WORSE_MAX = 0.05;
  */
 const COMPARED: readonly {
   readonly what: string;
-  readonly of: (score: Omit<Score, "problems">) => number;
+  readonly of: (score: SavedScore) => number;
   readonly leastDifference: number;
 }[] = [
   { what: "messages", of: messageCount, leastDifference: 20 },
   { what: "forwards", of: ({ messages }) => messages.forwards, leastDifference: 100 },
+  { what: "dials", of: ({ dials }) => dials ?? Number.MAX_SAFE_INTEGER, leastDifference: 30 },
   { what: "requests without success", of: (score) => score.failed + score.unanswered, leastDifference: 2 },
   { what: "ms median latency", of: ({ medianMs }) => medianMs, leastDifference: 1 },
   { what: "ms p99 latency", of: ({ p99Ms }) => p99Ms, leastDifference: 500 },
@@ -121,7 +128,7 @@ const COMPARED: readonly {
 ];
 
 /** Returns one message for each metric that is worse than its saved value by more than the tolerance. */
-export function worsenedSince(before: Omit<Score, "problems">, now: Omit<Score, "problems">): string[] {
+export function worsenedSince(before: SavedScore, now: SavedScore): string[] {
   return COMPARED.flatMap(({ what, of, leastDifference }) => {
     const [was, is] = [of(before), of(now)];
     if (is <= was * (1 + WORSE_MAX) || is - was <= leastDifference) return [];

@@ -18,6 +18,8 @@ export interface Score {
   readonly duplicates: number;
   /** Number of messages between replicas in the fault phase, by cause. */
   readonly messages: Readonly<Record<Cause, number>>;
+  /** Number of dials between replicas in the fault phase, except those that are refused. */
+  readonly dials: number;
   readonly medianMs: number;
   readonly p99Ms: number;
   /** Median latency of puts sent to the leader. */
@@ -49,6 +51,7 @@ export async function scoreScenario(scenario: Scenario): Promise<Score> {
     unanswered: requests - done.length - refused.length,
     duplicates: meter.duplicates,
     messages: Object.fromEntries(meter.messages) as Record<Cause, number>,
+    dials: meter.dials,
     medianMs: percentileMs(done, 500),
     p99Ms: percentileMs(done, 990),
     putMs: percentileMs(puts.filter(isOwn), 500),

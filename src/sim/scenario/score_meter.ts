@@ -6,6 +6,7 @@ import type { Command } from "../../messages/command.ts";
 import type { GroupMessage } from "../../messages/group.ts";
 import { StateMachine } from "../../replica/strong/state/state_machine.ts";
 import type { SimRun } from "../sim_run.ts";
+import { SilentDials } from "./silent_dials.ts";
 
 /** The categories in which messages between replicas are counted. */
 export const CAUSES = [
@@ -51,11 +52,13 @@ const NO_STORE: StoreView = {
 /** Interval between two checks of the leader. */
 const LOOK_MS = 20;
 
-/** Measures one run. Messages and the time without a leader are counted until the fault phase ends. */
+/** Measures one run. Messages, dials and the time without a leader are counted until the fault phase ends. */
 export class ScoreMeter {
   readonly messages = new Map<Cause, number>(CAUSES.map((cause) => [cause, 0]));
   /** The total time during which no leader could reach a majority. */
   leaderlessMs = 0;
+  dials = 0;
+  readonly #silentDials = new SilentDials();
   #isOver = false;
   /**
    * The leader changes. `leader` is undefined while no leader can reach a majority.
@@ -84,6 +87,8 @@ export class ScoreMeter {
         this.#isOver = true;
         return;
       }
+      this.#silentDials.poll(run);
+      this.dials = run.network.handshakeCount + this.#silentDials.count;
       const leader = reachingLeader(run);
       if (leader === undefined) this.leaderlessMs += LOOK_MS;
       if (this.#leaders.at(-1)?.leader !== leader) this.#leaders.push({ fromMs: queue.nowMs, leader });

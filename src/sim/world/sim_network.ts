@@ -32,6 +32,8 @@ interface Link {
   /** Decides which lines of handshakes are lost. */
   readonly greetings: Random;
   pace: DialPace;
+  /** The `life` of the process that `pace` belongs to. */
+  paceLife?: number;
   /** The `life` of the process that is waiting for a lost line of its handshake, if any. */
   waitingLife?: number | undefined;
   isUp: boolean;
@@ -60,6 +62,8 @@ export class SimNetwork {
   /** The links, indexed by `from` and then by `to`. */
   readonly #links = new Map<ReplicaId, Map<ReplicaId, Link>>();
   #isCalm = false;
+  /** The number of handshakes begun, including those that lost a line. */
+  handshakeCount = 0;
   /** Called when a line leaves. The function that it returns is called just before the line is delivered, if it is. */
   onLine:
     | ((way: Pick<Link, "from" | "to">, messages: readonly Message[], delayMs: number) => () => void)
@@ -260,8 +264,12 @@ export class SimNetwork {
     const isStale = link.isUp && (link.toLife !== target.life || !target.isUp);
     if (isStale) this.#drop(link);
     if (link.isUp || !target.isUp || !mayLink(source, target, link.to)) return;
-    if (link.waitingLife === source.life || this.#losesGreeting(link, source)) return;
-    link.pace = new DialPace();
+    if (link.waitingLife === source.life) return;
+    if (link.paceLife !== source.life) link.pace = new DialPace();
+    link.paceLife = source.life;
+    this.handshakeCount++;
+    if (this.#losesGreeting(link, source)) return;
+    link.pace = DialPace.afterOutage();
     link.isUp = true;
     link.fromLife = source.life;
     link.toLife = target.life;
@@ -278,7 +286,7 @@ export class SimNetwork {
     // A hello takes two round trips, and the mean delay is half the maximum.
     const tripMs = link.delayMsMax + link.slowMs + this.#link(link.to, link.from).slowMs;
     const helloMs = arrived > 0 ? 2 * tripMs : 0;
-    pace.onAnswer(helloMs);
+    if (arrived > 0) pace.onAnswer(helloMs);
     const { redialCapMs } = config.settings;
     const patienceMs = pace.patienceMs({ redialCapMs, peerCount: config.members.length - 1 });
     if (patienceMs !== undefined) pace.onSpareDial();

@@ -74,6 +74,10 @@ Deno.test("Only measures that are more than 5 % and a least difference worse are
     unanswered: 3,
   };
   assertEquals(worsenedSince(before, near), []);
+  assertEquals(worsenedSince(before, { ...before, dials: 90 }), []);
+  assertEquals(worsenedSince({ ...before, dials: 20 }, { ...before, dials: 90 }), [
+    "90 dials, saved score: 20",
+  ]);
   const far = { ...before, messages: { ...messages, append: 1051 }, medianMs: 21.1, failed: 3 };
   assertEquals(worsenedSince(before, far), [
     "1061 messages, saved score: 1010",

@@ -100,9 +100,11 @@ Deno.test("A score lists its missed goals, and requests without a majority as un
     replicas: ["r2"],
     peers: ["r3"],
   }];
-  const { requests, failed, unanswered, leaderlessMs } = await scoreScenario(scenario({ fault }));
+  const { requests, failed, unanswered, leaderlessMs, dials } = await scoreScenario(scenario({ fault }));
   assert(unanswered > 2 && failed + unanswered > requests / 4, `${failed} and ${unanswered} of ${requests}`);
   assert(leaderlessMs > 4500, String(leaderlessMs));
+  // Each of the six links is dialled at the start, and four times in the last three seconds.
+  assertEquals(dials, 6 * 5);
 });
 
 Deno.test("Every scenario of the ladder is valid, and has a stored score", async () => {
