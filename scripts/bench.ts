@@ -14,6 +14,7 @@ import { headerLines, markdownLines, type Report, resultLines } from "./bench/re
 import { loadResults, resultsOf, saveResults } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
 import { measureScans } from "./bench/scans.ts";
+import { measureOverload, measureSick } from "./bench/steady.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
 import { print, printError } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
@@ -21,7 +22,9 @@ import { runTask } from "./task.ts";
 
 /** Runs a benchmark, or prints saved results or the help text. Resolves to the exit code. */
 async function bench(options: BenchOptions): Promise<number> {
-  const { mode, peer, tableName, saveName, binary } = options;
+  const { mode, tableName, saveName, binary } = options;
+  const peer = mode === "sick" ? "etcd" : options.peer;
+  const isLibrary = options.isLibrary || mode === "sick" || mode === "overload";
   if (mode === "engine") {
     // The comparison runs in another process. Why: LevelDB is a native addon, and only
     // `scripts/bench/engine/deno.json` lists it.
@@ -33,14 +36,16 @@ async function bench(options: BenchOptions): Promise<number> {
     return 0;
   }
   // Checks the programs first. Why: a missing one must be reported before the measurement.
-  const server = peer && await PEERS[peer].version(options);
-  const libraries = options.isLibrary ? await installLibraries() : undefined;
+  const server = peer && await PEERS[peer].version({ isLibrary });
+  const libraries = isLibrary ? await installLibraries() : undefined;
   const peerVersion = libraries && peer && peer !== "plain"
     ? `${server} (client: ${libraries[peer]})`
     : server;
   if (Deno.build.os !== "linux") throw new UsageError("bench reads /proc, which only Linux has");
-  const whyNoSyncs = options.isSyncCounted ? await whyNoStrace() : undefined;
-  if (whyNoSyncs !== undefined) throw new UsageError(`--syncs needs strace, but ${whyNoSyncs}`);
+  const whyNoSyncs = options.isSyncCounted || mode === "sick" ? await whyNoStrace() : undefined;
+  if (whyNoSyncs !== undefined) {
+    throw new UsageError(`--${mode === "sick" ? mode : "syncs"} needs strace, but ${whyNoSyncs}`);
+  }
   // Avoids the default directory for temporary files. Why: /tmp may be in memory, where a sync costs nothing.
   const directory = join(ROOT, "data");
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
@@ -53,6 +58,8 @@ async function bench(options: BenchOptions): Promise<number> {
   if (!options.isJson) print([...headerLines(machine, binary ?? "source"), ""].join("\n"));
   if (mode === "start") return show(await measureStart(binary));
   if (mode === "scans") return show(await measureScans(options));
+  if (mode === "sick") return show(await measureSick(options));
+  if (mode === "overload") return show(await measureOverload(options));
   await using quartet = await startQuartet(options);
   if (mode === "fill") return show(await fillCluster(quartet, options));
   if (mode === "http") return show(await measureHttp(quartet, options));

@@ -10,7 +10,7 @@ export class Histogram {
   }
 
   get count(): number {
-    return this.#counts.values().reduce((sum, count) => sum + count, 0);
+    return [...this.#counts.values()].reduce((sum, count) => sum + count, 0);
   }
 
   /** Adds a latency that was measured `count` times. */

@@ -8,6 +8,7 @@ import type { Place } from "../../src/testing/cluster_toml.ts";
 import { print } from "../print.ts";
 import { keyName, quartetDialect, redisDialect, type Run } from "./dialects.ts";
 import { Histogram } from "./histogram.ts";
+import type { Phase } from "./library/schedule.ts";
 import * as sockets from "./sockets.ts";
 
 /** The parameters of one run. */
@@ -26,6 +27,8 @@ export interface LoadCommand extends Run {
   readonly operationCount?: number;
   /** Only for the libraries: reads all keys once instead. */
   readonly isScan?: true;
+  /** Only for the libraries: sends puts on this schedule instead. With `mix`, every other call is a get. */
+  readonly phases?: readonly Phase[];
 }
 
 /** The result of one run. */

@@ -3,6 +3,7 @@ import { fromFileUrl } from "@std/path";
 import { linesOf } from "../../src/cli/console/script.ts";
 import { attempt } from "../../src/base/attempt.ts";
 import { Histogram } from "./histogram.ts";
+import type { PhaseResult } from "./library/schedule.ts";
 import type { LoadCommand, LoadResult } from "./load.ts";
 
 const LOAD = fromFileUrl(new URL("load.ts", import.meta.url));
@@ -30,12 +31,7 @@ export class LoadProcesses implements AsyncDisposable {
    */
   async run(command: LoadCommand, onMeasuring?: () => Promise<void>): Promise<LoadResult> {
     const used = this.#lines.slice(0, command.connectionCount);
-    const next = (): Promise<string[]> =>
-      Promise.all(used.map(async (lines) => {
-        const { value, done } = await lines.next();
-        if (done) throw new Error("a process that generates load has ended; see its error above");
-        return value;
-      }));
+    const next = (): Promise<string[]> => Promise.all(used.map(nextLine));
     for (const index of used.keys()) {
       const share = (count: number): number => Math.floor((count + index) / used.length);
       const [clientCount, connectionCount] = [share(command.clientCount), share(command.connectionCount)];
@@ -53,6 +49,21 @@ export class LoadProcesses implements AsyncDisposable {
     };
   }
 
+  /** Runs `command.phases` on one process. `onWarm` is called after the first phase, with its last coordinator. */
+  async runSchedule(
+    command: LoadCommand,
+    onWarm?: (coordinator: string, ended: AbortSignal) => Promise<void>,
+  ): Promise<PhaseResult[]> {
+    await this.#writers[0]!.write(new TextEncoder().encode(JSON.stringify(command) + "\n"));
+    const coordinator = await nextLine(this.#lines[0]!);
+    const ending = new AbortController();
+    const [line] = await Promise.all([
+      nextLine(this.#lines[0]!).finally(() => ending.abort()),
+      onWarm?.(coordinator, ending.signal),
+    ]);
+    return JSON.parse(line);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     // If a process has already ended, the signal may fail, and the input may already be closed.
     for (const child of this.#children) attempt(() => child.kill());
@@ -61,4 +72,10 @@ export class LoadProcesses implements AsyncDisposable {
     await Promise.all(this.#lines.map((lines) => Array.fromAsync(lines)));
     await Promise.all(this.#children.map(({ status }) => status));
   }
+}
+
+async function nextLine(lines: AsyncGenerator<string>): Promise<string> {
+  const { value, done } = await lines.next();
+  if (done) throw new Error("a process that generates load has ended; see its error above");
+  return value;
 }

@@ -39,11 +39,13 @@ const FLAGS: Flags = {
     value: "DIR",
     help: "only compare scans, count and backup with the checkout in DIR; defaults as for --engine",
   },
+  sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
+  overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
   json: { help: "print one JSON object" },
   help: { help: "show this text", short: "h" },
 };
 
-const MODES = ["help", "fill", "start", "http", "engine", "scans"] as const;
+const MODES = ["help", "fill", "start", "http", "engine", "scans", "sick", "overload"] as const;
 const OPERATIONS: readonly Operation[] = [
   { op: "mix", level: "ONE" },
   ...[undefined, ...EVENTUAL_LEVELS].map((level) => ({ op: "put", level } as const)),
@@ -107,7 +109,7 @@ export const parseBenchOptions = (args: readonly string[]) => {
     // With etcd, 64 clients share a connection. Why: a put costs etcd half the CPU time when its clients
     // share few connections.
     clientsPerConnection: peer === "etcd" ? 64 : 1,
-    seconds: integer("seconds", 3, 3600),
+    seconds: integer("seconds", mode === "overload" ? 30 : 3, 3600),
     rounds: integer("rounds", 5, 1000),
     valueSizes: integers("value-bytes", isBulk ? "100" : "128", 1024 * 1024),
     keyCount: integer("keys", isBulk ? 200_000 : 10_000, 1_000_000),

@@ -52,6 +52,7 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
   const hasLedger = options.operations.some(({ level }) => level === undefined);
   const secret = options.peer === "plain" ? generateSecret() : undefined;
   const cluster = await LocalCluster.create({
+    ...(options.mode === "sick" && { top: { faults: true } }),
     ...(secret && { top: { secret }, settings: { tls: "required" } }),
     replicas,
     launcher,

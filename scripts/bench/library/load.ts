@@ -10,6 +10,7 @@ import type { connect } from "../../../src/client/library/connect.ts";
 import { keyName, KEYSPACE, LEDGER } from "../dialects.ts";
 import { Histogram } from "../histogram.ts";
 import type { LoadCommand } from "../load.ts";
+import { runPhases } from "./schedule.ts";
 
 const WARM_UP_MS = 300;
 
@@ -60,8 +61,10 @@ const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library 
     };
   },
 
-  etcd({ places: [first], level }): Library {
-    const etcd = new (require("etcd3").Etcd3)({ hosts: `http://${first!.host}:${first!.port}` });
+  etcd({ places, level, phases }): Library {
+    // On a schedule a member may be sick, so the client knows all of them.
+    const hosts = (phases ? places : places.slice(0, 1)).map(({ host, port }) => `http://${host}:${port}`);
+    const etcd = new (require("etcd3").Etcd3)({ hosts });
     return {
       put: (key, value) => etcd.put(key).value(value).exec(),
       get: (key) => etcd.get(key).serializable(level === "ONE").string(),
@@ -122,7 +125,25 @@ async function scan(command: LoadCommand): Promise<void> {
   process.stdout.write(`\n${JSON.stringify({ perSecond, latency: [], errorCount: 0 })}\n`);
 }
 
+async function schedule(command: LoadCommand): Promise<void> {
+  const library = await LIBRARIES[command.store](command);
+  const value = "v".repeat(command.valueBytes);
+  const call = (index: number): Promise<unknown> => {
+    const key = keyName(index % command.keyCount);
+    return command.op === "mix" && index % 2 === 1 ? library.get(key) : library.put(key, value);
+  };
+  // The first call waits for the connection, and for a leader.
+  await call(0);
+  const warm = await runPhases(command.phases!.slice(0, 1), call);
+  const { coordinator = "" } = await call(0) as { coordinator?: string };
+  process.stdout.write(`${coordinator}\n`);
+  const rest = await runPhases(command.phases!.slice(1), call);
+  library.close();
+  process.stdout.write(`${JSON.stringify([...warm, ...rest])}\n`);
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
   const command: LoadCommand = JSON.parse(line);
-  await (command.isScan ? scan : run)(command);
+  if (command.phases) await schedule(command);
+  else await (command.isScan ? scan : run)(command);
 }
