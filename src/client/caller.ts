@@ -1,6 +1,7 @@
 /** Runs the `Client` from `client.ts` with a clock, and knows the addresses of the replicas. @module */
 import { splitAddress } from "../base/address.ts";
 import { ok, type Result } from "../base/failure.ts";
+import { Random } from "../base/random.ts";
 import type { Failure } from "../protocol/failure.ts";
 import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
@@ -91,6 +92,7 @@ export class Caller {
   /** The number of the configuration from which `#members` is; 0 for a file. */
   #followed = 0;
   #entry: ReplicaAddress | undefined;
+  #order = (ids: readonly string[]): readonly string[] => ids;
   /** Advice for the user when no replica can be reached, if there is any. */
   readonly wayOut: string | undefined;
 
@@ -177,8 +179,7 @@ export class Caller {
   }
 
   /**
-   * Sends a request like `request`, and calls `done` once, possibly before returning. By default the client's own
-   * delays do not stretch the time limit, because the library promises a maximum duration.
+   * Sends a request like `request`, and calls `done` once, possibly before returning. For `stretch`, see `Client.request`.
    */
   send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void, stretch = 1): void {
     this.#client.setReplicas(this.#shared.ids);
@@ -188,10 +189,36 @@ export class Caller {
 
   /** Sends a request to this replica only. */
   ask(replica: string, request: Request, timeoutMs?: number): Promise<Outcome> {
-    return new Promise((resolve) => {
-      this.#client.ask(this.clock.nowMs(), replica, request, resolve, timeoutMs);
-      this.#shared.deadlines.watch(this.#client);
-    });
+    return new Promise((resolve) => this.sendTo(replica, request, timeoutMs, resolve));
+  }
+
+  /** Like `ask`, with a callback. */
+  sendTo(
+    replica: string,
+    request: Request,
+    timeoutMs: number | undefined,
+    done: (outcome: Outcome) => void,
+  ): void {
+    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs);
+    this.#shared.deadlines.watch(this.#client);
+  }
+
+  /** The coordinator, followed by the other replicas that may be asked. */
+  get candidates(): readonly string[] {
+    return this.#client.candidates;
+  }
+
+  /** See `Link.flowedMs`. */
+  flowedMs(replica: string): number {
+    return this.#link.flowedMs?.(replica) ?? -Infinity;
+  }
+
+  /** Gives the replicas an order of this caller's own, so that the clients of a dead replica spread over the others. */
+  spread(): void {
+    const name = this.clock.uniqueName();
+    const rankOf = (id: string): number => Random.of(0, `${name} ${id}`).uint32();
+    this.#order = (ids) => [...ids].sort((a, b) => rankOf(a) - rankOf(b));
+    this.#shared.ids = this.#order(this.#shared.ids);
   }
 
   /** Returns the members of the cluster. Asks a replica for the list if the members are not known yet. */
@@ -236,7 +263,9 @@ export class Caller {
       shared.byMember.set(peer.id, name);
     }
     shared.ids = [
-      ...new Set([...this.#replicas.map(({ id }) => id), ...[...shared.byMember.values()].sort()]),
+      ...new Set(
+        [this.#replicas.map(({ id }) => id), [...shared.byMember.values()].sort()].flatMap(this.#order),
+      ),
     ];
   }
 

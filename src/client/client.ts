@@ -19,7 +19,7 @@ import type { Failure } from "../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
-import { CONNECT_MS_MIN, Patience, STRETCH_MAX } from "./patience.ts";
+import { CONNECT_MS_MIN, FLOW_MS, Patience, STRETCH_MAX } from "./patience.ts";
 
 /** One attempt to send one request to one replica. Times are on the caller's monotonic clock. */
 export interface Attempt {
@@ -65,6 +65,8 @@ export interface Dialer {
 export interface Link {
   /** Without a dialer, `attempt` connects, and replicas are tried strictly in turn. */
   readonly dialer?: Dialer;
+  /** When a part of a long answer last came from this replica. Other answers may be queued behind it. */
+  flowedMs?(replica: string): number;
   /**
    * Sends the request and calls `done` at most once, possibly before returning. `done` receives the current
    * time, which is ignored after a success.
@@ -112,7 +114,7 @@ const NO_DIALS: readonly Dial[] = [];
 interface Pending {
   readonly request: Request;
   deadlineMs: number;
-  /** The client's own delays while it connects move the deadline, up to this time. */
+  /** The client's own delays while it connects, and answers that keep arriving, move the deadline up to this time. */
   readonly deadlineMsMax: number;
   readonly timeoutMs: number;
   /** Replicas that may be asked, in this order, and the index of the last one that was tried. */
@@ -139,7 +141,6 @@ export class Client {
   /** Invariant: contains exactly the requests whose `done` has not been called yet. */
   readonly #pending = new PassingMap<Pending, Pending>();
   #coordinator: string;
-  /** The coordinator, followed by the other replicas that may be asked. */
   #candidates: readonly string[];
 
   constructor({ replicas, coordinator, timeoutMs, link, wayOut }: ClientOptions) {
@@ -156,6 +157,11 @@ export class Client {
   /** The replica that is tried first for the next request. */
   get coordinator(): string {
     return this.#coordinator;
+  }
+
+  /** The coordinator, followed by the other replicas that may be asked. */
+  get candidates(): readonly string[] {
+    return this.#candidates;
   }
 
   /**
@@ -193,7 +199,7 @@ export class Client {
 
   /**
    * Sends `request` to the coordinator. If the coordinator is down, other replicas may be tried. Calls `done`
-   * once. With a `stretch` of 1, the time limit includes the client's own delays.
+   * once. The client's own delays and a slow link may stretch the time limit by the factor `stretch`.
    */
   request(
     nowMs: number,
@@ -221,11 +227,15 @@ export class Client {
     for (const [pending] of this.#pending) {
       if (pending.dials.length > 0) countDelay(nowMs, pending);
       if (pending.sentTo === undefined) this.#advance(nowMs, pending);
-      else if (readMs >= pending.deadlineMs) {
+      else if (readMs >= pending.deadlineMs && !this.#isQueued(readMs, pending)) {
         mark("client: no answer in time");
         this.#end(pending, { result: fail(timedOut(pending)), replica: pending.sentTo });
       }
     }
+  }
+
+  #isQueued(nowMs: number, { sentTo, deadlineMsMax }: Pending): boolean {
+    return nowMs < deadlineMsMax && nowMs - (this.#link.flowedMs?.(sentTo!) ?? -Infinity) < FLOW_MS;
   }
 
   #order(): readonly string[] {

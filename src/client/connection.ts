@@ -28,7 +28,7 @@ import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/h
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
-import { Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
+import { FLOW_MS, Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
 import { afterTurns } from "./turns.ts";
 
 /** The address of a replica, and the options of the connection. */
@@ -85,6 +85,8 @@ interface InFlight {
 
 /** A replica that has been silent for less than this time may just be busy. */
 const SILENT_MS = 1000;
+/** The library hears from its coordinator more often than this, unless one of the two was frozen. */
+const UNHEARD_MS = 3000;
 /**
  * If a request exceeds the line limit of a connection that is older than this, the client reconnects, because
  * the replica may have raised its limit. A newer connection is kept. Why: a program that sends many oversized
@@ -149,6 +151,8 @@ export class Connection {
   readonly authority: string | undefined;
   /** The monotonic time at which the handshake was complete. */
   readonly openedMs: number = performance.now();
+  /** See `Link.flowedMs`. */
+  flowedMs = -Infinity;
   readonly #address: string;
   readonly #channel: LineChannel;
   readonly #socket: Dialled["socket"];
@@ -162,6 +166,10 @@ export class Connection {
   #nextId = 1;
   /** The monotonic time at which data last arrived from the replica. */
   #heardMs = performance.now();
+  /** The same by the wall clock, which goes on while a laptop sleeps. */
+  #heardWallMs = Date.now();
+  /** The requests that wait until the replica has shown that the connection is still open. */
+  #unchecked: Parameters<Connection["send"]>[] | undefined;
   /**
    * Whether new requests need another connection. Set if a request timed out while the replica sent nothing
    * (a firewall may have dropped the connection), or if the replica may have raised its line limit.
@@ -248,7 +256,27 @@ export class Connection {
   }
 
   /** Like `request`, but passes the result to `done`, which is called once, possibly synchronously. */
-  send(request: Request, { timeoutMs, deadlineMs }: RequestOptions, done: InFlight["done"]): void {
+  send(request: Request, options: RequestOptions, done: InFlight["done"]): void {
+    if (this.#unchecked !== undefined) this.#unchecked.push([request, options, done]);
+    else if (isWrite(request) && Date.now() - this.#heardWallMs > UNHEARD_MS) {
+      this.#check([request, options, done]);
+    } else this.#send(request, options, done);
+  }
+
+  /** A write into a connection that has long been closed would have an unknown outcome. So a read goes first. */
+  #check(first: Parameters<Connection["send"]>): void {
+    const waiting = this.#unchecked = [first];
+    this.#send({ op: "status", brief: true }, first[1], (result) => {
+      this.#unchecked = undefined;
+      const isLost = !result.ok && ["timeout", "connection_lost"].includes(result.failure.code);
+      for (const [request, options, done] of waiting) {
+        if (isLost) done(result);
+        else this.#send(request, options, done);
+      }
+    });
+  }
+
+  #send(request: Request, { timeoutMs, deadlineMs }: RequestOptions, done: InFlight["done"]): void {
     if (this.#channel.isClosed) {
       const refusal = refusalIn(this.#closeReason);
       if (refusal !== undefined) return done(fail(refusal));
@@ -335,6 +363,8 @@ export class Connection {
       if (input.state !== "open") break;
       input = await this.#channel.read();
       this.#heardMs = performance.now();
+      this.#heardWallMs = Date.now();
+      if (input.lines.length === 0 || input.lines.some(isLong)) this.flowedMs = this.#heardMs;
     }
     this.#channel.close("closed by the replica");
     clearInterval(this.#sweepTimer);
@@ -364,7 +394,7 @@ export class Connection {
     const readMs = this.#sweptMs;
     this.#sweptMs = nowMs;
     for (const [id, entry] of this.#inFlight) {
-      if (readMs < entry.deadlineMs) continue;
+      if (readMs < entry.deadlineMs || readMs - this.flowedMs < FLOW_MS) continue;
       this.#inFlight.delete(id);
       if (nowMs - this.#heardMs >= Math.max(entry.timeoutMs, SILENT_MS)) this.#isReplaced = true;
       const message =
@@ -386,6 +416,10 @@ export class Connection {
     const message = `the connection to replica ${this.hello.id} at ${this.#address} was lost (${reason})`;
     return fail({ code: "connection_lost", ...advised(message, advice(entry)), ...certainty(entry) });
   }
+}
+
+function isLong(line: Line): boolean {
+  return (line?.length ?? 0) >= READ_BYTES_MAX / 2;
 }
 
 /** A read changes nothing, so its failure is always definite. */

@@ -19,6 +19,9 @@ export const CONNECT_MS_MIN = 100;
 /** The client's own delays stretch a time limit by at most this factor. */
 export const STRETCH_MAX = 5;
 
+/** Answers keep arriving as long as their parts are less than this time apart. */
+export const FLOW_MS = 2000;
+
 /** The time limit for opening one connection. */
 export class Patience {
   readonly limitMs: number;

@@ -105,6 +105,10 @@ export class TcpLink implements Link {
     for (const replica of replicas) this.#addresses.set(replica.id, replica);
   }
 
+  flowedMs(replica: string): number {
+    return this.#open.get(replica)?.flowedMs ?? -Infinity;
+  }
+
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {
     const open = this.#open.get(attempt.replica);
     if (open !== undefined && !open.isClosed) {

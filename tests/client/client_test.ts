@@ -246,3 +246,14 @@ Deno.test("a token that is revoked during a request is not tried on a replica th
   const revoked = fail({ code: "unauthorized", message: "revoked" } as const);
   assertEquals(resultAfter({ kind: "answered", result: revoked }), revoked);
 });
+
+Deno.test("A request waits beyond its time limit while long answers keep arriving, up to its stretch", () => {
+  for (const [flowsUntilMs, endsAtMs] of [[-Infinity, 1000], [4000, 6000], [Infinity, 9000]]) {
+    let [nowMs, isOver] = [0, false];
+    const link = { attempt(): void {}, flowedMs: () => Math.min(nowMs, flowsUntilMs!) };
+    const client = new Client({ replicas: ["r1"], timeoutMs: 1000, link });
+    client.request(0, { op: "get", key: 1 }, () => isOver = true, 1000, 9);
+    while (!isOver) client.onTick(nowMs += 100);
+    assertEquals(nowMs, endsAtMs);
+  }
+});

@@ -279,3 +279,14 @@ Deno.test("A request longer than the server accepts is refused before it is sent
   assert((await connection.request({ op: "put", key: 1, value: "é".repeat(34_000) }, ONE_MINUTE)).ok);
   connection.close();
 });
+
+Deno.test("After a long silence, a write into a connection that has ended is known not to have happened", async () => {
+  await using server = scripted(HELLO, "");
+  const connection = await open(server.port);
+  const { now } = Date;
+  Date.now = () => now() + 60_000;
+  const put = connection.request({ op: "put", key: 1, value: "v" }, ONE_MINUTE);
+  Date.now = now;
+  const result = await put;
+  assert(!result.ok && result.failure.code === "connection_lost" && isDefinite(result.failure));
+});

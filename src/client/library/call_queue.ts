@@ -38,6 +38,7 @@ export type Send = (limits: Limits, done: (answer: Answer) => void) => void;
 interface Waiting {
   readonly chars: number;
   readonly timeoutMs: number;
+  readonly isElastic: boolean;
   readonly signal: AbortSignal | undefined;
   readonly resolve: (answer: Answer) => void;
   /** Undefined once the call has begun or failed. */
@@ -73,7 +74,17 @@ export class CallQueue {
   start(options: CallOptions, chars: number, send: Send, resolve: Waiting["resolve"]): void {
     const { signal } = options;
     const timeoutMs = this.#calls.timeoutOf(options);
-    const call: Waiting = { chars, timeoutMs, signal, resolve, send, stopListening: undefined, sinceMs: 0 };
+    const isElastic = this.#calls.isElastic(options);
+    const call: Waiting = {
+      chars,
+      timeoutMs,
+      isElastic,
+      signal,
+      resolve,
+      send,
+      stopListening: undefined,
+      sinceMs: 0,
+    };
     if (signal !== undefined) call.stopListening = onAbort(signal, () => end(call, aborted(signal)));
     this.#waiting.push(call);
     if (timeoutMs < this.#shortestMs) this.#shortestMs = timeoutMs;
@@ -128,7 +139,7 @@ export class CallQueue {
   }
 
   #send(call: Waiting, nowMs: number): void {
-    const { send, chars, signal, resolve } = call;
+    const { send, chars, signal, isElastic, resolve } = call;
     if (send === undefined) return;
     const leftMs = this.#leftMs(call, nowMs);
     if (leftMs <= 0) return end(call, timedOut(call));
@@ -139,7 +150,7 @@ export class CallQueue {
     this.#count++;
     this.#chars += chars;
     const { attemptMs, clock } = this.#calls;
-    send({ timeoutMs: leftMs, attemptMs, endMs: nowMs + leftMs, signal }, (answer) => {
+    send({ timeoutMs: leftMs, attemptMs, endMs: nowMs + leftMs, signal, isElastic }, (answer) => {
       this.#count--;
       this.#chars -= chars;
       if (answer.ok || !isTemporary(answer.failure)) this.#onAnswered(clock.nowMs(), nowMs);

@@ -17,6 +17,7 @@ import { onAbort } from "../abort.ts";
 import type { Caller } from "../caller.ts";
 import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
+import type { Steering } from "./steering.ts";
 
 /** Limits of one call. */
 export interface CallOptions {
@@ -34,6 +35,9 @@ export interface CallLimits {
   readonly attemptMs: number;
   /** Set if a definite failure of the first attempt ends the call, although another attempt may succeed. */
   readonly isRefusalFinal?: true;
+  /** Set if the program has not chosen `timeoutMs`. A call then waits for as long as answers keep arriving. */
+  readonly isElastic?: boolean;
+  readonly steering?: Steering | undefined;
 }
 
 /** After these errors another attempt may succeed. */
@@ -95,6 +99,10 @@ export interface Limits {
    * because each call may succeed on its own, for example during an upgrade.
    */
   readonly isJoined?: true;
+  /** See `CallLimits`. */
+  readonly isElastic?: boolean;
+  /** See `Terms`. */
+  readonly readMs?: number;
 }
 
 /** A call whose outcome is not known yet. */
@@ -136,7 +144,7 @@ export class Calls {
   apart(first?: string): Calls {
     const caller = this.#caller.beside();
     if (first !== undefined) caller.turnToMember(first);
-    return new Calls(caller, this.#limits, this.#closing);
+    return new Calls(caller, { ...this.#limits, steering: undefined }, this.#closing);
   }
 
   /** The replica that is tried first. */
@@ -163,7 +171,13 @@ export class Calls {
       attemptMs: this.attemptMs,
       endMs: this.clock.nowMs() + timeoutMs,
       signal: options.signal,
+      isElastic: this.isElastic(options),
     };
+  }
+
+  /** See `CallLimits`. */
+  isElastic({ timeout_ms }: CallOptions): boolean {
+    return timeout_ms === undefined && this.#limits.isElastic === true;
   }
 
   /** The limits for another request of the same call: `timeoutMs` is the time that is left, at least 1 ms. */
@@ -193,13 +207,20 @@ export class Calls {
     // more likely to succeed.
     const limitMs = call.isRepeatable && leftMs >= 2 * attemptMs ? attemptMs : leftMs;
     if (signal === undefined) {
-      return this.#caller.send(request, limitMs, (outcome) => this.#onOutcome(call, outcome));
+      return this.#send(call, limitMs, (outcome) => this.#onOutcome(call, outcome));
     }
     const stopListening = onAbort(signal, () => call.resolve(fail(aborted(signal, request))));
-    this.#caller.send(request, limitMs, (outcome) => {
+    this.#send(call, limitMs, (outcome) => {
       stopListening();
       if (!signal.aborted) this.#onOutcome(call, outcome);
     });
+  }
+
+  #send({ request, limits, leftMs }: Call, timeoutMs: number, done: (outcome: Outcome) => void): void {
+    const stretch = (limits.isElastic ? TIMEOUT_MS_MAX : leftMs) / timeoutMs;
+    const { steering } = this.#limits;
+    if (steering === undefined) this.#caller.send(request, timeoutMs, done, stretch);
+    else steering.send(request, { timeoutMs, stretch, readMs: limits.readMs }, done);
   }
 
   #onOutcome(call: Call, { result, replica }: Outcome): void {
@@ -235,6 +256,7 @@ export class Calls {
   /** Ends all calls and closes all connections. */
   close(): void {
     this.#closing.abort();
+    this.#limits.steering?.close();
     this.#caller.close();
   }
 }

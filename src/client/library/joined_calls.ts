@@ -141,7 +141,8 @@ export class JoinedCalls {
         lane.isStrong && written.has(key) ||
         // The default keyspace may have changed since the lane was created.
         keyspace !== calls[begin]!.request.keyspace ||
-        limits.timeoutMs !== calls[begin]!.limits.timeoutMs || level !== calls[begin]!.level;
+        limits.timeoutMs !== calls[begin]!.limits.timeoutMs ||
+        limits.isElastic !== calls[begin]!.limits.isElastic || level !== calls[begin]!.level;
       if (isOver) {
         this.#send(lane, calls.slice(begin, at));
         begin = at;
@@ -218,7 +219,9 @@ export class JoinedCalls {
   }
 
   #repeat(call: Call, failure: Failure): void {
-    if (this.#calls.clock.nowMs() >= call.limits.endMs) call.resolve(fail(failure));
+    // The time has gone into the other values of the answer.
+    if (failure.code === "too_large" && call.limits.isElastic) this.#sendAlone(call, this.#calls.begin({}));
+    else if (this.#calls.clock.nowMs() >= call.limits.endMs) call.resolve(fail(failure));
     else this.#sendAlone(call, this.#calls.remainingOf(call.limits));
   }
 

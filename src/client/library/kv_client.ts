@@ -514,10 +514,12 @@ export class KvClient implements AsyncDisposable {
   ): Promise<Result<Reply, Failure>> {
     const { calls, joined } = this.#parts;
     const { level } = this.#defaults;
+    let readMs: number | undefined;
     return this.#queue.run(options, (limits) =>
       steps((request) =>
         new Promise((resolve) => {
-          const [left, done] = [calls.remainingOf(limits), this.#settling(whole, resolve)];
+          if (request.op === "get") readMs = calls.clock.nowMs();
+          const [left, done] = [{ ...calls.remainingOf(limits), readMs }, this.#settling(whole, resolve)];
           if (request.op === "get") calls.start({ ...request, level: request.level ?? level }, left, done);
           else joined.write(request, left, level, done);
         })

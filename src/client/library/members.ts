@@ -7,13 +7,14 @@ import type { Calls } from "./calls.ts";
 const ASK_MS = 2000;
 
 /** Lets `caller` try all members that the replicas of `cluster` report, until `calls` is closed. */
-export function followMembers(caller: Caller, calls: Calls, cluster: string): void {
+export function followMembers(caller: Caller, calls: Calls, cluster: string, onPeerDown: () => void): void {
   const ask = async (): Promise<void> => {
     const { result, replica } = await caller.request({ op: "status", brief: true });
     if (calls.isClosed) return;
     if (!result.ok) caller.turnAway(replica);
     else if (result.value.kind === "status" && result.value.status.cluster === cluster) {
       caller.tryPeersOf(result.value.status, replica);
+      if (result.value.status.peers.some(({ alive }) => !alive)) onPeerDown();
     }
     cancel = later();
   };

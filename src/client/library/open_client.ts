@@ -7,6 +7,7 @@ import { KvClient } from "./kv_client.ts";
 import { followMembers } from "./members.ts";
 import { OnceWrites } from "./once_writes.ts";
 import { QuartetError } from "./quartet_error.ts";
+import { Steering } from "./steering.ts";
 
 /** A healthy replica answers a request within this time, unless its `request_timeout_ms` was raised. */
 export const ATTEMPT_MS = 2500;
@@ -22,17 +23,29 @@ export interface ClientDefaults {
 /** Waits until a replica answers. The time limit of `caller` is that of one attempt. Throws `QuartetError`. */
 export async function openClient(
   caller: Caller,
-  { keyspace, level, discover = true, timeout_ms = 2 * caller.timeoutMs }: ClientDefaults,
+  { keyspace, level, discover = true, timeout_ms }: ClientDefaults,
 ): Promise<KvClient> {
-  const calls = new Calls(caller, { attemptMs: caller.timeoutMs, timeoutMs: timeout_ms });
+  const steering = new Steering(caller);
+  const calls = new Calls(caller, {
+    attemptMs: caller.timeoutMs,
+    timeoutMs: timeout_ms ?? 2 * caller.timeoutMs,
+    isElastic: timeout_ms === undefined,
+    steering,
+  });
   const answer = await calls.send({ op: "status", brief: true }, calls.begin({}));
   if (!answer.ok) {
     calls.close();
     throw new QuartetError(answer.failure);
   }
+  caller.spread();
   if (discover && answer.value.kind === "status") {
     caller.tryPeersOf(answer.value.status, caller.coordinator);
-    followMembers(caller, calls, answer.value.status.cluster);
+    followMembers(
+      caller,
+      calls,
+      answer.value.status.cluster,
+      () => steering.own.onPeerDown(calls.clock.nowMs()),
+    );
   }
   const writes = new OnceWrites(calls);
   const parts = {

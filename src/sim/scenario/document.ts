@@ -138,8 +138,8 @@ const DISK: Shape<DiskProfile> = {
 };
 
 const CLIENTS: Shape<ClientProfile> = {
-  kinds: { timeoutMs: DURATION, backOffMs: DURATION, sessions: FLAG, batches: FLAG },
-  defaults: { timeoutMs: 3000, backOffMs: 0, sessions: false, batches: false },
+  kinds: { timeoutMs: DURATION, backOffMs: DURATION, sessions: FLAG, batches: FLAG, steers: FLAG },
+  defaults: { timeoutMs: 3000, backOffMs: 0, sessions: false, batches: false, steers: false },
 };
 
 const CLOCK: Shape<ClockProfile> = {

@@ -13,6 +13,7 @@ import { withBatches } from "./draw_batches.ts";
 import { withExpiry } from "./draw_expiry.ts";
 import { FOUNDER, withFounder } from "./draw_founder.ts";
 import { drawMoves } from "./draw_moves.ts";
+import { withSickness } from "./draw_sickness.ts";
 import {
   type ClientProfile,
   type ClockProfile,
@@ -103,6 +104,9 @@ const WITHOUT_FILE: DrawOptions = {
 /** Share of seeds with values that expire, and with wrong clocks. */
 const EXPIRY_PER_MILLE = 200;
 
+/** Share of the seeds without moves that have sick replicas. */
+const SICKNESS_PER_MILLE = 200;
+
 /** Share of keyspaces with siblings. */
 const SIBLINGS_PER_MILLE = 250;
 
@@ -149,6 +153,9 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const hasSiblings = (plain.cluster.keyspace["main"] as Partial<KeyspaceConfig>).siblings;
   const scenario = isOpen && !plain.clients.sessions && !hasSiblings ? withBatches(plain) : plain;
   if (hasFounder) return withFounder(scenario);
+  if (isOpen && !moves && Random.of(seed, "has sickness").chance(SICKNESS_PER_MILLE)) {
+    return withSickness(scenario);
+  }
   const isDrawn = !options.moves && !options.mode && Random.of(seed, "has expiry").chance(EXPIRY_PER_MILLE);
   return options.expiry ?? isDrawn ? withExpiry(scenario, options.faults ?? DRAWN_FAULTS) : scenario;
 }
@@ -386,7 +393,7 @@ export function drawClients(
   random: Random,
   given: Pick<ClientProfile, "sessions" | "batches">,
 ): ClientProfile {
-  return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, ...given };
+  return { timeoutMs: random.pick([1000, 3000, 6000]), backOffMs: 400, steers: false, ...given };
 }
 
 /** What all clients of a run have in common. */

@@ -120,6 +120,8 @@ export interface ClientProfile {
   readonly sessions: boolean;
   /** Whether puts or gets that begin together are sent as one batch. */
   readonly batches: boolean;
+  /** Whether clients leave a slow replica, as the library does. */
+  readonly steers: boolean;
 }
 
 /** The initial error of one replica's clock, and its drift. */
