@@ -38,14 +38,7 @@ export class Lateness {
     this.#forUsual = Math.min(1, this.#forUsual + SHARE);
   }
 
-  /** Whether a stranded request is sent again. That is paid for by checking less often what is usual. */
-  takeFetch(op: string, waitedMs: number): boolean {
-    if (!this.#isLate(op, waitedMs)) return false;
-    this.#forUsual = Math.max(-SAVED_MAX, this.#forUsual - 1);
-    return true;
-  }
-
-  #isLate(op: string, waitedMs: number): boolean {
+  isLate(op: string, waitedMs: number): boolean {
     return waitedMs >= this.#lateMs(this.#usualMs.get(op) ?? 0);
   }
 
@@ -54,7 +47,7 @@ export class Lateness {
    * too, so now and then a request gets one that is not late. Requires: it has waited `LATE_MS_MIN`.
    */
   takeSecond(op: string, waitedMs: number): boolean {
-    if (this.#forLate >= 1 && this.#isLate(op, waitedMs)) this.#forLate--;
+    if (this.#forLate >= 1 && this.isLate(op, waitedMs)) this.#forLate--;
     else if (this.#forUsual >= 1) this.#forUsual--;
     else return false;
     return true;

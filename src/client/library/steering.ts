@@ -230,11 +230,20 @@ export class Steering {
       // A later write must not overtake an earlier one.
       if (flight.isWrite && hasEarlierWrite) continue;
       hasEarlierWrite ||= flight.isWrite;
+      // A stand-in wins even if all replicas are slow, so a read is the better test.
+      if (!isRepeatable(flight) && this.#hasWaitingRead(nowMs)) continue;
       const second = this.#lateness.bestOf(free.filter((id) => !asked.includes(id)), nowMs, waitedMs);
       if (second !== undefined && this.#lateness.takeSecond(request.op, waitedMs)) {
         return this.#try(nowMs, flight, second);
       }
     }
+  }
+
+  #hasWaitingRead(nowMs: number): boolean {
+    for (const [{ isWrite, isStranded, sentMs }] of this.#flights) {
+      if (!isWrite && !isStranded) return nowMs - sentMs >= LATE_MS_MIN / 2;
+    }
+    return false;
   }
 
   #try(askedMs: number, flight: Flight, replica: string): void {
@@ -291,7 +300,7 @@ export class Steering {
       if (!isStranded) continue;
       this.#lateness.onStranded(asked[0]!, nowMs - sentMs);
       if (!isRepeatable(flight) || asked.includes(coordinator) || isWrite && hasEarlierWrite) continue;
-      if (this.#lateness.takeFetch(request.op, nowMs - sentMs)) this.#askSecond(nowMs, flight, coordinator);
+      if (this.#lateness.isLate(request.op, nowMs - sentMs)) this.#askSecond(nowMs, flight, coordinator);
       else hasEarlierWrite ||= isWrite;
     }
   }
