@@ -104,6 +104,7 @@ const IMPORTS: ImportTable = {
     "client/clock.ts",
     "client/library/kv_client.ts",
     "client/library/open_client.ts",
+    "client/library/steering.ts",
     "client/watch.ts",
     "checker",
     "consensus",

@@ -294,6 +294,8 @@ export class Raft<C> {
   }
 
   #preCampaign(): void {
+    // An excluded member must notice too that nobody leads, because only an operator may be able to help.
+    if (!this.isComplete) this.#leader = undefined;
     this.#timer.restart(this.#nowMs);
     if (!this.#mayCampaign) return;
     this.#beginBallot("pre_candidate", { term: this.#term + 1, pre: true });

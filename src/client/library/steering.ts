@@ -159,7 +159,9 @@ export class Steering {
     flight.sentMs = nowMs;
     flight.asked = [candidates[0]!];
     this.#flights.set(flight, flight);
-    this.#caller.send(sent, Math.max(1, Math.round(flight.endMs - nowMs)), (outcome) => {
+    // Some time is kept for the read at its own level.
+    const share = sent === flight.request || flight.isWrite ? 1 : 3 / 4;
+    this.#caller.send(sent, Math.max(1, Math.round(share * (flight.endMs - nowMs))), (outcome) => {
       const [{ result }, endedMs] = [outcome, clock.nowMs()];
       if (flight.isStranded) this.#lateness.onStranded(flight.asked[0]!, endedMs - nowMs);
       if (!this.#flights.has(flight)) return;
@@ -325,7 +327,7 @@ function isGood({ result }: Outcome): boolean {
 }
 
 function isRefusalOfAddition({ code }: Failure, { isWrite }: Flight): boolean {
-  return code === "malformed_request" || !isWrite && (code === "unavailable" || code === "no_leader");
+  return code === "malformed_request" || !isWrite && ["unavailable", "no_leader", "timeout"].includes(code);
 }
 
 /** The request may come from a program without type checks. */
