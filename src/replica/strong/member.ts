@@ -73,7 +73,7 @@ export class Member {
       history,
       batchBytesMax,
       keptBytesMax: settings.segmentBytes,
-      isCatchingUp: () => this.#sender.isCatchingUp(core.queue.now.monotonicMs),
+      isCatchingUp: () => this.#sender.isCatchingUp,
       onStored: (keptFrom) => this.#compact(keptFrom),
       onStamp: (stamp) => clock.observe(stamp),
       onWrongHash: () => this.copies.onWrongHash(),
@@ -208,6 +208,8 @@ export class Member {
   tick(): void {
     this.act((raft) => raft.tick(this.nowMs));
     this.#sender.tick(this.nowMs);
+    const { log, leading } = this.#raft!;
+    this.#sender.trackLags(this.nowMs, (name) => log.lastIndex - (leading?.progressOf(name)?.match ?? 0));
     this.copies.warn(this.#raft!);
   }
 

@@ -10,7 +10,7 @@ import { resultChars } from "./transaction.ts";
 const RESEND_MS = 500;
 const TRIES_MAX = 20;
 
-/** A member that has received a snapshot should catch up with the log within this time. */
+/** After a snapshot, the log is kept for a member until it has not gained on the leader for this long. */
 const CATCH_UP_MS = 10_000;
 
 /**
@@ -42,8 +42,8 @@ export class SnapshotSender {
   readonly #bytesMax: number;
   readonly #outgoing = new Map<MemberName, Outgoing>();
   #lastId = 0;
-  /** The time when a member last completed a snapshot, or reported needing no snapshot. */
-  #endedMs = -Infinity;
+  /** The members that catch up after a snapshot: the fewest entries that each has lacked, and when. */
+  readonly #gaining = new Map<MemberName, { readonly lag: number; readonly atMs: number }>();
 
   constructor(options: {
     /** The maximum size of the values in one part. A larger value gets its own part. */
@@ -66,8 +66,8 @@ export class SnapshotSender {
   }
 
   /** Whether a member is receiving a snapshot, or may be catching up after one. */
-  isCatchingUp(nowMs: number): boolean {
-    return nowMs - this.#endedMs < CATCH_UP_MS ||
+  get isCatchingUp(): boolean {
+    return this.#gaining.size > 0 ||
       [...this.#outgoing.values()].some(({ tryCount }) => tryCount < 3);
   }
 
@@ -103,11 +103,20 @@ export class SnapshotSender {
     outgoing.tryCount = 0;
     if (index !== undefined || needless) {
       this.drop(from);
-      this.#endedMs = nowMs;
+      this.#gaining.set(from, { lag: Infinity, atMs: nowMs });
       return this.#onEnd(from, outgoing.applied.index, { isStored: index !== undefined });
     }
     if (storing || part !== outgoing.part.part || outgoing.part.last) return;
     this.#sendNext(outgoing, outgoing.part.term, part, nowMs);
+  }
+
+  /** Notes which members still gain on the leader. `lagOf` returns the number of entries that one lacks. */
+  trackLags(nowMs: number, lagOf: (name: MemberName) => number): void {
+    for (const [name, best] of this.#gaining) {
+      const lag = lagOf(name);
+      if (lag < best.lag) this.#gaining.set(name, { lag, atMs: nowMs });
+      else if (nowMs - best.atMs >= CATCH_UP_MS) this.#gaining.delete(name);
+    }
   }
 
   /** Sends unacknowledged parts again. */
