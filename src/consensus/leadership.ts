@@ -43,6 +43,9 @@ const SHORT_WAIT_MS = 5;
 /** A spare follower stands in for one whose answer has taken this long, and twice as long as usual. */
 const LATE_MS_MIN = 10;
 
+/** Reads avoid a follower that takes this much more than twice the time of a majority. */
+const SLOW_MARGIN_MS = 20;
+
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
   readonly self: MemberName;
@@ -244,7 +247,7 @@ export class Leadership<C> {
     if (progress === undefined) return;
     const nowMs = this.#options.nowMs();
     progress.heardMs = nowMs;
-    progress.round = Math.max(progress.round, round);
+    progress.onRoundConfirmed(round, nowMs);
     if (rejected === undefined) progress.onMatch(match, nowMs);
     else {
       mark("raft: the leader goes back to an earlier entry of a follower");
@@ -362,16 +365,33 @@ export class Leadership<C> {
   /**
    * Asks just enough members for a majority to confirm the ReadIndex round, preferring those that answered
    * most recently. Members in `served` confirm the round by acknowledging their entries, and so are skipped.
+   * The round does not count on slow members.
    */
   #askForRound(served: ReadonlySet<MemberName>): void {
     const { voters } = this.#log.membership;
-    const others = voters.filter((voter) => voter !== this.#options.self && !served.has(voter));
-    const neededCount = majorityOf(voters.length) - (voters.length - others.length);
+    const prompt = this.#promptVoters(served);
+    const others = prompt.filter((voter) => voter !== this.#options.self && !served.has(voter));
+    const neededCount = majorityOf(voters.length) - (prompt.length - others.length);
     if (neededCount > 0) {
       others.sort((a, b) => this.#progress.get(b)!.heardMs - this.#progress.get(a)!.heardMs);
       this.#ask(others.slice(0, neededCount));
     }
     this.#confirmReads();
+  }
+
+  /** The voters that confirm a round about as fast as the fastest majority, which is among them. */
+  #promptVoters(served: ReadonlySet<MemberName>): MemberName[] {
+    const { voters } = this.#log.membership;
+    const timesMs = voters.map((voter) => {
+      if (voter === this.#options.self) return 0;
+      const progress = this.#progress.get(voter)!;
+      return Math.max(
+        progress.confirmMs(this.#options.nowMs()),
+        served.has(voter) ? progress.roundTripMs : 0,
+      );
+    });
+    const majorityMs = timesMs.toSorted((a, b) => a - b)[majorityOf(voters.length) - 1]!;
+    return voters.filter((_, i) => timesMs[i]! <= 2 * majorityMs + SLOW_MARGIN_MS);
   }
 
   #confirmReads(): void {
@@ -415,6 +435,7 @@ export class Leadership<C> {
       round: reads.latest,
       known: isKnown ? true : undefined,
     };
+    for (const name of to) this.#progress.get(name)!.onRoundSent(reads.latest, this.#options.nowMs());
     emit({ kind: "send", to, message });
   }
 

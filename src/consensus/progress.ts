@@ -24,6 +24,9 @@ export class Progress {
   #roundTripMs = 0;
   /** Whether only one append at a time is sent, until the member acknowledges further entries. */
   #isProbing = false;
+  /** The unconfirmed ReadIndex round that is being timed, and how long the last one took. */
+  #timed: { readonly round: number; readonly sentMs: number } | undefined;
+  #confirmMs = 0;
 
   constructor(next: number, nowMs: number) {
     this.next = next;
@@ -59,6 +62,22 @@ export class Progress {
   /** Whether a commit should not count on this member at present. */
   isLate(nowMs: number, timeoutMs: number): boolean {
     return this.needsSnapshot || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
+  }
+
+  /** How long the member will probably take to confirm a ReadIndex round. */
+  confirmMs(nowMs: number): number {
+    return Math.max(this.#confirmMs, nowMs - (this.#timed?.sentMs ?? nowMs));
+  }
+
+  onRoundSent(round: number, nowMs: number): void {
+    if (round > this.round) this.#timed ??= { round, sentMs: nowMs };
+  }
+
+  onRoundConfirmed(round: number, nowMs: number): void {
+    this.round = Math.max(this.round, round);
+    if (this.#timed === undefined || round < this.#timed.round) return;
+    this.#confirmMs = nowMs - this.#timed.sentMs;
+    this.#timed = undefined;
   }
 
   /** Entries up to `last` were sent. */
