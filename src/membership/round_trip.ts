@@ -17,6 +17,15 @@ export class RoundTrip {
     return this.#tripsMs.length === 0 ? undefined : rounded(Math.min(...this.#tripsMs));
   }
 
+  get lastMs(): number | undefined {
+    return this.#tripsMs.at(-1);
+  }
+
+  /** Whether the last trip took more than twice as long as those before it. */
+  get hasJumped(): boolean {
+    return this.#tripsMs.length > 1 && this.lastMs! > 2 * Math.max(...this.#tripsMs.slice(0, -1));
+  }
+
   tell(nowMs: number): readonly number[] {
     return (this.#offsetMs === undefined ? [nowMs] : [nowMs, nowMs + this.#offsetMs]).map(rounded);
   }

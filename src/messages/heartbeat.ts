@@ -151,6 +151,8 @@ export const HEARTBEAT = record({
   "lives?": LIVES,
   /** See `membership/round_trip.ts`. */
   "times?": list(FINITE),
+  /** In milliseconds: the sender's recent pauses together, a write to its disk, and its round trip to a majority. */
+  "delays?": record({ "pause?": FINITE, "disk?": FINITE, "link?": FINITE }),
   /** What the sender's directory has reached on disk. Absent until the sender has stored a start. */
   "start?": START,
   /** The last `start` that the sender has accepted from the receiver (HAZARD H32). */

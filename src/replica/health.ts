@@ -4,6 +4,7 @@ import type { Settings } from "../config/cluster.ts";
 import type { Keyspace } from "../placement/keyspace.ts";
 import { EVENTUAL_LEVELS, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
 import type { Status } from "../protocol/status.ts";
+import { DELAY_KINDS, type Delays, type Slowness } from "./core/slowness.ts";
 
 /** A round trip or a sync is slow from this share of `request_timeout_ms` on. */
 const SLOW_SHARE = 0.1;
@@ -11,25 +12,50 @@ const SLOW_SHARE = 0.1;
 /** Fewer recent failures are not worth a warning. */
 const FAILURES_MIN = 3;
 
+/** A replica is named when it has been slower than the others for this long. */
+const SLOW_FOR_MS = 3000;
+
+interface Measured {
+  /** How far the clock is ahead of the others. */
+  readonly leadMs: number;
+  readonly delays: Delays;
+  readonly slowness: Slowness;
+}
+
 type Unserved = NonNullable<Status["unserved"]>[number];
 
-/** `leadMs` is how far the clock is ahead of the others. */
 export function healthOf(
   status: Status,
   keyspaces: Iterable<Keyspace>,
   settings: Settings,
-  leadMs: number,
+  measured: Measured,
 ): Pick<Status, "unserved" | "symptoms"> {
   const counted = new Map<string, readonly number[]>();
   const unserved = [...keyspaces].flatMap((keyspace) => unservedIn(keyspace, status, counted) ?? []);
   const symptoms = [...symptomsOf(status, SLOW_SHARE * settings.requestTimeoutMs)];
-  if (leadMs > settings.clockSkewMaxMs) {
+  const cause = causeOfSlowness(measured, SLOW_SHARE * settings.requestTimeoutMs);
+  if (cause !== undefined) {
+    symptoms.push({ name: "slow_replica", text: `much slower than the other replicas: ${cause}` });
+  }
+  if (measured.leadMs > settings.clockSkewMaxMs) {
     symptoms.push({
       name: "clock_ahead",
       text: "writes are refused, because the clock is too far ahead of the others; set it",
     });
   }
   return { ...(unserved.length > 0 && { unserved }), ...(symptoms.length > 0 && { symptoms }) };
+}
+
+function causeOfSlowness({ delays, slowness }: Measured, slowMs: number): string | undefined {
+  const kind = DELAY_KINDS.find((each) => slowness.slowForMs(each) >= SLOW_FOR_MS);
+  const ms = (kind && delays[kind]) ?? 0;
+  // A replica may be far away on purpose, so a link has the same limit as any round trip.
+  if (ms < (kind === "link" ? slowMs : slowMs / 4)) return undefined;
+  if (kind === "pause") {
+    return "the process has stood still again and again; check for swapping and CPU limits";
+  }
+  if (kind === "disk") return `a write takes ${ms} ms; check the disk`;
+  return `a round trip to a majority takes ${ms} ms; check its network`;
 }
 
 function unservedIn(

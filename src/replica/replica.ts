@@ -104,6 +104,7 @@ export class Replica {
   /** Handles one event and returns its effects. */
   step(now: Now, event: Event): readonly Effect[] {
     this.#queue.now = now;
+    this.#queue.slowness.onEvent(now.monotonicMs);
     if (isWork(event)) this.#workedMs = now.monotonicMs;
     switch (event.kind) {
       case "tick":
@@ -156,8 +157,16 @@ export class Replica {
     );
   }
 
-  /** How long the replica needs no tick, unless an event comes before. */
+  /** How long the replica needs no tick, unless an event comes before. A later tick counts as a pause. */
   restMs(): number {
+    const { slowness } = this.#queue;
+    // A rest would hide most of the next pause.
+    const restMs = slowness.pauseMs > 0 ? 0 : this.#idleMs();
+    slowness.expectTick(Math.min(restMs, REST_MS_MAX));
+    return restMs;
+  }
+
+  #idleMs(): number {
     const {
       directory,
       strong,
@@ -407,7 +416,11 @@ export class Replica {
     };
     return {
       ...status,
-      ...healthOf(status, topology.keyspaces.values(), config.settings, peers.computeLeadMs()),
+      ...healthOf(status, topology.keyspaces.values(), config.settings, {
+        leadMs: peers.computeLeadMs(),
+        delays: peers.ownDelays(),
+        slowness: this.#queue.slowness,
+      }),
     };
   }
 }

@@ -21,6 +21,7 @@ import type { Message } from "../../messages/envelope.ts";
 import type { Effect, HostNews, Ticket } from "./event.ts";
 import { MemoryGuard } from "./memory_guard.ts";
 import { RequestMeter } from "./request_meter.ts";
+import { Slowness } from "./slowness.ts";
 import { Traces } from "./traces.ts";
 
 /** The first id of internal requests; further ids count down. Invariant: hosts never use ids this low. */
@@ -35,6 +36,7 @@ export class EffectQueue {
   /** Decides whether there is disk space for new writes. */
   readonly disk = new DiskGuard(() => this.#waitingBytes);
   readonly meter = new RequestMeter();
+  readonly slowness = new Slowness();
   /** The open traces. The answer to a traced request passes through its trace. */
   readonly traces = new Traces({
     nowMs: () => this.now.monotonicMs,
@@ -97,6 +99,7 @@ export class EffectQueue {
     this.#waitingBytes += bytes;
     this.memory.take(writes);
     const ticket = this.#nextTicket++;
+    this.slowness.onWrite(ticket, bytes);
     this.#waiting.set(ticket, (result) => {
       this.#waitingBytes -= bytes;
       if (result.kind === "disk_full") this.#refusedBytes = Math.max(bytes, this.#refusedBytes ?? 0);
@@ -212,6 +215,7 @@ export class EffectQueue {
 
   /** Passes a store result to its callback. */
   onStored(ticket: Ticket, result: StoreResult): void {
+    this.slowness.onStored(ticket);
     const then = this.#waiting.get(ticket);
     this.#waiting.delete(ticket);
     then?.(result);

@@ -17,6 +17,7 @@ import { ClockWatch } from "./clock_watch.ts";
 import type { EffectQueue } from "./effect_queue.ts";
 import type { Effect } from "./event.ts";
 import { Reach } from "./reach.ts";
+import { type DelayKind, type Delays, medianOf, SLOW_MS_MIN } from "./slowness.ts";
 
 /** The maximum number of epochs that are remembered for each member. */
 const EPOCHS_MAX = 8;
@@ -40,6 +41,11 @@ interface Peer {
   epoch: string | undefined;
   isRecovering: boolean;
   roundTrip: RoundTrip;
+  /** Whether the round trip is being measured again, and does not count until then. */
+  isTripInDoubt?: boolean;
+  /** Whether a Raft message has arrived since the last heartbeat. */
+  hasSentRaft?: boolean;
+  delays?: Delays | undefined;
   /** Why the member does not count or vote, according to its last heartbeat. */
   reason?: string | undefined;
   /** Whether the last heartbeat to the member reported this replica as recovering; initially true. */
@@ -83,6 +89,8 @@ export class Peers {
    */
   #isRecovered = false;
   #leadMs: number | undefined;
+  /** The delays of this replica at the last tick. */
+  #delays: Delays = {};
   /** The wall clock at time 0 of the monotonic clock, according to the last tick. */
   #zeroMs: number | undefined;
   readonly #clocks = new ClockReadings();
@@ -300,6 +308,8 @@ export class Peers {
     this.#leadMs = undefined;
     this.#clocks.hear(id, heartbeat.wall_ms, this.#queue.now);
     peer.roundTrip.hear(heartbeat.times ?? [], this.#queue.now.monotonicMs);
+    this.#onTrip(peer);
+    peer.delays = heartbeat.delays;
     peer.isRecovering = heartbeat.recovering;
     peer.reason = heartbeat.reason;
     peer.epoch = heartbeat.epoch;
@@ -311,6 +321,53 @@ export class Peers {
     this.#queue.send([id], this.#heartbeat("heartbeat_ack", peer, reached && { reached }));
   }
 
+  /**
+   * Measures all links again when one within a Raft group turns slow. Followers seldom talk to each other, so if
+   * the whole network slows down, their old times would make the leader believe that it alone is slow.
+   */
+  #onTrip(peer: Peer): void {
+    const { roundTrip, hasSentRaft, isTripInDoubt } = peer;
+    peer.isTripInDoubt = peer.hasSentRaft = false;
+    if (!hasSentRaft || isTripInDoubt || !roundTrip.hasJumped || roundTrip.lastMs! < SLOW_MS_MIN) return;
+    for (const [id, other] of this.#peers) {
+      if (other === peer || other.isTripInDoubt || !this.isAlive(id)) continue;
+      other.isTripInDoubt = true;
+      if (this.#detector.isLarge && !other.hasSentRaft) this.#sendHeartbeat(other);
+    }
+  }
+
+  /** The last round trip to a peer; `Infinity` if it is dead, or the time is not known. */
+  tripMs(id: ReplicaId): number {
+    const peer = this.#peers.get(id);
+    return this.isAlive(id) && !peer!.isTripInDoubt ? peer!.roundTrip.lastMs ?? Infinity : Infinity;
+  }
+
+  ownDelays(): Delays {
+    const { pauseMs, diskMs } = this.#queue.slowness;
+    const linkMs = medianOf(this.ids().map((id) => this.tripMs(id)));
+    const delays: { [Kind in DelayKind]?: number } = {};
+    if (pauseMs > 0) delays.pause = Math.round(pauseMs);
+    if (diskMs !== undefined) delays.disk = Math.round(diskMs);
+    if (linkMs < Infinity) delays.link = Math.round(linkMs);
+    return delays;
+  }
+
+  /** A delay as a live peer has reported it. Older versions report none. */
+  reportedMs(id: ReplicaId, kind: DelayKind): number | undefined {
+    const delays = this.isAlive(id) ? this.#peers.get(id)!.delays : undefined;
+    return kind === "pause" ? delays && (delays.pause ?? 0) : delays?.[kind];
+  }
+
+  /** The longest known delay that a request would meet at a replica, which may be this one. */
+  delayMs(id: ReplicaId): number {
+    const peer = this.#peers.get(id);
+    const { pause = 0, disk = 0, link = 0 } = (id === this.#selfId ? this.#delays : peer?.delays) ?? {};
+    return Math.max(pause, disk, link, peer?.roundTrip.lastMs ?? 0);
+  }
+
+  readonly #usualMs = (kind: DelayKind): number =>
+    medianOf(this.ids().flatMap((id) => this.reportedMs(id, kind) ?? []));
+
   /** Called when another message has carried a heartbeat. */
   onCarried(): void {
     this.#detector.onCarried(this.#queue.now.monotonicMs);
@@ -318,6 +375,8 @@ export class Peers {
 
   /** Called when a Raft message has arrived. */
   onRaft(id: ReplicaId): void {
+    const peer = this.#peers.get(id);
+    if (peer) peer.hasSentRaft = true;
     this.#detector.onRaft(id, this.#queue.now.monotonicMs);
   }
 
@@ -353,6 +412,8 @@ export class Peers {
     this.#leadMs = undefined;
     const nowMs = this.#queue.now.monotonicMs;
     this.#reach.tick(nowMs);
+    this.#delays = this.ownDelays();
+    this.#queue.slowness.tick(this.#delays, this.#usualMs);
     const zeroMs = this.#queue.now.wallMs - nowMs;
     if (Math.abs(zeroMs - (this.#zeroMs ?? zeroMs)) >= JUMP_MS_MIN) this.#detector.hurry();
     this.#zeroMs = zeroMs;
@@ -508,6 +569,7 @@ export class Peers {
       known_epochs: peer.epochs,
       wall_ms: this.#queue.now.wallMs,
       times: peer.roundTrip.tell(this.#queue.now.monotonicMs),
+      delays: this.ownDelays(),
       recovering: this.#isRecovering(),
       ...(this.#hasClusterChanged() ? { settled: true } : {}),
       ...this.#reportFor(peer.member.id),

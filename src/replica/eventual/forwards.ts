@@ -3,8 +3,11 @@
  *
  * If a coordinator rejects a write without applying it, another replica coordinates the write if possible,
  * preferably this replica. If a coordinator rejects a get, this replica coordinates the get, provided that
- * enough replicas are reachable. If the coordinator of a get is silent or dies, the get is also sent to
- * another coordinator, if possible.
+ * enough replicas are reachable. If the coordinator of a get is late, silent or dead, the get is also
+ * sent to another coordinator, if possible.
+ *
+ * Coordinators take turns, and one that is much slower than another loses its turn. No client can therefore rely on
+ * meeting the same one twice. A replica that coordinates its own clients' requests keeps them, however slow it is.
  *
  * A write is not retried after a timeout. Why: a silent coordinator may have performed the write (HAZARD
  * H15). A retry would create a second version, which may overwrite a write that another client made after
@@ -26,6 +29,7 @@ import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
+import { isMuchSlower } from "../core/slowness.ts";
 import type { Trace } from "../core/trace.ts";
 import type { ForwardedMessage, ForwardMessage } from "../../messages/copies.ts";
 
@@ -38,6 +42,9 @@ const HEARD_MS_MAX = 40;
  */
 const HEARTBEAT_WAIT_MS = 250;
 const HEARTBEAT_WAIT_TICKS = 6;
+
+/** A get goes to a second coordinator after this time, if that one is likely to be much faster. */
+const LATE_GET_MS = 150;
 
 /** The base for the numbers of forwarded requests, far above the numbers of other requests to peers. */
 const ROUNDS_BEGIN = 2 ** 51;
@@ -103,6 +110,8 @@ export class Forwards {
   readonly #turns = new WeakMap<Keyspace, Map<readonly ReplicaId[], number>>();
   /** Writes that wait for a heartbeat from their coordinator. */
   readonly #waiting = new Set<Pending>();
+  /** For how long each coordinator had owed its oldest answer at the last tick. */
+  readonly #owedMs = new Map<ReplicaId, number>();
   readonly #life: number;
   #lastRound: number;
   #tickedMs = -Infinity;
@@ -141,7 +150,7 @@ export class Forwards {
     if (!isSpread && isAble && !isShort) return selfId;
     const live = counted(replicas).filter((id) => id !== selfId || !isShort);
     const heard = live.filter((id) => id === selfId || !this.#core.peers.isSilent(id));
-    if (heard.length > 0) return this.#nextOf(keyspace, replicas, heard);
+    if (heard.length > 0) return this.#nextOf(keyspace, replicas, this.#promptOf(heard));
     mark("forwards: all replicas of the key are silent");
     return isBound && !isAble ? live[0] : selfId;
   }
@@ -199,11 +208,47 @@ export class Forwards {
    */
   tick(): void {
     const { queue, peers } = this.#core;
+    this.#leaveSlow();
     this.#leaveSilent();
     for (const pending of this.#waiting) {
       const isLate = queue.now.monotonicMs - pending.askedMs >= HEARTBEAT_WAIT_MS;
       const isGone = !peers.isAlive(pending.asked.at(-1)!);
       if (isGone || ++pending.waitedTicks! > HEARTBEAT_WAIT_TICKS && isLate) this.#takeOver(pending);
+    }
+  }
+
+  #delayMs(id: ReplicaId): number {
+    return Math.max(this.#core.peers.delayMs(id), this.#owedMs.get(id) ?? 0);
+  }
+
+  /** Those of `ids` that are not much slower than the fastest. */
+  #promptOf(ids: readonly ReplicaId[]): readonly ReplicaId[] {
+    const delaysMs = ids.map((id) => this.#delayMs(id));
+    const bestMs = Math.min(...delaysMs);
+    return ids.filter((_, i) => !isMuchSlower(delaysMs[i]!, bestMs));
+  }
+
+  /** Notes which coordinators owe answers, and sends late gets to a second one. */
+  #leaveSlow(): void {
+    const { queue: { now: { monotonicMs: nowMs } }, counted, selfId } = this.#core;
+    if (this.#owedMs.size > 0) this.#owedMs.clear();
+    // After a pause of this process, the answers may only be unread.
+    if (nowMs - this.#tickedMs >= LATE_GET_MS) return;
+    for (const { asked, askedMs } of this.#pending) {
+      const id = asked.at(-1)!;
+      this.#owedMs.set(id, Math.max(this.#owedMs.get(id) ?? 0, nowMs - askedMs));
+    }
+    for (const pending of this.#pending) {
+      const { asked, askedMs, forward: { request, replicas, trace } } = pending;
+      const waitedMs = nowMs - askedMs;
+      if (request.op !== "get" || request.level === "ALL" || asked.length > 1 || waitedMs < LATE_GET_MS) {
+        continue;
+      }
+      const faster = counted(replicas).filter((id) => isMuchSlower(waitedMs, this.#delayMs(id)));
+      if (faster.length === 0) continue;
+      mark("forwards: coordinator of a get is late");
+      trace?.step("deadline", { replicas: [...asked] });
+      this.#ask(pending, faster.includes(selfId) ? selfId : faster[0]!);
     }
   }
 

@@ -3,14 +3,23 @@ import { mark } from "../../base/mark.ts";
 import type { MemberName } from "../../consensus/messages.ts";
 import type { Raft } from "../../consensus/raft.ts";
 import type { Command } from "../../messages/command.ts";
+import type { ReplicaId } from "../../membership/replica_id.ts";
+import { isMuchSlower, medianOf } from "../core/slowness.ts";
 import { CatchUpCheck, nextMembership, replicaOf, wantedReplicas } from "./members.ts";
 import { directoryOf, type GroupOptions } from "./options.ts";
 import type { Member } from "./member.ts";
+
+/** A leader that got its role by a handover keeps it for this many election timeouts, even if it is slow. */
+const STAY_TIMEOUTS = 10;
+
+/** The pause between two handovers of one slow member doubles up to this time. */
+const PAUSE_MS_MAX = 10 * 60_000;
 
 export class LeaderDuties {
   readonly #member: Member;
   readonly #options: GroupOptions;
   readonly #catchUp: CatchUpCheck;
+  #slowHandover = { atMs: -Infinity, pauseMs: 0 };
 
   constructor(member: Member, options: GroupOptions) {
     this.#member = member;
@@ -39,6 +48,41 @@ export class LeaderDuties {
     if (isUnfit && member.transfer(undefined)) {
       mark("group: a leader with a full or slow disk, little memory or a wrong copy hands over");
     }
+    if (leading.mayHandOver) this.#handOverIfSlow(raft);
+  }
+
+  #handOverIfSlow(raft: Raft<Command>): void {
+    const { nowMs } = this.#member;
+    const stayMs = STAY_TIMEOUTS * this.#options.core.config.settings.electionTimeoutMs;
+    const { atMs, pauseMs } = this.#slowHandover;
+    if (!raft.isServing || nowMs - atMs < pauseMs) return;
+    if (raft.cause === "handover" && raft.leading!.lastedMs < stayMs) return;
+    const successor = this.#fasterVoter(raft);
+    if (successor === undefined || !this.#member.transfer(successor)) return;
+    mark("group: a leader that stutters or has slow links hands over");
+    const isRepeated = nowMs - atMs < 2 * PAUSE_MS_MAX;
+    this.#slowHandover = { atMs: nowMs, pauseMs: isRepeated ? Math.min(2 * pauseMs, PAUSE_MS_MAX) : stayMs };
+  }
+
+  /** A voter that would lead much faster. A slow disk is no reason, because the followers commit without it. */
+  #fasterVoter(raft: Raft<Command>): ReplicaId | undefined {
+    const { peers, queue: { slowness }, config: { settings: { electionTimeoutMs } } } = this.#options.core;
+    const stutters = slowness.slowForMs("pause") >= electionTimeoutMs / 2;
+    if (!stutters && slowness.slowForMs("link") < electionTimeoutMs) return undefined;
+    const others = raft.log.membership.voters.filter((name) => name !== raft.leader);
+    const ownMs = stutters ? slowness.pauseMs : medianOf(others.map((name) => peers.tripMs(replicaOf(name))));
+    // The news that the others are slow too may still be on its way.
+    if (!stutters && slowness.slowForMs("link") < 2 * ownMs) return undefined;
+    const delayOf = (id: ReplicaId): number =>
+      Math.max(
+        peers.reportedMs(id, "link") ?? Infinity,
+        peers.reportedMs(id, "pause") ?? 0,
+        peers.reportedMs(id, "disk") ?? 0,
+      );
+    return others.filter((name) => this.#catchUp.isCaughtUp(raft.leading!.progressOf(name)!.match))
+      .map(replicaOf).filter((id) => isMuchSlower(ownMs, delayOf(id))).sort((a, b) =>
+        delayOf(a) - delayOf(b)
+      )[0];
   }
 
   #changeMembers(raft: Raft<Command>): void {
