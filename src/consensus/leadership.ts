@@ -44,7 +44,7 @@ const SHORT_WAIT_MS = 5;
 const LATE_MS_MIN = 10;
 
 /** Reads avoid a follower that takes this much more than twice the time of a majority. */
-const SLOW_MARGIN_MS = 20;
+const SLOW_MARGIN_MS = 50;
 
 /** The state and callbacks that `Raft` passes to a `Leadership`. */
 export interface LeadershipOptions<C> {
@@ -385,10 +385,7 @@ export class Leadership<C> {
     const timesMs = voters.map((voter) => {
       if (voter === this.#options.self) return 0;
       const progress = this.#progress.get(voter)!;
-      return Math.max(
-        progress.confirmMs(this.#options.nowMs()),
-        served.has(voter) ? progress.roundTripMs : 0,
-      );
+      return Math.max(progress.confirmMs, served.has(voter) ? progress.roundTripMs : 0);
     });
     const majorityMs = timesMs.toSorted((a, b) => a - b)[majorityOf(voters.length) - 1]!;
     return voters.filter((_, i) => timesMs[i]! <= 2 * majorityMs + SLOW_MARGIN_MS);

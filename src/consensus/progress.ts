@@ -24,9 +24,9 @@ export class Progress {
   #roundTripMs = 0;
   /** Whether only one append at a time is sent, until the member acknowledges further entries. */
   #isProbing = false;
-  /** The unconfirmed ReadIndex round that is being timed, and how long the last one took. */
+  /** The unconfirmed ReadIndex round that is being timed, and how long the last two took. */
   #timed: { readonly round: number; readonly sentMs: number } | undefined;
-  #confirmMs = 0;
+  readonly #confirmsMs = [0, 0];
 
   constructor(next: number, nowMs: number) {
     this.next = next;
@@ -64,9 +64,9 @@ export class Progress {
     return this.needsSnapshot || this.#isProbing || this.isOverdue(nowMs, timeoutMs);
   }
 
-  /** How long the member will probably take to confirm a ReadIndex round. */
-  confirmMs(nowMs: number): number {
-    return Math.max(this.#confirmMs, nowMs - (this.#timed?.sentMs ?? nowMs));
+  /** How long the member takes to confirm a ReadIndex round. One late answer does not count. */
+  get confirmMs(): number {
+    return Math.min(...this.#confirmsMs);
   }
 
   onRoundSent(round: number, nowMs: number): void {
@@ -76,7 +76,11 @@ export class Progress {
   onRoundConfirmed(round: number, nowMs: number): void {
     this.round = Math.max(this.round, round);
     if (this.#timed === undefined || round < this.#timed.round) return;
-    this.#confirmMs = nowMs - this.#timed.sentMs;
+    // An answer to a later round means that a message was lost, which says nothing about speed.
+    if (round === this.#timed.round) {
+      this.#confirmsMs.shift();
+      this.#confirmsMs.push(nowMs - this.#timed.sentMs);
+    }
     this.#timed = undefined;
   }
 
