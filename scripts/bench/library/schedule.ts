@@ -23,6 +23,9 @@ export interface PhaseResult {
 /** A generator that is behind reads its answers after this many calls. */
 const BURST_MAX = 4096;
 
+/** Further calls count as failed. The library queues without a limit, and would go on offering them after their phase. */
+const PENDING_MAX = 50_000;
+
 /** Runs the phases without a pause between them. Resolves when all calls have ended. */
 export async function runPhases(
   phases: readonly Phase[],
@@ -35,6 +38,7 @@ export async function runPhases(
     const tally = { sentCount: 0, failedCount: 0, doneCount: 0, latency: new Histogram() };
     const doneBefore = doneCount;
     await pace(phase, (dueMs) => {
+      if (pendingCount >= PENDING_MAX) return void (tally.sentCount++, tally.failedCount++);
       pendingCount++;
       call(tally.sentCount++).then(() => doneCount++, () => tally.failedCount++).then(() => {
         pendingCount--;

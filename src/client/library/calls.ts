@@ -116,6 +116,8 @@ interface Call {
   leftMs: number;
   /** The first failure that was not definite. */
   unknown: Failure | undefined;
+  /** See `Terms.seconds`. */
+  openCount: number;
 }
 
 /** Sends the requests of the client library. */
@@ -194,15 +196,24 @@ export class Calls {
   start(request: Request, limits: Limits, resolve: Call["resolve"]): void {
     const isRepeatable = !isWrite(request) || "once" in request;
     const leftMs = limits.timeoutMs;
-    this.#attempt({ request, limits, isRepeatable, resolve, attempts: 0, leftMs, unknown: undefined });
+    this.#attempt({
+      request,
+      limits,
+      isRepeatable,
+      resolve,
+      attempts: 0,
+      leftMs,
+      unknown: undefined,
+      openCount: 0,
+    });
   }
 
   #attempt(call: Call): void {
-    const { request, limits: { signal }, leftMs, unknown } = call;
+    const { request, limits: { signal }, leftMs } = call;
     const attemptMs = call.limits.attemptMs +
       (request.op === "put" && request.once ? largeWriteMs(request.value?.length ?? 0) : 0);
-    if (this.isClosed) return call.resolve(fail(unknown ?? CLOSED));
-    if (signal?.aborted) return call.resolve(fail(unknown ?? aborted(signal)));
+    if (this.isClosed) return giveUp(call, CLOSED);
+    if (signal?.aborted) return giveUp(call, aborted(signal));
     // If there is no time for two attempts, one attempt gets all the remaining time. Why: a longer attempt is
     // more likely to succeed.
     const limitMs = call.isRepeatable && leftMs >= 2 * attemptMs ? attemptMs : leftMs;
@@ -216,11 +227,12 @@ export class Calls {
     });
   }
 
-  #send({ request, limits, leftMs }: Call, timeoutMs: number, done: (outcome: Outcome) => void): void {
+  #send(call: Call, timeoutMs: number, done: (outcome: Outcome) => void): void {
+    const { request, limits, leftMs } = call;
     const stretch = (limits.isElastic ? TIMEOUT_MS_MAX : leftMs) / timeoutMs;
     const { steering } = this.#limits;
     if (steering === undefined) this.#caller.send(request, timeoutMs, done, stretch);
-    else steering.send(request, { timeoutMs, stretch, readMs: limits.readMs }, done);
+    else steering.send(request, { timeoutMs, stretch, readMs: limits.readMs, seconds: call }, done);
   }
 
   #onOutcome(call: Call, { result, replica }: Outcome): void {
@@ -231,7 +243,7 @@ export class Calls {
     if (call.unknown === undefined && this.#limits.isRefusalFinal) return call.resolve(result);
     const pauseMs = PAUSES_MS[Math.min(call.attempts++, PAUSES_MS.length - 1)]!;
     call.leftMs = Math.round(call.limits.endMs - this.clock.nowMs() - pauseMs);
-    if (this.isClosed) return call.resolve(fail(call.unknown ?? CLOSED));
+    if (this.isClosed) return giveUp(call, CLOSED);
     const neededMs = TEMPORARY.has(failure.code) ? 0 : AFTER_REFUSAL_MS_MIN;
     const isOver = !isTemporary(failure) || call.leftMs <= neededMs ||
       call.unknown !== undefined && !call.isRepeatable ||
@@ -239,7 +251,7 @@ export class Calls {
     // The client switches coordinators even after the last attempt. Why: later calls must not wait for the
     // same replica again.
     if (isTemporary(failure)) this.#caller.turnAway(replica);
-    if (isOver) return call.resolve(fail(call.unknown ?? failure));
+    if (isOver) return giveUp(call, failure);
     this.clock.after(pauseMs, () => this.#attempt(call));
   }
 
@@ -259,6 +271,13 @@ export class Calls {
     this.#limits.steering?.close();
     this.#caller.close();
   }
+}
+
+/** Ends a call with its last failure, unless another of its requests may have happened. */
+function giveUp({ unknown, openCount, resolve }: Call, last: Failure): void {
+  const message =
+    "a second replica was asked too, and has not answered; the write may have happened, or may still happen";
+  resolve(fail(unknown ?? (openCount > 0 ? { code: "timeout", message } : last)));
 }
 
 /** The failure of a call that was aborted. `sent` is its request, if that is in flight. */

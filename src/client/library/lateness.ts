@@ -27,6 +27,7 @@ export class Lateness {
   /** By kind of request. */
   readonly #usualMs = new Map<string, number>();
   readonly #left = new Map<string, Record>();
+  readonly #leaders = new Map<string, string>();
   #forLate = SAVED_MAX;
   #forUsual = 0;
 
@@ -36,6 +37,11 @@ export class Lateness {
     this.#usualMs.set(op, usualMs + WEIGHT * (Math.min(tookMs, this.#lateMs(usualMs)) - usualMs));
     this.#forLate = Math.min(SAVED_MAX, this.#forLate + SHARE);
     this.#forUsual = Math.min(1, this.#forUsual + SHARE);
+  }
+
+  /** Whether any request could get a second one. */
+  get hasSaved(): boolean {
+    return this.#forLate >= 1 || this.#forUsual >= 1;
   }
 
   isLate(op: string, waitedMs: number): boolean {
@@ -48,9 +54,19 @@ export class Lateness {
    */
   takeSecond(op: string, waitedMs: number): boolean {
     if (this.#forLate >= 1 && this.isLate(op, waitedMs)) this.#forLate--;
-    else if (this.#forUsual >= 1) this.#forUsual--;
+    // An older one would be answered before the second request could win.
+    else if (this.#forUsual >= 1 && waitedMs < 2 * LATE_MS_MIN) this.#forUsual--;
     else return false;
     return true;
+  }
+
+  /** Under another leader, another replica may be the fastest way. */
+  onLeader(keyspace: string, leader: string): void {
+    if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
+      this.#forUsual = 1;
+      this.#left.clear();
+    }
+    this.#leaders.set(keyspace, leader);
   }
 
   onLeft(nowMs: number, replica: string): void {
@@ -62,14 +78,15 @@ export class Lateness {
 
   /** Called for the requests that are still at a replica which the client has left. */
   onStranded(replica: string, waitedMs: number): void {
-    const record = this.#left.get(replica)!;
-    record.waitedMs = Math.max(record.waitedMs, waitedMs);
+    const record = this.#left.get(replica);
+    if (record) record.waitedMs = Math.max(record.waitedMs, waitedMs);
   }
 
   /** The most promising replica for a request that has waited this long; the first among equals. */
-  bestOf(replicas: readonly string[], nowMs: number, waitedMs: number): string | undefined {
+  bestOf(replicas: readonly string[], nowMs: number, op: string, waitedMs: number): string | undefined {
+    const expectedMs = Math.max(waitedMs, this.#usualMs.get(op) ?? 0);
     const waitAt = (id: string): number => this.#left.get(id)?.waitedMs ?? 0;
-    return replicas.filter((id) => 2 * waitAt(id) < waitedMs || nowMs >= this.#left.get(id)!.untilMs)
+    return replicas.filter((id) => 2 * waitAt(id) < expectedMs || nowMs >= this.#left.get(id)!.untilMs)
       .sort((a, b) => waitAt(a) - waitAt(b))[0];
   }
 

@@ -8,11 +8,13 @@
  */
 import { type Level, requiredCount } from "../../protocol/level.ts";
 import type { Receipt, Reply } from "../../protocol/reply.ts";
-import type { Request } from "../../protocol/request.ts";
+import type { KeyRequest, Request } from "../../protocol/request.ts";
 import { encodeSession } from "../../protocol/tokens.ts";
 
 /** More than the defaults of `staleness_bound_ms` and `clock_skew_max_ms`. */
 const SPREAD_MS = 12_000;
+
+type Where = Pick<KeyRequest, "keyspace" | "level">;
 
 /** What the receipts of a keyspace have shown. */
 interface Known {
@@ -48,6 +50,19 @@ export class OwnWrites {
   /** Called while the coordinator misses a peer, to which writes cannot spread. */
   onPeerDown(nowMs: number): void {
     if (!this.mayLeave(nowMs)) this.#weakMs = nowMs;
+    for (const known of this.#keyspaces.values()) {
+      if (nowMs - known.writtenMs < SPREAD_MS) known.writtenMs = nowMs;
+    }
+  }
+
+  /** Whether an eventual write may be acknowledged by no more than half of its replicas. */
+  mayBeWeak(request: Request): boolean {
+    const { keyspace, level: given } = request as Where;
+    const known = this.#keyspaces.get(keyspace);
+    const level = given ?? known?.defaultLevel;
+    if (level === "QUORUM" || level === "ALL" || level === "LINEARIZABLE") return false;
+    return level === undefined || known === undefined ||
+      2 * requiredCount(level, known.copies) <= known.copies;
   }
 
   /** Called when the client leaves a coordinator, and again when a write ends there. */
@@ -95,10 +110,9 @@ export class OwnWrites {
       return request;
     }
     if (known.isStrong) return { ...request, level: "LINEARIZABLE" };
-    const needed = level !== undefined && this.mayLeave(nowMs) ? "QUORUM" : "ALL";
-    const isShort = level === undefined ||
-      requiredCount(level, known.copies) < requiredCount(needed, known.copies);
-    return isShort ? { ...request, level: needed } : request;
+    // No other level is sure to be as high as an unknown default.
+    if (level === undefined) return { ...request, level: "ALL" };
+    return 2 * requiredCount(level, known.copies) > known.copies ? request : { ...request, level: "QUORUM" };
   }
 
   #onReceipt(nowMs: number, request: Request, receipt: Receipt): void {
@@ -121,7 +135,7 @@ export class OwnWrites {
     request: Request,
     { keyspace, copies, level }: Pick<Receipt, "keyspace" | "copies" | "level">,
   ): Known {
-    const given = request as { readonly keyspace?: string; readonly level?: Level };
+    const given = request as Where;
     let known = this.#keyspaces.get(keyspace);
     if (known === undefined) {
       known = { copies, isStrong: false, defaultLevel: undefined, writtenMs: -Infinity };

@@ -11,7 +11,7 @@
 import { fail, ok } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
-import type { Failure } from "../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { isWrite, type PutManyRequest, type Request } from "../../protocol/request.ts";
 import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
@@ -41,6 +41,8 @@ export interface Terms {
   readonly stretch: number;
   /** For a renewal: when the get of its value began. */
   readonly readMs?: number | undefined;
+  /** Counts the second requests of a write that may take effect, whatever the first one says. */
+  readonly seconds?: { openCount: number };
 }
 
 interface Flight {
@@ -59,7 +61,10 @@ const STEERED: ReadonlySet<Request["op"]> = new Set(
   ["get", "get_many", "scan", "put", "put_many", "delete", "increment", "txn", "register"] as const,
 );
 const STAND_IN = { op: "status", brief: true } as const;
-const NOBODY: readonly string[] = [];
+const NONE: readonly string[] = [];
+
+/** After a request has waited this long, any client turns to another replica, whatever may still happen at the first. */
+const STALE_MS = 2500;
 
 const HELD: Failure = {
   code: "timeout",
@@ -101,7 +106,7 @@ export class Steering {
       isWrite: isWrite(request),
       endMs,
       sentMs: nowMs,
-      asked: NOBODY,
+      asked: NONE,
       isStranded: false,
     };
     this.#admit(nowMs, flight);
@@ -167,8 +172,8 @@ export class Steering {
       if (!this.#flights.has(flight)) return;
       // The program has not asked for a higher level or a session, so they must not make its call fail.
       if (
-        sent !== flight.request && !flight.isStranded && !result.ok &&
-        isRefusalOfAddition(result.failure, flight)
+        sent !== flight.request && !flight.isStranded &&
+        failuresIn(result).some((each) => isRefusalOfAddition(each, flight))
       ) {
         return this.#fly(endedMs, flight, flight.request);
       }
@@ -184,9 +189,22 @@ export class Steering {
     else if (result.ok) this.own.onRead(sent, result.value);
     if (flight.isStranded && flight.isWrite) {
       if (result.ok) this.own.onLeft(nowMs);
+      const mayRun = !isRepeatable(flight) && isUnheard(outcome) && nowMs - flight.sentMs < STALE_MS;
+      if (mayRun) this.#failBehind(flight, outcome);
       this.#release(nowMs);
     }
+    if (result.ok && "once" in sent && "receipt" in result.value) {
+      this.#lateness.onLeader(result.value.receipt.keyspace, result.value.receipt.coordinator);
+    }
     flight.done(outcome);
+  }
+
+  /** The writes that wait for this one end as they would have ended behind it, on its connection. */
+  #failBehind({ request }: Flight, outcome: Outcome): void {
+    const keys = new Set(keysOf(request));
+    const behind = new Set(this.#held.filter((each) => keysOf(each.request).some((key) => keys.has(key))));
+    this.#held = this.#held.filter((each) => !behind.has(each));
+    for (const { done } of behind) done(outcome);
   }
 
   #block({ request }: Flight): void {
@@ -212,7 +230,7 @@ export class Steering {
       if (nowMs - scheduledMs > 2 * TICK_MS_MAX) this.#stalledMs = nowMs;
       if (this.#held.some(({ endMs }) => nowMs >= endMs)) this.#release(nowMs);
       if (this.own.hasLeftLately(nowMs)) this.#fetchStranded(nowMs);
-      this.#lookForLate(nowMs);
+      if (this.#lateness.hasSaved) this.#lookForLate(nowMs);
       this.#tickLater(nowMs);
     }, { isIdle: true });
   }
@@ -223,22 +241,37 @@ export class Steering {
     const silentMs = nowMs - Math.max(this.#stalledMs, this.#caller.flowedMs(coordinator));
     const after = others.indexOf(this.#lastTried) + 1;
     const free = [...others.slice(after), ...others.slice(0, after)].filter((id) => !this.#trying.has(id));
-    let hasEarlierWrite = false;
+    const written = new Set<string>();
+    let mayLeave: boolean | undefined;
     for (const [flight] of this.#flights) {
       const { request, asked, isStranded, sentMs } = flight;
       if (isStranded || asked[0] !== coordinator) continue;
       const waitedMs = Math.min(silentMs, nowMs - sentMs);
-      if (waitedMs < LATE_MS_MIN || !this.own.mayLeave(nowMs)) return;
-      // A later write must not overtake an earlier one.
-      if (flight.isWrite && hasEarlierWrite) continue;
-      hasEarlierWrite ||= flight.isWrite;
+      if (waitedMs < LATE_MS_MIN || !(mayLeave ??= this.#mayLeave(nowMs))) return;
+      // A write must not overtake an earlier one of its key.
+      const keys = "once" in request ? keysOf(request) : NONE;
+      const isBehind = keys.some((key) => written.has(key));
+      for (const key of keys) written.add(key);
+      if (isBehind) continue;
       // A stand-in wins even if all replicas are slow, so a read is the better test.
       if (!isRepeatable(flight) && this.#hasWaitingRead(nowMs)) continue;
-      const second = this.#lateness.bestOf(free.filter((id) => !asked.includes(id)), nowMs, waitedMs);
+      const second = this.#lateness.bestOf(
+        free.filter((id) => !asked.includes(id)),
+        nowMs,
+        request.op,
+        waitedMs,
+      );
       if (second !== undefined && this.#lateness.takeSecond(request.op, waitedMs)) {
         return this.#try(nowMs, flight, second);
       }
     }
+  }
+
+  #mayLeave(nowMs: number): boolean {
+    for (const [flight] of this.#flights) {
+      if (!isRepeatable(flight) && this.own.mayBeWeak(flight.request)) return false;
+    }
+    return this.own.mayLeave(nowMs);
   }
 
   #hasWaitingRead(nowMs: number): boolean {
@@ -253,7 +286,7 @@ export class Steering {
     this.#trying.add(this.#lastTried = replica);
     this.#askSecond(askedMs, flight, replica, (nowMs, hasWon) => {
       this.#trying.delete(replica);
-      const isBetter = hasWon && flight.asked[0] === this.#caller.candidates[0] && this.own.mayLeave(nowMs);
+      const isBetter = hasWon && flight.asked[0] === this.#caller.candidates[0] && this.#mayLeave(nowMs);
       if (!isBetter) return;
       if (2 * (nowMs - askedMs) < nowMs - flight.sentMs) this.#turnTo(nowMs, replica, flight);
       // The time may have gone into a handshake.
@@ -268,9 +301,12 @@ export class Steering {
     then?: (nowMs: number, hasWon: boolean) => void,
   ): void {
     const sent = isRepeatable(flight) ? this.own.overlapping(askedMs, flight.request) : STAND_IN;
+    const seconds = "once" in sent ? flight.terms.seconds : undefined;
+    if (seconds) seconds.openCount++;
     flight.asked = [...flight.asked, replica];
     this.#caller.sendTo(replica, sent, Math.max(1, Math.round(flight.endMs - askedMs)), (outcome) => {
       const nowMs = this.#caller.clock.nowMs();
+      if (seconds && !outcome.result.ok && isDefinite(outcome.result.failure)) seconds.openCount--;
       const hasWon = this.#flights.has(flight) && isGood(outcome);
       then?.(nowMs, hasWon);
       if (!hasWon || sent === STAND_IN) return;
@@ -318,12 +354,22 @@ function isGood({ result }: Outcome): boolean {
     return ["not_found", "conflict"].includes(result.failure.code) && !result.failure.maybe_stale;
   }
   const reply = result.value;
-  if (reply.kind === "values") {
-    return reply.values.every((value) => typeof value !== "object" || value === null);
-  }
+  if (reply.kind === "values") return failuresIn(result).length === 0;
   if (reply.kind !== "status") return !("receipt" in reply && reply.receipt.maybe_stale);
   const { ready, recovering, peers } = reply.status;
   return ready && !recovering && 2 * peers.filter(({ alive }) => alive).length >= peers.length;
+}
+
+/** Also those of single keys. */
+function failuresIn(result: Outcome["result"]): Failure[] {
+  if (!result.ok) return [result.failure];
+  const values = result.value.kind === "values" ? result.value.values : [];
+  return values.filter((value) => typeof value === "object" && value !== null);
+}
+
+/** Whether a write has ended without a word from its replica. */
+function isUnheard({ result }: Outcome): boolean {
+  return !result.ok && !isDefinite(result.failure) && result.failure.coordinator === undefined;
 }
 
 function isRefusalOfAddition({ code }: Failure, { isWrite }: Flight): boolean {

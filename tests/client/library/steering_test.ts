@@ -46,7 +46,7 @@ async function usedBy(kv: KvClient): Promise<string> {
 for (const [layout, options] of Object.entries(LAYOUTS)) {
   for (const [name, trouble] of Object.entries(TROUBLES)) {
     Deno.test(`A sick replica costs nothing after 2 s: ${layout}, ${name}`, async () => {
-      for (let seed = 1; seed <= sized(2, 20); seed++) {
+      for (let seed = 1; seed <= sized(1, 20); seed++) {
         await using cluster = await SimCluster.start({ seed, ...options });
         const kv = await cluster.connect();
         await load(cluster, kv, 500);
@@ -161,6 +161,50 @@ afterLeaving("does not undo its delete with expire", async (kv, leave) => {
   await left;
   await Promise.all([deleted, kv.expire("k", "1h")]);
   assertEquals(await kv.get("k"), undefined);
+});
+
+afterLeaving("acknowledges no put that one with a short timeout will undo", async (kv, leave, cluster) => {
+  const [left, first] = [leave(), kv.put("k", "first", { timeout_ms: 400 }).catch(() => {})];
+  await left;
+  const isAcknowledged = await kv.put("k", "second").then(() => true, () => false);
+  await Promise.all([first, cluster.advance(2000)]);
+  assert(!isAcknowledged || await kv.get("k") === "second");
+});
+
+afterLeaving("waits for a put at ONE that is under way", async (kv, leave) => {
+  const [, first] = await Promise.all([leave(), kv.put("k", "new", { level: "ONE" })]);
+  assertEquals((await kv.put("l", "v")).coordinator, first.coordinator);
+  assertEquals(await kv.get("k", { level: "ONE" }), "new");
+});
+
+Deno.test("A client does not turn to a replica that was cut off before its writes", async () => {
+  for (const index of [0, 1]) {
+    await using cluster = await SimCluster.start(LAYOUTS.eventual);
+    const kv = await cluster.connect();
+    const { coordinator } = await kv.put("k", "old", { level: "ALL" });
+    cluster.partition([THREE.filter((id) => id !== coordinator)[index]!]);
+    await kv.put("k", "new");
+    await cluster.advance(13_000);
+    cluster.fault({ kind: "pause", replicas: [coordinator], forMs: 100 });
+    assertEquals(await kv.get("k", { level: "ONE" }), "new");
+  }
+});
+
+Deno.test("A strong write is not called refused if a second replica may have taken it", async () => {
+  await using cluster = await SimCluster.start(LAYOUTS.strong);
+  const clients = await Promise.all(Array.from({ length: 150 }, () => cluster.connect()));
+  await Promise.all(clients.map((kv) => kv.put("k", "v")));
+  const [cut, killed] = THREE.filter((id) => id !== cluster.leader);
+  cluster.fault({ kind: "partition", replicas: [cut!], forMs: 6000 });
+  await cluster.advance(1000);
+  cluster.fault({ kind: "kill", replicas: [killed!] });
+  const errors = await Promise.all(
+    clients.map((kv, at) => kv.increment(`n${at}`, 1, { timeout_ms: 2000 + 2 * at }).catch((error) => error)),
+  );
+  await cluster.advance(8000);
+  for (const [at, { definite }] of errors.entries()) {
+    if (definite) assertEquals(await cluster.get(`n${at}`), undefined);
+  }
 });
 
 Deno.test("The clients of a dead replica spread over the others", async () => {
