@@ -88,6 +88,8 @@ export class Steering {
   #stopTick: (() => void) | undefined;
   /** The end of the last stall of this process, for which no replica is to blame. */
   #stalledMs = -Infinity;
+  /** When the latest eventual write that has succeeded was sent. */
+  #writtenMs = -Infinity;
 
   constructor(caller: Steered) {
     this.#caller = caller;
@@ -185,6 +187,7 @@ export class Steering {
   #end(nowMs: number, flight: Flight, sent: Request, outcome: Outcome): void {
     const { result } = outcome;
     this.#flights.delete(flight);
+    if (result.ok && !isRepeatable(flight)) this.#writtenMs = Math.max(this.#writtenMs, flight.sentMs);
     if (result.ok && flight.isWrite) this.own.onWritten(nowMs, sent, result.value);
     else if (result.ok) this.own.onRead(sent, result.value);
     if (flight.isStranded && flight.isWrite) {
@@ -255,6 +258,8 @@ export class Steering {
       if (isBehind) continue;
       // A stand-in wins even if all replicas are slow, so a read is the better test.
       if (!isRepeatable(flight) && this.#hasWaitingRead(nowMs)) continue;
+      // If later writes succeed, this one waits for another replica of its key.
+      if (!isRepeatable(flight) && sentMs < this.#writtenMs) continue;
       const second = this.#lateness.bestOf(
         free.filter((id) => !asked.includes(id)),
         nowMs,
