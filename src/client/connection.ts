@@ -11,7 +11,12 @@ import type { Credentials } from "../config/cluster.ts";
 import { markText } from "../config/local.ts";
 import type { ErrorCode } from "../protocol/error_codes.ts";
 import { type Failure, isDefinite } from "../protocol/failure.ts";
-import { lineBytesMin, TRANSACTIONS_VERSION, VALUE_BYTES_CEILING } from "../protocol/limits.ts";
+import {
+  BATCH_TTL_VERSION,
+  lineBytesMin,
+  TRANSACTIONS_VERSION,
+  VALUE_BYTES_CEILING,
+} from "../protocol/limits.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { isWrite, type Request } from "../protocol/request.ts";
 import { parseToken, TOKEN_PREFIX } from "../protocol/rights.ts";
@@ -28,6 +33,7 @@ import { clientHello, clientWelcomeProblem, secretProblem } from "../transport/h
 import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from "../transport/hello.ts";
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
+import { sendEachPut } from "./each_put.ts";
 import { FLOW_MS, Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
 import { afterTurns } from "./turns.ts";
 
@@ -284,6 +290,10 @@ export class Connection {
       return done(fail({ code: "connection_lost", message, definite: true }));
     }
     const { replicas } = this.hello;
+    const isTooOld = (replicas ?? Infinity) < BATCH_TTL_VERSION;
+    if (isTooOld && request.op === "put_many" && request.entries.some((entry) => entry.length > 2)) {
+      return sendEachPut(request, (put, then) => this.#send(put, { timeoutMs, deadlineMs }, then), done);
+    }
     if (
       request.op === "put" && request.ttl_ms !== undefined && (replicas ?? Infinity) < TRANSACTIONS_VERSION
     ) {

@@ -271,6 +271,9 @@ export const ONCE_CLIENTS_MAX = 4096;
 /** Strong keyspaces: maximum number of unconfirmed write results kept for each client. */
 export const ONCE_OUTCOMES_MAX = 4096;
 
+/** The first version between replicas whose release takes a TTL in a `put_many`. */
+export const BATCH_TTL_VERSION = 8;
+
 /** Maximum number of entries in one `put_many`, and of keys in one `get_many`. */
 export const PUT_MANY_MAX = 128;
 

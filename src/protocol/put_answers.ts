@@ -17,6 +17,10 @@ export function wholeAnswers(answers: readonly PutAnswer[]): Result<Reply, Failu
 /** The lists are copied, because callers may change them. */
 function withStamp(receipt: Receipt, stamp: number): Receipt {
   const { acked, owed, repaired } = receipt;
-  const version = versionName({ stamp, origin: receipt.version!.origin });
+  const version = versionName({
+    stamp,
+    origin: receipt.version!.origin,
+    expires: receipt.version!.expires_ms,
+  });
   return { ...receipt, acked: acked.slice(), owed: owed.slice(), repaired: repaired.slice(), version };
 }

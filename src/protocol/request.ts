@@ -157,7 +157,7 @@ export type Request =
 export interface PutManyRequest {
   readonly op: "put_many";
   readonly keyspace?: string;
-  readonly entries: readonly (readonly [key: WireKey, value: string])[];
+  readonly entries: readonly (readonly [key: WireKey, value: string, ttl_ms?: number])[];
   readonly level?: Level;
 }
 

@@ -58,7 +58,7 @@ export class Batches {
     const measure = unit && queue.meter.measure("put", unit.level, queue.now.monotonicMs, unit.keyspace.name);
     let count = 0;
     for (let at = 0; at < entries.length; at++) {
-      const [given, value] = entries[at]!;
+      const [given, value, ttlMs] = entries[at]!;
       const key = value.length <= charsMax && value.isWellFormed()
         ? unit?.keyspace.parseKey(given)
         : undefined;
@@ -67,6 +67,7 @@ export class Batches {
         keyspace: unit!.keyspace,
         key: key.value,
         value,
+        ttlMs,
         level: unit!.level,
         trace: undefined,
         causal: UNTOLD,
@@ -77,6 +78,7 @@ export class Batches {
           op: "put",
           key: given,
           value,
+          ttl_ms: ttlMs,
           keyspace: request.keyspace,
           level: request.level,
         });}

@@ -63,7 +63,7 @@ Deno.test("A malformed put_many is refused as a whole, and the message names the
     [{ entries: Array(PUT_MANY_MAX + 1).fill(["a", "1"]) }, `1 to ${PUT_MANY_MAX} pairs`],
     [{ entries: [["a", "1"], ["b", 2]] }, "entries[1]"],
     [{ entries: [["a", "\ud800"]] }, "entries[0]"],
-    [{ entries: [["a", "1", 60_000]] }, "entries[0]"],
+    [{ entries: [["a", "1", 0]] }, "entries[0]"],
     [{ entries, level: "SOME" }, "level"],
     [{ entries, ttl_ms: 60_000 }, "ttl_ms"],
     [{ entries, session: "" }, "session"],

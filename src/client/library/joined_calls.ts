@@ -14,7 +14,7 @@ import { type Level, LEVELS } from "../../protocol/level.ts";
 import { SMALL_VALUE_BYTES } from "../../protocol/limits.ts";
 import { wholeAnswers } from "../../protocol/put_answers.ts";
 import type { GetAnswer, OperationResult, Receipt, Reply } from "../../protocol/reply.ts";
-import type { KeyRequest, Operation, TransactionRequest } from "../../protocol/request.ts";
+import type { KeyRequest, Operation, PutManyRequest, TransactionRequest } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
 import { isTtl } from "../../transport/codec/ttl.ts";
 import { afterTurns } from "../turns.ts";
@@ -105,8 +105,8 @@ export class JoinedCalls {
   write(request: WriteRequest, limits: Limits, level: Level | undefined, resolve: Done): void {
     const lane = this.#puts.get(request.keyspace);
     const isPut = request.op === "put" && isPlain(request, limits);
-    // A transaction cannot carry a consistency level, and a `put_many` cannot carry a TTL.
-    if (isPut && lane?.isAlone === false && (lane.isStrong ? request.level : request.ttl_ms) === undefined) {
+    // A transaction cannot carry a consistency level.
+    if (isPut && lane?.isAlone === false && (!lane.isStrong || request.level === undefined)) {
       const joined = lane.isStrong ? undefined : request.level ?? level;
       return this.#join(lane, { request, limits, level: joined, need: "answer", resolve });
     }
@@ -163,7 +163,7 @@ export class JoinedCalls {
 
   #putMany(lane: Lane, calls: readonly Call[]): void {
     const [{ request: { keyspace }, limits, level }] = calls as [Call];
-    const entries = calls.map(({ request }) => [request.key, (request as PutRequest).value] as const);
+    const entries = calls.map(({ request }) => entryOf(request as PutRequest));
     this.#calls.start({ op: "put_many", keyspace, entries, level }, limits, (result) => {
       if (!result.ok) return this.#onBatchFailed(lane, calls, result.failure);
       const answers = result.value.kind === "answers" ? wholeAnswers(result.value.answers) : [];
@@ -296,8 +296,9 @@ function isPlain(request: GetRequest | PutRequest, { signal }: Limits): boolean 
   if (level !== undefined && !LEVELS.includes(level)) return false;
   if (!isShortText(key, KEY_CHARS_MAX) || key === "") return false;
   if (request.op === "get") return true;
-  const { value, ttl_ms, context, expect } = request;
-  return expect === undefined && context === undefined && isShortText(value, VALUE_CHARS_MAX) &&
+  const { value, ttl_ms, context, expect, renews } = request;
+  return expect === undefined && renews === undefined && context === undefined &&
+    isShortText(value, VALUE_CHARS_MAX) &&
     (ttl_ms === undefined || isTtl(ttl_ms));
 }
 
@@ -314,6 +315,10 @@ function halfOf(limits: Limits): Limits {
 
 function sizeOf(request: Call["request"]): number {
   return request.op === "put" ? request.value.length : 0;
+}
+
+function entryOf({ key, value, ttl_ms }: PutRequest): PutManyRequest["entries"][number] {
+  return ttl_ms === undefined ? [key, value] : [key, value, ttl_ms];
 }
 
 function operationOf(request: Call["request"]): Operation {

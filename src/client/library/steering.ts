@@ -8,13 +8,14 @@
  * `lateness.ts` says what is late, and `own_writes.ts` protects the writes that were acknowledged before.
  * @module
  */
-import { fail, ok } from "../../base/failure.ts";
+import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { type Failure, isDefinite } from "../../protocol/failure.ts";
 import { isWrite, type PutManyRequest, type Request } from "../../protocol/request.ts";
 import type { Outcome } from "../client.ts";
 import type { Clock } from "../clock.ts";
+import { sendEachPut } from "../each_put.ts";
 import { TICK_MS, TICK_MS_MAX } from "../patience.ts";
 import { LATE_MS_MIN, Lateness } from "./lateness.ts";
 import { OwnWrites } from "./own_writes.ts";
@@ -146,19 +147,13 @@ export class Steering {
     this.#fly(nowMs, flight, session === undefined ? request : withSession(request, session));
   }
 
-  #sendEach({ entries, ...common }: PutManyRequest, { terms, done }: Flight): void {
-    const answers = new Array<Outcome["result"]>(entries.length);
-    let openCount = entries.length;
-    let failedAt = "";
-    entries.forEach(([key, value], at) =>
-      this.send({ ...common, op: "put", key, value }, terms, ({ result, replica }) => {
-        answers[at] = result;
-        if (!result.ok) failedAt ||= replica;
-        if (--openCount === 0) {
-          done({ result: ok({ kind: "answers", answers }), replica: failedAt || replica });
-        }
-      })
-    );
+  #sendEach(request: PutManyRequest, { terms, done }: Flight): void {
+    let failedAt: string | undefined;
+    sendEachPut(request, (put, then) =>
+      this.send(put, terms, ({ result, replica }) => {
+        if (!result.ok) failedAt ??= replica;
+        then(result);
+      }), (result) => done({ result, replica: failedAt ?? this.#caller.candidates[0]! }));
   }
 
   #fly(nowMs: number, flight: Flight, sent: Request): void {

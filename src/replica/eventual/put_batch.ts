@@ -8,7 +8,7 @@ import type { EffectQueue } from "../core/effect_queue.ts";
 import type { Measure } from "../core/request_meter.ts";
 
 interface Written {
-  readonly version: { readonly stamp: number };
+  readonly version: { readonly stamp: number; readonly expires?: number };
   readonly isNew: boolean;
   readonly supersededBy: object | undefined;
 }
@@ -20,10 +20,11 @@ export class PutBatch {
   readonly #id: RequestId;
   readonly #answers: PutAnswer[];
   #openCount: number;
-  /** The entry whose receipt may be just a stamp, if it has these acknowledgements and this `isNew`. */
+  /** The entry whose receipt may be just a stamp, if it has these acknowledgements, this `isNew` and this expiry time. */
   #nextAt = -1;
   #acked: readonly ReplicaId[] | undefined;
   #isNew = false;
+  #expires: number | undefined;
 
   constructor(queue: EffectQueue, id: RequestId, count: number) {
     this.#queue = queue;
@@ -44,10 +45,12 @@ export class PutBatch {
     acked: readonly ReplicaId[],
     receipt: () => Receipt,
   ): void {
-    const isShort = at === this.#nextAt && acked === this.#acked && isNew === this.#isNew && !supersededBy;
+    const isShort = at === this.#nextAt && acked === this.#acked && isNew === this.#isNew &&
+      version.expires === this.#expires && !supersededBy;
     this.#nextAt = supersededBy ? -1 : at + 1;
     this.#acked = acked;
     this.#isNew = isNew;
+    this.#expires = version.expires;
     this.#queue.meter.endOne(measure, WRITTEN, this.#queue.now.monotonicMs);
     this.#set(at, isShort ? version.stamp : ok({ kind: "written", receipt: receipt() }));
   }

@@ -19,6 +19,8 @@ import type { HeldEntry, HeldPage, PageBounds } from "../core/pages.ts";
 export interface MergedPage extends HeldPage {
   /** The last key that the page covers; undefined if the page covers all keys. */
   readonly last: ByteString | undefined;
+  /** Set if the page is short because most of its keys are deleted. */
+  readonly isSparse?: true;
 }
 
 /** The state of a scan. */
@@ -103,6 +105,7 @@ export class ScanRound {
     const sides = Array.from(this.#pages, ([id, { entries, floor = 0 }]) => ({ id, entries, floor, at: 0 }));
     const entries: HeldEntry[] = [];
     let bytes = 0;
+    let deletedCount = 0;
     let last: ByteString | undefined;
     for (
       let key = leastKey(sides);
@@ -117,10 +120,11 @@ export class ScanRound {
         if (isFull) return { entries, more: true, last };
         entries.push(entry);
         bytes += size;
-      }
+      } else deletedCount++;
       last = key;
     }
-    return { entries, more: end !== undefined, last: end };
+    const isSparse = end !== undefined && entries.length < Math.min(countMax, deletedCount);
+    return { entries, more: end !== undefined, last: end, ...isSparse && { isSparse } };
   }
 
   /** The last key that all pages cover; undefined if the pages cover all keys. */

@@ -13,6 +13,7 @@ import { type Level, requiredCount } from "../../protocol/level.ts";
 import {
   PAGE_COUNT_MAX,
   READ_BYTES_IN_FLIGHT_MAX,
+  SCAN_COUNT_MAX,
   SCANS_MAX,
   SCANS_WAITING_MAX,
 } from "../../protocol/limits.ts";
@@ -37,12 +38,18 @@ import type { ScanMessage, ScannedMessage } from "../../messages/copies.ts";
 import { SharedRecords, withShared } from "./scan_digest.ts";
 import { ScanRound } from "./scan_round.ts";
 
+/** The factor by which the pages of the replicas grow while they have mostly deleted keys. */
+const WIDENING = 12;
+
 interface Scan {
   readonly id: RequestId;
   readonly keyspace: Keyspace;
   readonly level: Level;
   readonly required: number;
+  /** Its limit is that of the replicas' pages, and counts deleted keys too. */
   readonly range: ScanRange;
+  /** The limit of the answer. */
+  readonly limit: number;
   readonly deadlineMs: number;
   /**
    * A replica in this list that stores keys of the range must answer, unless this replica can answer alone.
@@ -115,6 +122,7 @@ export class Scans {
       level,
       required: requiredCount(level, keyspace.copies),
       range: range.value,
+      limit: range.value.limit,
       deadlineMs: queue.now.monotonicMs + config.settings.requestTimeoutMs,
       needed,
     });
@@ -326,14 +334,19 @@ export class Scans {
   #answer(running: Running): void {
     this.#end(running);
     const { scan, round } = running;
-    if (this.#current(scan).keyspace.placementHash !== scan.keyspace.placementHash) {
-      this.#waiting.unshift(scan);
-      return this.#beginNext();
-    }
+    if (this.#current(scan).keyspace.placementHash !== scan.keyspace.placementHash) return this.#again(scan);
     const { queue, selfId, config } = this.#core;
     const { id, keyspace, level, required, range } = scan;
-    const { entries, more, last } = round.page(pageBounds(range, config.settings.valueBytesMax));
-    if (more && entries.length < range.limit) mark("scans: short page before the end");
+    const { entries, more, last, isSparse } = round.page(pageBounds(scan, config.settings.valueBytesMax));
+    const hasTime = scan.deadlineMs - queue.now.monotonicMs > 0.8 * config.settings.requestTimeoutMs;
+    if (isSparse && hasTime && range.limit < SCAN_COUNT_MAX) {
+      mark("scans: wider pages because of deleted keys");
+      return this.#again({
+        ...scan,
+        range: { ...range, limit: Math.min(WIDENING * range.limit, SCAN_COUNT_MAX) },
+      });
+    }
+    if (more && entries.length < scan.limit) mark("scans: short page before the end");
     queue.reply(id, {
       kind: "page",
       page: {
@@ -347,6 +360,11 @@ export class Scans {
         last: last === undefined ? undefined : keyspace.wireKey(last),
       },
     });
+    this.#beginNext();
+  }
+
+  #again(scan: Scan): void {
+    this.#waiting.unshift(scan);
     this.#beginNext();
   }
 

@@ -27,7 +27,7 @@ export class Joiner {
   /** The first client of a batch sends it. Requires: the keyspace is eventual, and has no siblings. */
   request(request: KeyRequest, send: Send, done: Joined["done"]): void {
     const { op, keyspace, level, trace, session } = request;
-    if (op === "delete" || trace || session !== undefined || "ttl_ms" in request) return send(request, done);
+    if (op === "delete" || trace || session !== undefined) return send(request, done);
     const name = `${op} ${keyspace} ${level}`;
     if (this.#waiting.get(name)?.push({ request, done })) return;
     const joined = [{ request, done }];
@@ -54,7 +54,10 @@ function batchOf(requests: readonly KeyRequest[]): Request {
       versions: true,
     };
   }
-  const entries = requests.map((each) => [each.key, each.op === "put" ? each.value : ""] as const);
+  const entries = requests.map((each) => {
+    const { key, value, ttl_ms } = each as Extract<KeyRequest, { op: "put" }>;
+    return ttl_ms === undefined ? [key, value] as const : [key, value, ttl_ms] as const;
+  });
   return { op: "put_many", keyspace, level, entries };
 }
 

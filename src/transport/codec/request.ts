@@ -51,7 +51,7 @@ import { isExpectation, isOnce } from "./group.ts";
 import type { Line } from "./ndjson.ts";
 import { isPageCount, parseScanRequest } from "./page.ts";
 import { parseTransaction } from "./transaction.ts";
-import { parseTtl } from "./ttl.ts";
+import { isTtl, parseTtl } from "./ttl.ts";
 
 /**
  * The id that a client assigns to a request: a safe integer, or a string of 1 to 64 characters. The reply
@@ -82,7 +82,8 @@ const KEY_ALLOWED = "a safe integer or a well-formed string";
 const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
 const TOKEN_ALLOWED = `a token from an earlier answer, at most ${TOKEN_CHARS_MAX} characters`;
 const ENTRIES_ALLOWED = `an array of 1 to ${PUT_MANY_MAX} pairs such as ["key", "value"]`;
-const ENTRY_ALLOWED = `[KEY, VALUE], where KEY is ${KEY_ALLOWED}, and VALUE a well-formed string`;
+const ENTRY_ALLOWED =
+  `[KEY, VALUE] or [KEY, VALUE, TTL_MS], where KEY is ${KEY_ALLOWED}, and VALUE a well-formed string`;
 /** The fields of a put or get that a batch refuses, because ignoring them would change its meaning. */
 const NOT_FOR_BATCHES = ["ttl", "ttl_ms", "session", "context", "trace", "expect", "once"];
 const KEYS_ALLOWED = `an array of at most ${PAGE_COUNT_MAX} keys`;
@@ -305,7 +306,8 @@ function parseBatch(
 }
 
 function isEntry(entry: unknown): boolean {
-  return Array.isArray(entry) && entry.length === 2 && isWireKey(entry[0]) && isString(entry[1]) &&
+  return Array.isArray(entry) && (entry.length === 2 || entry.length === 3 && isTtl(entry[2])) &&
+    isWireKey(entry[0]) && isString(entry[1]) &&
     entry[1].isWellFormed();
 }
 

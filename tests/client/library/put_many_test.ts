@@ -27,7 +27,7 @@ async function putAll(kv: KvClient, keys: readonly string[]): Promise<string[]> 
   return results.map(({ error }) => error ? `${error.code}${error.definite ? "" : ", unknown"}` : "ok");
 }
 
-Deno.test("Concurrent puts share a request if they have the same level, and no expiry time or session", async () => {
+Deno.test("Concurrent puts share a request if they have the same level, and no session", async () => {
   await using replica = new ScriptedReplica(answerTo);
   await using kv = await connect({ addresses: replica.address, level: "TWO" });
   await kv.put("first", "1");
@@ -37,7 +37,7 @@ Deno.test("Concurrent puts share a request if they have the same level, and no e
     ...[kv.put("e", "1", { ttl_ms: 9 }), kv.put("f", "1"), kv.session().put("g", "1")],
   ]);
   assertEquals(replica.received.slice(1).map(wordsOf), [
-    ...["put_many a,b,a TWO", "put_many c,d ALL", "put e TWO", "put f TWO", "put g TWO"],
+    ...["put_many a,b,a TWO", "put_many c,d ALL", "put_many e,f TWO", "put g TWO"],
   ]);
 });
 

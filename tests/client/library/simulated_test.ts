@@ -236,3 +236,29 @@ Deno.test("When the coordinator stops answering, only the calls that it has got 
   const failed = (await kv.batch(puts(2000))).filter(({ error }) => error !== undefined);
   assert(failed.length < 100 && failed.every(({ error }) => !error!.definite), `${failed.length} failed`);
 });
+
+Deno.test("Puts that share a request each keep their own expiry time", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "items" });
+  await kv.put("first", "v");
+  const ttls = [1000, 1000, undefined, undefined, 60_000];
+  const receipts = await Promise.all(ttls.map((ttl_ms, at) => kv.put(`k${at}`, "v", { ttl_ms })));
+  for (const [at, { version }] of receipts.entries()) {
+    assertEquals((await kv.entry(`k${at}`))!.version, version);
+  }
+  await cluster.advance(2000);
+  assertEquals(await Array.fromAsync(kv.keys("k")), ["k2", "k3", "k4"]);
+});
+
+Deno.test("One request finds the first key behind 500 deleted ones", async () => {
+  await using cluster = await start();
+  const kv = await cluster.connect({ keyspace: "items" });
+  await Promise.all([kv.put("y", "v"), kv.put("z", "v"), ...puts(500).map(({ key }) => kv.delete(key))]);
+  const result = await cluster.request({ op: "scan", keyspace: "items", limit: 1 });
+  assert(result.ok && result.value.kind === "page");
+  const { entries, more, last } = result.value.page;
+  assertEquals([entries.map(({ key }) => key), more, last], [["y"], true, "y"]);
+  // More than any page holds.
+  await Promise.all(puts(1500).map(({ key }) => kv.delete(key)));
+  assertEquals(await Array.fromAsync(kv.keys({ limit: 1 })), ["y"]);
+});

@@ -135,14 +135,12 @@ Deno.test("With keys_only there are no values, and deleted keys are missing", ()
   assertEquals(whole.entries.map(({ key, value }) => [key, value]), [["a", ""], ["c", ""]]);
 });
 
-Deno.test("A page with only deleted keys is empty, and the next one starts after it", () => {
+Deno.test("Deleted keys do not count towards the limit of a page", () => {
   const cluster = new StagedCluster({ main: { keys: "text" } });
   for (const key of ["a", "b", "c", "d", "e"]) put(cluster, "r1", key, "x");
   for (const key of ["a", "b", "c", "d"]) cluster.stage("r1").delete(key, "ALL");
   cluster.carry();
-  const page = pageOf(cluster.stage("r1"), scan(cluster, "r1", { limit: 2 }));
-  assertEquals([page.entries, page.more, page.last], [[], true, "b"]);
-  assertEquals(scanAll(cluster, "r1", { limit: 2 }), [["e"], 3]);
+  assertEquals(scanAll(cluster, "r1", { limit: 2 }), [["e"], 1]);
 });
 
 Deno.test("The greatest version wins, even if only one replica has it", () => {
