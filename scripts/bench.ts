@@ -10,13 +10,15 @@ import { installLibraries } from "./bench/library/install.ts";
 import { describeMachine } from "./bench/machine.ts";
 import { measure } from "./bench/measurement.ts";
 import { type BenchOptions, HELP, parseBenchOptions } from "./bench/options.ts";
-import { headerLines, markdownLines, type Report, resultLines } from "./bench/report.ts";
-import { loadResults, resultsOf, saveResults } from "./bench/results.ts";
+import { publish, savedText } from "./bench/pages.ts";
+import { headerLines, type Report, resultLines } from "./bench/report.ts";
+import { resultsOf, savedTableOf } from "./bench/results.ts";
 import { spreadOf, spreadText } from "./bench/rounds.ts";
 import { measureScans } from "./bench/scans.ts";
 import { measureOverload, measureSick } from "./bench/steady.ts";
 import { PEERS, startQuartet } from "./bench/stores.ts";
-import { print, printError } from "./print.ts";
+import { measureGrowth, measureYcsb } from "./bench/ycsb.ts";
+import { print } from "./print.ts";
 import { ROOT, runDeno } from "./repository.ts";
 import { runTask } from "./task.ts";
 
@@ -24,7 +26,7 @@ import { runTask } from "./task.ts";
 async function bench(options: BenchOptions): Promise<number> {
   const { mode, tableName, saveName, binary } = options;
   const peer = mode === "sick" ? "etcd" : options.peer;
-  const isLibrary = options.isLibrary || mode === "sick" || mode === "overload";
+  const isLibrary = options.isLibrary || ["sick", "overload", "ycsb", "grow"].includes(mode);
   if (mode === "engine") {
     // The comparison runs in another process. Why: LevelDB is a native addon, and only
     // `scripts/bench/engine/deno.json` lists it.
@@ -32,7 +34,7 @@ async function bench(options: BenchOptions): Promise<number> {
     return await runDeno(["run", ...flags, "scripts/bench/engine/main.ts", ...Deno.args]);
   }
   if (mode === "help" || tableName !== undefined) {
-    print(mode === "help" ? HELP : markdownLines(loadResults(tableName!)).join("\n"));
+    print(mode === "help" ? HELP : savedText(tableName!));
     return 0;
   }
   // Checks the programs first. Why: a missing one must be reported before the measurement.
@@ -51,12 +53,16 @@ async function bench(options: BenchOptions): Promise<number> {
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   Deno.env.set("TMPDIR", directory);
   const machine = await describeMachine(peerVersion);
-  const show = ({ fields, lines, exitCode = 0 }: Report): number => {
+  const origin = ["scans", "ycsb", "grow"].includes(mode) ? "its script" : binary ?? "source";
+  const show = ({ fields, lines, table, exitCode = 0 }: Report): number => {
+    if (table && saveName !== undefined) publish(saveName, savedTableOf(machine, origin, table));
     print(options.isJson ? JSON.stringify({ machine, options, ...fields }) : lines.join("\n"));
     return exitCode;
   };
-  if (!options.isJson) print([...headerLines(machine, binary ?? "source"), ""].join("\n"));
+  if (!options.isJson) print([...headerLines(machine, origin), ""].join("\n"));
   if (mode === "start") return show(await measureStart(binary));
+  if (mode === "ycsb") return show(await measureYcsb(options));
+  if (mode === "grow") return show(await measureGrowth(options));
   if (mode === "scans") return show(await measureScans(options));
   if (mode === "sick") return show(await measureSick(options));
   if (mode === "overload") return show(await measureOverload(options));
@@ -66,7 +72,7 @@ async function bench(options: BenchOptions): Promise<number> {
   await using other = peer && await PEERS[peer].start(options);
   const rows = await measure(other ? [quartet, other] : [quartet], options);
   const results = resultsOf(machine, options, rows);
-  if (saveName !== undefined) printError(`saved in ${saveResults(saveName, results)}`);
+  if (saveName !== undefined) publish(saveName, results);
   return show({ fields: results, lines: resultLines(results) });
 }
 

@@ -1,6 +1,7 @@
 /** Writes many values to a few keys, and checks disk usage, memory usage and restart time. @module */
 import { join } from "@std/path";
 import { printError } from "../print.ts";
+import { attempt } from "../../src/base/attempt.ts";
 import { usageOf } from "../../src/cli/local/os_process.ts";
 import { commandOf } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
@@ -81,7 +82,8 @@ export async function fillCluster(quartet: Quartet, options: BenchOptions): Prom
   };
 }
 
-function bytesIn(directory: string): number {
+/** The size of the files in a directory. Compaction may delete some meanwhile. */
+export function bytesIn(directory: string): number {
   return [...Deno.readDirSync(directory)]
-    .reduce((sum, { name }) => sum + Deno.statSync(join(directory, name)).size, 0);
+    .reduce((sum, { name }) => sum + (attempt(() => Deno.statSync(join(directory, name)).size) ?? 0), 0);
 }

@@ -9,6 +9,7 @@ import { print } from "../print.ts";
 import { keyName, quartetDialect, redisDialect, type Run } from "./dialects.ts";
 import { Histogram } from "./histogram.ts";
 import type { Phase } from "./library/schedule.ts";
+import type { Workload } from "./library/workloads.ts";
 import * as sockets from "./sockets.ts";
 
 /** The parameters of one run. */
@@ -29,6 +30,8 @@ export interface LoadCommand extends Run {
   readonly isScan?: true;
   /** Only for the libraries: sends puts on this schedule instead. With `mix`, every other call is a get. */
   readonly phases?: readonly Phase[];
+  /** Only for the libraries: runs this workload instead. `level` then only chooses the keyspace. */
+  readonly workload?: Workload;
 }
 
 /** The result of one run. */

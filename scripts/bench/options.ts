@@ -4,6 +4,7 @@ import { flagLines } from "../../src/cli/text/help_text.ts";
 import { EVENTUAL_LEVELS } from "../../src/protocol/level.ts";
 import { binaryUnderTest } from "../../tests/harness/processes.ts";
 import { type Operation, operationName } from "./dialects.ts";
+import { WORKLOADS } from "./library/workloads.ts";
 
 /** The options of a measurement. `--help` describes their flags. */
 export type BenchOptions = Readonly<ReturnType<typeof parseBenchOptions>>;
@@ -24,12 +25,12 @@ const FLAGS: Flags = {
     help:
       "send requests to this replica, or to `all` in turn; default: the leader if there is no level, otherwise `all`",
   },
-  seconds: { value: "S", help: "duration of one run; default: 3" },
+  seconds: { value: "S", help: "duration of one run, in whole seconds or 0.1 to 0.9; default: 3" },
   rounds: { value: "N", help: "number of times to repeat each run; default: 5" },
   generators: { value: "N", help: "processes that generate load; default: 1" },
   binary: { value: "FILE", help: "run this compiled quartet, such as dist/quartet, instead of the sources" },
   syncs: { help: "also count syncs with strace, in short runs after the rounds" },
-  save: { value: "NAME", help: "save the results in scripts/bench/results/NAME.json" },
+  save: { value: "NAME", help: "save the results in scripts/bench/results/NAME.json, and renew the pages" },
   table: { value: "NAME", help: "only print saved results as a Markdown table" },
   fill: { value: "COUNT", help: "only send COUNT puts, and check disk usage, memory and restart time" },
   start: { help: "only measure how long a replica takes to start on an empty directory" },
@@ -39,13 +40,29 @@ const FLAGS: Flags = {
     value: "DIR",
     help: "only compare scans, count and backup with the checkout in DIR; defaults as for --engine",
   },
+  ycsb: { value: "W,W", help: "only run these workloads of YCSB: A to F, U (uniform gets), or all" },
+  strong: { help: "with --ycsb: use the strong keyspace" },
+  checkout: { value: "DIR", help: "with --ycsb: also compare with the checkout in DIR" },
+  replicas: { value: "N", help: "with --ycsb: replicas that share the three copies; default: 3" },
+  grow: { help: "only load a million records, then restart a replica, and refill it under load" },
   sick: { help: "only measure the library while one of three replicas is sick, beside etcd" },
   overload: { help: "only offer three replicas twice their capacity, by default for 30 seconds" },
   json: { help: "print one JSON object" },
   help: { help: "show this text", short: "h" },
 };
 
-const MODES = ["help", "fill", "start", "http", "engine", "scans", "sick", "overload"] as const;
+const MODES = [
+  "help",
+  "fill",
+  "start",
+  "http",
+  "engine",
+  "scans",
+  "sick",
+  "overload",
+  "ycsb",
+  "grow",
+] as const;
 const OPERATIONS: readonly Operation[] = [
   { op: "mix", level: "ONE" },
   ...[undefined, ...EVENTUAL_LEVELS].map((level) => ({ op: "put", level } as const)),
@@ -95,29 +112,59 @@ export const parseBenchOptions = (args: readonly string[]) => {
   if (peer === "plain" && !isLibrary) throw new UsageError("--peer plain needs --library, which speaks TLS");
   const excluded = [mode, "connections"].find((name) => isLibrary && name !== "help" && flags.has(name));
   if (excluded !== undefined) throw new UsageError(`--library and --${excluded} cannot be combined`);
+  const stray = ["strong", "checkout", "replicas"].find((name) => flags.has(name));
+  if (stray !== undefined && mode !== "ycsb" && mode !== "help") {
+    throw new UsageError(`--${stray} needs --ycsb`);
+  }
+  const hasRecords = mode === "ycsb" || mode === "grow";
+  const unused = ["ops", "connections", "coordinator", "generators", "binary", "syncs"].find((name) =>
+    flags.has(name)
+  );
+  if (hasRecords && unused !== undefined) {
+    throw new UsageError(`--${mode} and --${unused} cannot be combined`);
+  }
+  const letters = Object.keys(WORKLOADS) as (keyof typeof WORKLOADS)[];
+  const chosen =
+    valueOf("ycsb", "A to F, U, all", (name) => ["all", ...letters].includes(name))?.split(",") ?? [];
+  // Only whole seconds with --http. Why: wrk and ab accept no others.
+  const isFraction = mode !== "http" && /^0\.[1-9]$/.test(flags.get("seconds") ?? "");
   const isBulk = mode === "engine" || mode === "scans";
   const replicaIds = peer === undefined ? ["r1", "r2", "r3", "r4"] : ["r1", "r2", "r3"];
   return {
     mode,
     peer,
     isLibrary,
-    replicaCount: replicaIds.length,
+    replicaCount: hasRecords
+      ? Number(valueOf("replicas", "3 to 9", (text) => /^[3-9]$/.test(text)) ?? 3)
+      : replicaIds.length,
+    workloads: letters.filter((letter) => chosen.includes(letter) || chosen.includes("all")),
+    isStrong: flags.has("strong"),
     operations: operationNames.split(",").map((name) => operationOf(name)!),
-    clientCounts: integers("clients", mode === "http" ? "64" : isLibrary ? "1,64,1024" : "1,16,64,256", 4000),
+    clientCounts: integers(
+      "clients",
+      mode === "http" || hasRecords ? "64" : isLibrary ? "1,64,1024" : "1,16,64,256",
+      4000,
+    ),
     /** If undefined, there is one connection for every `clientsPerConnection` clients. */
     connectionCount: flags.has("connections") ? integer("connections", 1, 4000) : isLibrary ? 1 : undefined,
     // With etcd, 64 clients share a connection. Why: a put costs etcd half the CPU time when its clients
     // share few connections.
     clientsPerConnection: peer === "etcd" ? 64 : 1,
-    seconds: integer("seconds", mode === "overload" ? 30 : 3, 3600),
+    seconds: isFraction
+      ? Number(flags.get("seconds"))
+      : integer("seconds", mode === "overload" ? 30 : 3, 3600),
     rounds: integer("rounds", 5, 1000),
-    valueSizes: integers("value-bytes", isBulk ? "100" : "128", 1024 * 1024),
-    keyCount: integer("keys", isBulk ? 200_000 : 10_000, 1_000_000),
+    valueSizes: integers("value-bytes", hasRecords ? "1000" : isBulk ? "100" : "128", 1024 * 1024),
+    keyCount: integer(
+      "keys",
+      mode === "grow" ? 1_000_000 : hasRecords ? 100_000 : isBulk ? 200_000 : 10_000,
+      1_000_000,
+    ),
     generatorCount: integer("generators", 1, 64),
     /** A replica id, or `all` for round-robin. If undefined, `coordinatorOf` chooses the coordinator. */
     coordinator: choice("coordinator", [...replicaIds, "all"]),
     binary: flags.get("binary") ?? binaryUnderTest(),
-    checkout: flags.get("scans"),
+    checkout: flags.get("scans") ?? flags.get("checkout"),
     fillCount: integer("fill", 5_000_000, 1_000_000_000),
     isSyncCounted: flags.has("syncs"),
     isJson: flags.has("json"),
@@ -146,9 +193,13 @@ goals.
 With --library a client is one call in flight, and the defaults are 1, 64 and 1024. The first run downloads ioredis and
 etcd3 with npm. Without --peer, --save NAME writes NAME-redis and NAME-etcd.
 
+--ycsb and --grow use the library too, with 64 calls in flight and values of 1000 bytes. --ycsb loads 100000 keys.
+
 ops/s and ratio are medians of the rounds, with the minimum and maximum in brackets. scripts/bench/README.md
 explains the columns. Progress goes to stderr.
 
+  deno task bench --ycsb all --peer redis
+  deno task bench --ycsb C --keys 30000 --seconds 1
   deno task bench --ops put-TWO --clients 64
   deno task bench --peer redis
   deno task bench --peer etcd --syncs

@@ -5,7 +5,7 @@ import { plural } from "../report/plural.ts";
 import { operationName, type Run } from "./dialects.ts";
 import type { Machine } from "./machine.ts";
 import { type Measured, type Row, runName } from "./measurement.ts";
-import type { Results } from "./results.ts";
+import type { Results, Table } from "./results.ts";
 import { spreadText } from "./rounds.ts";
 
 /** The result of a measurement. */
@@ -15,6 +15,14 @@ export interface Report {
   /** The text for the user. */
   readonly lines: readonly string[];
   readonly exitCode?: number;
+  /** What `--save` keeps. */
+  readonly table?: Table;
+}
+
+/** A report in Markdown that can be saved. */
+export function tableReport(shown: Table): Report {
+  const lines = [...shown.remarks.map((text) => `- ${text}`), "", ...table(shown.titles, shown.rows)];
+  return { fields: shown, lines, table: shown };
 }
 
 /** The columns of the table for one store: the title, and a function that formats the value. */
@@ -138,10 +146,10 @@ function runCells(run: Run): string[] {
   return [operationName(run), String(run.clientCount), String(run.valueBytes)];
 }
 
-function milliseconds(us: number): string {
+export function milliseconds(us: number): string {
   return (us / 1000).toFixed(us < 10_000 ? 2 : 1);
 }
 
-function micro(us: number): string {
+export function micro(us: number): string {
   return us.toFixed(us < 10 ? 1 : 0);
 }

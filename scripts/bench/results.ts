@@ -26,6 +26,16 @@ export interface Results {
   readonly rows: readonly Row[];
 }
 
+/** The figures of a measurement that has columns of its own. */
+export interface Table {
+  readonly remarks: readonly string[];
+  readonly titles: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+/** A table in its saved form. */
+export type SavedTable = Table & Omit<Results, "load" | "rows"> & { readonly binary: string };
+
 const FORMAT = 1;
 const SUFFIX = ".json";
 const DIRECTORY = join(ROOT, "scripts", "bench", "results");
@@ -50,8 +60,17 @@ export function resultsOf(machine: Machine, options: BenchOptions, rows: readonl
   return { format: FORMAT, takenAt: new Date().toISOString(), machine, load, rows };
 }
 
+/** Adds to a table when and where it was measured. */
+export function savedTableOf(machine: Machine, binary: string, table: Table): SavedTable {
+  return { format: FORMAT, takenAt: new Date().toISOString(), machine, binary, ...table };
+}
+
 /** Saves results under a name, with one row on each line. Returns the path of the file. */
-export function saveResults(name: string, { rows, ...head }: Results, directory = DIRECTORY): string {
+export function saveResults(
+  name: string,
+  { rows, ...head }: Results | SavedTable,
+  directory = DIRECTORY,
+): string {
   // Numbers are rounded to six digits. Why: further digits would be noise.
   const text = (value: unknown): string =>
     JSON.stringify(value, (_, part) => typeof part === "number" ? Number(part.toPrecision(6)) : part);
@@ -61,7 +80,10 @@ export function saveResults(name: string, { rows, ...head }: Results, directory 
 }
 
 /** Loads the results saved under `name`. Throws `UsageError` if they are missing or have an old format. */
-export function loadResults(name: string, directory = DIRECTORY): Results {
+export function loadResults<Saved extends Results | SavedTable = Results>(
+  name: string,
+  directory = DIRECTORY,
+): Saved {
   const names = [...Deno.readDirSync(directory)].filter((file) => file.name.endsWith(SUFFIX)).map((file) =>
     file.name.slice(0, -SUFFIX.length)
   ).sort();
@@ -69,7 +91,7 @@ export function loadResults(name: string, directory = DIRECTORY): Results {
     const known = names.join(" ") || "none; save some with --save NAME";
     throw new UsageError(`no saved results "${name}"; known: ${known}`);
   }
-  const found: Results = JSON.parse(Deno.readTextFileSync(join(directory, name + SUFFIX)));
+  const found: Saved = JSON.parse(Deno.readTextFileSync(join(directory, name + SUFFIX)));
   if (found.format === FORMAT) return found;
   throw new UsageError(`the results "${name}" have an old format; measure them again`);
 }

@@ -1,5 +1,6 @@
 /** `--scans`: reads all keys, in turns with another checkout of quartet and with Redis. @module */
 import { join, resolve } from "@std/path";
+import { commitOf } from "../../src/host/commit.ts";
 import type { Level } from "../../src/protocol/level.ts";
 import { LocalCluster, runCommand } from "../../tests/harness/processes.ts";
 import { runDeno } from "../compile/binary.ts";
@@ -11,7 +12,7 @@ import type { LoadCommand } from "./load.ts";
 import { LoadProcesses } from "./load_process.ts";
 import type { System } from "./measurement.ts";
 import type { BenchOptions } from "./options.ts";
-import type { Report } from "./report.ts";
+import { type Report, tableReport } from "./report.ts";
 import { ratioOf, spreadOf, spreadText, takeTurns } from "./rounds.ts";
 import { PEERS } from "./stores.ts";
 
@@ -54,20 +55,21 @@ export async function measureScans(options: BenchOptions): Promise<Report> {
       });
     }
   }
-  const lines = rows.map(({ replicas, work, ours, other, ratio }) =>
-    `| ${replicas} | ${work} | ${spreadText(ours, 0)} | ${Math.round(other.median)} | ${
-      spreadText(ratio, 2)
-    } |`
-  );
-  const head = [
-    "| replicas | work | keys/s (min–max) | other | ratio (min–max) |",
-    "| --- | --- | --- | --- | --- |",
-  ];
-  return { fields: { scans: rows }, lines: [...head, ...lines] };
+  const report = tableReport({
+    remarks: [
+      `${options.keyCount} keys, values of ${options.valueSizes[0]} bytes, rounds: ${options.rounds}`,
+      `other: ${commitOf(resolve(options.checkout!), []) ?? "unknown"}`,
+    ],
+    titles: ["replicas", "work", "keys/s (min–max)", "other", "ratio (min–max)"],
+    rows: rows.map((
+      { replicas, work, ours, other, ratio },
+    ) => [`${replicas}`, work, spreadText(ours, 0), other.median.toFixed(0), spreadText(ratio, 2)]),
+  });
+  return { ...report, fields: { scans: rows } };
 }
 
 /** Makes the script and the library of a checkout in `directory`, and returns that. */
-async function build(checkout: string, directory: string): Promise<string> {
+export async function build(checkout: string, directory: string): Promise<string> {
   const library = `(await import("./scripts/package/modules.ts")).writeModules(${JSON.stringify(directory)})`;
   for (
     const args of [["task", "compile", "--script", "--output", join(directory, "quartet")], ["eval", library]]
@@ -81,7 +83,7 @@ async function build(checkout: string, directory: string): Promise<string> {
 /** Writes all keys, and returns a function that measures further load. */
 async function filled(
   { name: store, load, places }: Pick<System, "name" | "load" | "places">,
-  { keyCount, valueSizes }: BenchOptions,
+  { keyCount, valueSizes, seconds }: BenchOptions,
 ): Promise<(more: Partial<LoadCommand>) => Promise<number>> {
   const usual = {
     store,
@@ -90,7 +92,7 @@ async function filled(
     valueBytes: valueSizes[0]!,
     clientCount: 64,
     connectionCount: 1,
-    durationMs: 1500,
+    durationMs: seconds * 500,
   };
   const run = async (more: Partial<LoadCommand>): Promise<number> => {
     const { perSecond, firstError } = await load.run({ ...usual, op: "get", level: "QUORUM", ...more });
@@ -143,7 +145,7 @@ async function start(
       }
     })();
     const [beside] = await Promise.all([
-      run({ op: "mix", durationMs: 3000 }).finally(() => stop.abort()),
+      run({ op: "mix", durationMs: options.seconds * 1000 }).finally(() => stop.abort()),
       backups,
     ]);
     return 100 * beside / alone;

@@ -5,6 +5,7 @@ import type { Machine } from "../../scripts/bench/machine.ts";
 import type { Measured, Row } from "../../scripts/bench/measurement.ts";
 import type { Spread } from "../../scripts/bench/rounds.ts";
 import { parseBenchOptions } from "../../scripts/bench/options.ts";
+import { PAGES, savedText } from "../../scripts/bench/pages.ts";
 import { goalLines, markdownLines, resultLines } from "../../scripts/bench/report.ts";
 import { loadResults, type Results, resultsOf, saveResults } from "../../scripts/bench/results.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
@@ -110,12 +111,12 @@ Deno.test("Results are saved by name", async () => {
   }
 });
 
-Deno.test("README.md contains the saved results", async () => {
-  const page = await Deno.readTextFile(new URL("../../scripts/bench/README.md", import.meta.url));
+Deno.test("The pages contain the saved results", () => {
+  const page = PAGES.map((path) => Deno.readTextFileSync(path)).join("\n");
   const tables = [...page.matchAll(/^<!-- deno task bench --table (\S+) -->\n\n(.*?)\n\n<!-- end -->$/gms)];
   assert(tables.length > 0, "the page shows no table");
   for (const [, name, text] of tables) {
-    assertEquals(text, markdownLines(loadResults(name!)).join("\n"));
+    assertEquals(text, savedText(name!));
   }
 });
 

@@ -10,13 +10,15 @@ import { runTask } from "../../task.ts";
 import { disposable } from "../interrupt.ts";
 import { describeMachine } from "../machine.ts";
 import { parseBenchOptions } from "../options.ts";
+import { publish } from "../pages.ts";
 import { headerLines } from "../report.ts";
+import { savedTableOf } from "../results.ts";
 import { loadLevelDb } from "./leveldb_store.ts";
-import { engineLines, measureEngines } from "./measurement.ts";
+import { engineLines, engineTable, measureEngines } from "./measurement.ts";
 import { QUARTET } from "./quartet_store.ts";
 
 await runTask("bench", async (args) => {
-  const { keyCount, valueSizes, rounds, isJson } = parseBenchOptions(args);
+  const { keyCount, valueSizes, rounds, isJson, saveName } = parseBenchOptions(args);
   const engines = [QUARTET, await loadLevelDb()] as const;
   // Avoids the default directory for temporary files. Why: /tmp may be in memory, where a sync costs nothing.
   await Deno.mkdir(join(ROOT, "data"), { recursive: true, mode: 0o700 });
@@ -28,6 +30,7 @@ await runTask("bench", async (args) => {
     const directory = await Deno.makeTempDir({ prefix: "quartet-engine-" });
     await using _removal = disposable(() => Deno.remove(directory, { recursive: true }));
     const rows = await measureEngines(engines, load, directory);
+    if (saveName !== undefined) publish(saveName, savedTableOf(machine, "source", engineTable(load, rows)));
     print(isJson ? JSON.stringify({ machine, load, rows }) : ["", ...engineLines(load, rows)].join("\n"));
   }
   return 0;

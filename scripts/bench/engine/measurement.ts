@@ -1,6 +1,7 @@
 /** Measures two storage engines in turn, and formats the results. @module */
 import { join } from "@std/path";
 import { formatTable } from "../../../src/cli/text/table.ts";
+import type { Table } from "../results.ts";
 import { ratioOf, type Spread, spreadOf, spreadText, takeTurns } from "../rounds.ts";
 import type { BenchEngine, BenchStore } from "./store.ts";
 import { type Sample, TestData, WORK, type Work } from "./work.ts";
@@ -51,10 +52,16 @@ export async function measureEngines(
 }
 
 /** One line that describes the load, and a table of the results. */
-export function engineLines(
+export function engineLines(load: EngineLoad, measured: readonly EngineRow[]): string[] {
+  const { remarks, titles, rows } = engineTable(load, measured);
+  return [...remarks, "", ...formatTable([titles, ...rows])];
+}
+
+/** The results as `--save` keeps them. */
+export function engineTable(
   { keyCount, valueBytes, rounds }: EngineLoad,
   rows: readonly EngineRow[],
-): string[] {
+): Table {
   const cells = rows.map(({ work, goal, ours, peer, ratio }) => [
     work,
     ours.perSecond.toFixed(0),
@@ -73,11 +80,11 @@ export function engineLines(
     "p99 µs",
     "LevelDB p99 µs",
   ];
-  return [
-    `${keyCount} entries, values of ${valueBytes} bytes, rounds: ${rounds}`,
-    "",
-    ...formatTable([titles, ...cells]),
-  ];
+  return {
+    remarks: [`${keyCount} entries, values of ${valueBytes} bytes, rounds: ${rounds}`],
+    titles,
+    rows: cells,
+  };
 }
 
 /** An engine and the directory of its store. */

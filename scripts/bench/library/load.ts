@@ -11,29 +11,37 @@ import { keyName, KEYSPACE, LEDGER } from "../dialects.ts";
 import { Histogram } from "../histogram.ts";
 import type { LoadCommand } from "../load.ts";
 import { runPhases } from "./schedule.ts";
+import { type Calls, Records } from "./workloads.ts";
 
 const WARM_UP_MS = 300;
 
 const require = createRequire(import.meta.url);
 
-interface Library {
-  put(key: string, value: string): Promise<unknown>;
-  get(key: string): Promise<unknown>;
+interface Library extends Calls {
   /** Yields entries, or arrays of them. */
   scan?(): AsyncIterable<unknown>;
   close(): void;
 }
 
 const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library | Promise<Library>> = {
-  quartet({ places, level }): Promise<Library> {
+  async quartet({ places, level, workload }): Promise<Library> {
     const quartet: { connect: typeof connect } = require(`${process.argv[3] ?? "./quartet"}/lib/client.js`);
     const addresses = places.map(({ host, port }) => `${host}:${port}`);
-    return quartet.connect({
+    const kv = await quartet.connect({
       addresses,
       secret: process.argv[2] || undefined,
       keyspace: level ? KEYSPACE : LEDGER,
-      level,
+      level: workload ? undefined : level,
     });
+    return {
+      put: (key, value) => kv.put(key, value),
+      get: (key) => kv.get(key),
+      async range(after, limit): Promise<void> {
+        for await (const _ of kv.scan({ after, limit }));
+      },
+      scan: () => kv.scan(),
+      close: () => kv.close(),
+    };
   },
 
   /** The writes of one turn of the event loop share one `WAIT`. */
@@ -68,6 +76,8 @@ const LIBRARIES: Record<LoadCommand["store"], (command: LoadCommand) => Library 
     return {
       put: (key, value) => etcd.put(key).value(value).exec(),
       get: (key) => etcd.get(key).serializable(level === "ONE").string(),
+      range: (after, limit) =>
+        etcd.getAll().inRange({ start: `${after}\0`, end: "\0" }).limit(limit).strings(),
       close: () => etcd.close(),
     };
   },
@@ -142,8 +152,20 @@ async function schedule(command: LoadCommand): Promise<void> {
   process.stdout.write(`${JSON.stringify([...warm, ...rest])}\n`);
 }
 
+/** The workloads share their records and their connection. */
+let records: Records | undefined;
+
+async function runWorkload(command: LoadCommand): Promise<void> {
+  records ??= new Records(await LIBRARIES[command.store](command), command.valueBytes);
+  const result = await records.run(command);
+  process.stdout.write(`\n${JSON.stringify({ ...result, latency: [...result.latency] })}\n`);
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
   const command: LoadCommand = JSON.parse(line);
   if (command.phases) await schedule(command);
+  else if (command.workload) await runWorkload(command);
   else await (command.isScan ? scan : run)(command);
 }
+// Why: the connection of the workloads would keep the process alive.
+if (records) process.exit();
