@@ -46,6 +46,17 @@ export const EVENTUAL_BUGS = {
     }],
     draw: { faults: ["partition"] },
   },
+  /** The digest ends before the stamp, so a stale copy passes for the newest. */
+  short_read_digest: {
+    seed: 0,
+    judge: "kept_writes",
+    changes: [{
+      file: "replica/eventual/read_digest.ts",
+      find: "digestOf(NO_KEY, record)",
+      put: "digestOf(NO_KEY, record.subarray(0, 3))",
+    }],
+    draw: { faults: ["partition"], levels: [["QUORUM"], ["QUORUM"]], hintedHandoff: false, batches: true },
+  },
   count_hints: {
     seed: 3,
     changes: [

@@ -89,6 +89,29 @@ export interface AnswerMessage {
   readonly floor?: number;
 }
 
+/** What a replica says about its copy of one key. */
+export type Copy = Omit<AnswerMessage, "type" | "round">;
+
+/** Asks for the versions of several keys, unless they equal the sender's. Needs `READ_MANY_VERSION`. */
+export interface ReadManyMessage {
+  readonly type: "read_many";
+  readonly round: number;
+  readonly keyspace: string;
+  readonly keys: readonly WireKey[];
+  /** For each key, the digest of the sender's record; see `replica/eventual/read_digest.ts`. */
+  readonly digests: readonly number[];
+}
+
+/** The answer to a `read_many`. */
+export interface AnswerManyMessage {
+  readonly type: "answer_many";
+  readonly round: number;
+  /** For each key: true if the digest matches, else the copy, or false if that does not fit and needs a `read`. */
+  readonly copies: readonly (boolean | Pick<Copy, "versions" | "floor">)[];
+  /** The sender is recovering, so the answer does not count towards any level. */
+  readonly recovering?: true;
+}
+
 /**
  * Asks the receiver to coordinate a request without forwarding it again. The request comes from a client or
  * from the sender itself, and names its keyspace and, where applicable, its level.

@@ -5,11 +5,13 @@ import { ANTI_ENTROPY } from "./anti_entropy.ts";
 import { HEARTBEAT, type Heartbeat } from "./heartbeat.ts";
 import { VOTE, VOTED } from "./configuration.ts";
 import {
+  type AnswerManyMessage,
   type AnswerMessage,
   FILL,
   FILLED,
   type ForwardedMessage,
   type ForwardMessage,
+  type ReadManyMessage,
   type ReadMessage,
   REFUSED,
   SCAN,
@@ -29,6 +31,8 @@ export type Message =
   | WrittenMessage
   | ReadMessage
   | AnswerMessage
+  | ReadManyMessage
+  | AnswerManyMessage
   | ForwardMessage
   | ForwardedMessage
   | GroupMessage;
@@ -55,6 +59,7 @@ export function isAnswer(message: Message): boolean {
     case "written":
     case "refused":
     case "answer":
+    case "answer_many":
     case "filled":
     case "forwarded":
     case "scanned":
@@ -66,6 +71,7 @@ export function isAnswer(message: Message): boolean {
     case "heartbeat":
     case "write":
     case "read":
+    case "read_many":
     case "fill":
     case "forward":
     case "scan":

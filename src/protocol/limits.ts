@@ -5,7 +5,10 @@ import { assert } from "../base/assert.ts";
 export const PROTOCOL_VERSION = 1;
 
 /** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
-export const REPLICA_PROTOCOL_VERSION = 7;
+export const REPLICA_PROTOCOL_VERSION = 8;
+
+/** The first version of the peer protocol with `read_many`. */
+export const READ_MANY_VERSION = 8;
 
 /** The oldest version of the peer protocol that this replica supports: that of release 0.2.0. */
 export const REPLICA_PROTOCOL_VERSION_MIN = 5;

@@ -1,6 +1,6 @@
 /**
- * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the frames or the store. An
- * entry that needs more, such as another coordinator or an error message, becomes a request of its own.
+ * `put_many` and `get_many`. A batch is checked once, and its entries then go straight to the frames, the store or
+ * the peers. An entry that needs more, such as another coordinator or an error message, becomes a request of its own.
  * @module
  */
 import { fail, ok, type Result } from "../base/failure.ts";
@@ -12,7 +12,9 @@ import { GET_MANY_CHARS_MAX, SMALL_VALUE_BYTES } from "../protocol/limits.ts";
 import type { GetAnswer, Reply } from "../protocol/reply.ts";
 import type { GetManyRequest, KeyRequest, PutManyRequest, RequestId } from "../protocol/request.ts";
 import { type VersionName, versionName } from "../protocol/version_name.ts";
+import type { Held } from "../versions/resolve.ts";
 import type { Core } from "./core/core.ts";
+import { JoinedReads } from "./eventual/joined_reads.ts";
 import { PutBatch } from "./eventual/put_batch.ts";
 import type { Reads } from "./eventual/reads.ts";
 import { shownFirst } from "./eventual/siblings.ts";
@@ -90,10 +92,20 @@ export class Batches {
   }
 
   getMany(id: RequestId, request: GetManyRequest, unit: Unit | undefined): void {
-    const { core: { queue, counters }, reads, alone } = this.#options;
+    const { core, core: { queue, counters }, reads, alone } = this.#options;
     const { keys } = request;
     const batch = new GetBatch(keys.length, request.versions, (reply) => queue.reply(id, reply));
     const measure = unit && queue.meter.measure("get", unit.level, queue.now.monotonicMs, unit.keyspace.name);
+    const onAgreed = (at: number, held: Held): void => {
+      const version = shownFirst(held);
+      queue.meter.endOne(measure!, version?.value === undefined ? MISSING : FOUND, queue.now.monotonicMs);
+      batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
+    };
+    const onAnswer = (at: number, answer: Result<Reply, Failure>): void => {
+      queue.meter.endOne(measure!, answer, queue.now.monotonicMs);
+      batch.onAnswer(at, answer);
+    };
+    const joined = unit && new JoinedReads({ core, reads, onAgreed, onAnswer, ...unit });
     let count = 0;
     for (let at = 0; at < keys.length; at++) {
       if (batch.isFull) {
@@ -102,16 +114,15 @@ export class Batches {
       }
       const key = unit?.keyspace.parseKey(keys[at]!);
       const held = key?.ok ? reads.readLocal(unit!.keyspace, key.value, unit!.level) : undefined;
-      if (held === undefined) {
+      if (held !== undefined) onAgreed(at, held);
+      else if (!key?.ok || !joined!.add(at, key.value)) {
         const get = { op: "get", key: keys[at]!, keyspace: request.keyspace, level: request.level } as const;
         alone(queue.internalId((answer) => batch.onAnswer(at, answer)), get);
         continue;
       }
-      const version = shownFirst(held);
       count++;
-      queue.meter.endOne(measure!, version?.value === undefined ? MISSING : FOUND, queue.now.monotonicMs);
-      batch.set(at, version?.value ?? null, request.versions && version && versionName(version));
     }
+    joined?.send();
     queue.meter.onBegun(count);
     counters.add("gets", count);
     counters.add("coordinated", count);

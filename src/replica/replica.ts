@@ -24,7 +24,7 @@ import type { Arrival, Message } from "../messages/envelope.ts";
 import type { Effect, Event } from "./core/event.ts";
 import type { ReplicaMetrics } from "./core/request_meter.ts";
 import { healthOf } from "./health.ts";
-import type { ReadMessage, WriteMessage } from "../messages/copies.ts";
+import type { ReadManyMessage, ReadMessage, WriteMessage } from "../messages/copies.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { REST_MS_MAX } from "./ticker.ts";
 
@@ -258,6 +258,7 @@ export class Replica {
       if (!this.#accepts(from, message)) continue;
       if (message.type === "write") copies.onWrite(from, message);
       else if (message.type === "read") copies.onRead(from, message, allowance);
+      else if (message.type === "read_many") copies.onReadMany(from, message, allowance);
       else this.#onMessage(from, message);
     }
     this.#parts.onObserved();
@@ -283,7 +284,7 @@ export class Replica {
     }
   }
 
-  #onMessage(from: ReplicaId, message: Exclude<Message, WriteMessage | ReadMessage>): void {
+  #onMessage(from: ReplicaId, message: Exclude<Message, WriteMessage | ReadMessage | ReadManyMessage>): void {
     const {
       lineage,
       positions,
@@ -334,6 +335,7 @@ export class Replica {
         if (frames.onAnswer(from, message) || questions.onAnswer(from, message)) return;
         return mark("replica: late acknowledgement ignored");
       case "answer":
+      case "answer_many":
       case "scanned":
       case "forwarded":
       case "compared":

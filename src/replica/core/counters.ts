@@ -27,6 +27,8 @@ const RECEIVED: Readonly<Record<Message["type"], string>> = {
   refused: "received_refused",
   read: "received_read",
   answer: "received_answer",
+  read_many: "received_read",
+  answer_many: "received_answer",
   fill: "received_fill",
   forward: "received_forward",
   forwarded: "received_forwarded",

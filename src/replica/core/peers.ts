@@ -270,6 +270,11 @@ export class Peers {
     for (const id of alive) this.#sendHeartbeat(this.#peers.get(id)!, { unreached });
   }
 
+  /** Whether the peer knew this version of the protocol at its last connection. */
+  speaks(id: ReplicaId, version: number): boolean {
+    return (this.#peers.get(id)?.version ?? 0) >= version;
+  }
+
   /** The peers that ran an earlier release at their last connection. Omits those not reached since the start. */
   get older(): ReplicaId[] {
     return this.ids().filter((id) => (this.#peers.get(id)!.version ?? Infinity) < REPLICA_PROTOCOL_VERSION);

@@ -16,9 +16,11 @@ import type {
 } from "../../messages/anti_entropy.ts";
 import type { ErrorCode } from "../../protocol/error_codes.ts";
 import type {
+  AnswerManyMessage,
   AnswerMessage,
   ForwardedMessage,
   ForwardMessage,
+  ReadManyMessage,
   ReadMessage,
   RefusedMessage,
   ScanMessage,
@@ -31,6 +33,7 @@ import type { EffectQueue } from "./effect_queue.ts";
 /** The answer type of each kind of request. */
 interface Answers {
   readonly read: AnswerMessage;
+  readonly read_many: AnswerManyMessage;
   readonly write: WrittenMessage;
   readonly scan: ScannedMessage;
   readonly forward: ForwardedMessage;
@@ -41,6 +44,7 @@ interface Answers {
 
 type Asked =
   | ReadMessage
+  | ReadManyMessage
   | WriteMessage
   | ScanMessage
   | ForwardMessage
@@ -53,6 +57,7 @@ export type Unnumbered<Kind extends keyof Answers> = Omit<Extract<Asked, { type:
 
 const ANSWER_TYPES: { readonly [Kind in keyof Answers]: Answers[Kind]["type"] } = {
   read: "answer",
+  read_many: "answer_many",
   write: "written",
   scan: "scanned",
   forward: "forwarded",

@@ -23,8 +23,10 @@ import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import { PAGE_SLACK_BYTES } from "../core/pages.ts";
 import type {
+  Copy,
   FillMessage,
   NamedEntry,
+  ReadManyMessage,
   ReadMessage,
   RefusedEntry,
   Superseded,
@@ -34,6 +36,7 @@ import type { Positions } from "../feed/positions.ts";
 import type { Directory } from "../directory/directory.ts";
 import type { Leaves } from "../merkle/leaves.ts";
 import type { Coverage } from "../sessions/coverage.ts";
+import { readDigest, readManyBytesMax } from "./read_digest.ts";
 
 /** An upper bound for the overhead of a write in the write-ahead log. */
 const WRITE_SLACK_BYTES = 16;
@@ -236,6 +239,35 @@ export class Copies {
       ...(covered !== undefined && !isRecovering ? { covered } : {}),
       ...(value === undefined && floor > 0 ? { floor } : {}),
     });
+  }
+
+  /** Sends a peer those local copies that differ from its own. */
+  onReadMany(from: ReplicaId, message: ReadManyMessage, allowance: LineAllowance): void {
+    const { queue, store, config, collecting, isLeftOut, isRecovering } = this.#core;
+    const { round, keyspace, keys, digests } = message;
+    const copies: (boolean | Copy)[] = [];
+    let bytesLeft = readManyBytesMax(config.settings);
+    for (let i = 0; i < keys.length; i++) {
+      const target = this.#find(from, { round, keyspace, key: keys[i]! });
+      if (!target) return;
+      // Large records are not sent here, but reading them takes time too.
+      if (allowance.bytes <= 0) {
+        copies[i] = false;
+        continue;
+      }
+      const record = isLeftOut() ? undefined : store.get(target.storeKey);
+      allowance.bytes -= record?.length ?? 0;
+      if (record === undefined) {
+        const floor = collecting.deletedUntil(target.keyspace, target.key);
+        copies[i] = floor > 0 ? { versions: [], floor } : digests[i] === 0 || { versions: [] };
+      } else if (digests[i] !== 0 && digests[i] === readDigest(record)) copies[i] = true;
+      else if (record.length > Math.min(SMALL_VALUE_BYTES, bytesLeft)) copies[i] = false;
+      else {
+        bytesLeft -= record.length;
+        copies[i] = { versions: decodeRecord(record) };
+      }
+    }
+    queue.send([from], { type: "answer_many", round, copies, ...isRecovering() && { recovering: true } });
   }
 
   /** Sends a page of the local copies to a peer that may lack keys. */

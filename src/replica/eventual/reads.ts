@@ -18,7 +18,7 @@ import type { Clock } from "../core/clock.ts";
 import type { CollectingCore } from "../tombstones/collecting.ts";
 import * as failures from "../core/failures.ts";
 import type { Asker, NoAnswer } from "../core/questions.ts";
-import type { AnswerMessage } from "../../messages/copies.ts";
+import type { Copy } from "../../messages/copies.ts";
 import type { Coverage } from "../sessions/coverage.ts";
 import { type Causal, UNTOLD } from "../sessions/tokens.ts";
 import {
@@ -53,7 +53,7 @@ export class Reads {
   #unansweredCount = 0;
   /**
    * The total size of the local copies that unfinished reads keep in memory. Invariant: the sum of
-   * `heldBytes` over these reads.
+   * `heldBytes` over these reads, and of the bytes given to `addLoad`.
    */
   #heldBytes = 0;
 
@@ -104,16 +104,64 @@ export class Reads {
    * leaves later, together with others.
    */
   readLocal(keyspace: Keyspace, key: ByteString, level: Level): Held | undefined {
-    const { queue, store, config, peers } = this.#core;
+    const { queue, store, config } = this.#core;
     const comparesAll = config.settings.readRepairIntervalMs === 0 && this.#repairs.has(keyspace.name);
     if (comparesAll || !this.#isLocalEnough(keyspace, key, level)) return undefined;
     if (this.#isComparisonDue(keyspace, key) && this.#comparisons.push({ name: keyspace.name, key }) === 1) {
       this.#compareMs = queue.now.monotonicMs + COMPARISON_WAIT_MS;
     }
     const value = store.get(keyspace.storeKey(key));
-    const held = value ? decodeRecord(value) : [];
+    return this.show(value ? decodeRecord(value) : []);
+  }
+
+  /** Notes that a client reads these versions, and returns them without expired values. */
+  show(held: Held): Held {
     this.#observe(held);
-    return withoutExpired(held, peers.agreedWallMs);
+    return withoutExpired(held, this.#core.peers.agreedWallMs);
+  }
+
+  /** Whether the keys still have the replicas that they have in `keyspace`. */
+  isCurrent(keyspace: Keyspace): boolean {
+    return this.#keyspaces.get(keyspace.name)?.placementHash === keyspace.placementHash;
+  }
+
+  /** Counts the unanswered gets of `JoinedReads` and their local copies towards the limits. */
+  addLoad(count: number, bytes: number): void {
+    this.#unansweredCount += count;
+    this.#heldBytes += bytes;
+  }
+
+  /** Continues a get that `JoinedReads` has counted and sent to `peers`. Returns the handlers for their answers. */
+  adopt(request: ReadRequest, { local, peers, isReplied, deadlineMs }: {
+    readonly local: Held | undefined;
+    readonly peers: readonly ReplicaId[];
+    readonly isReplied: boolean;
+    readonly deadlineMs: number;
+  }): Asker<Copy> {
+    const { selfId } = this.#core;
+    const { keyspace, key, level } = request;
+    const asked = keyspace.replicasOf(key);
+    const required = requiredCount(level, keyspace.copies);
+    const round = new ReadRound({ asked, required, self: local && selfId, resolution: keyspace.config });
+    if (local !== undefined) {
+      this.#observe(local);
+      round.onAnswer(selfId, local, { counts: true });
+    }
+    for (const id of asked) if (id !== selfId && !peers.includes(id)) round.onFailure(id);
+    return this.#askerFor({
+      request,
+      round,
+      required,
+      needsFresh: false,
+      vector: undefined,
+      deadlineMs,
+      isReplied,
+      isSettled: false,
+      blocking: undefined,
+      refusal: undefined,
+      heldBytes: 0,
+      again: [],
+    });
   }
 
   /** Starts the comparisons that have waited. */
@@ -234,10 +282,10 @@ export class Reads {
    * Creates the handlers for the answers to a read. With `leavesTime`, the read stops waiting after half of
    * the timeout if the level is met by then. Why: the reply may still have to wait for a repair.
    */
-  #askerFor(pending: Pending, { leavesTime = false } = {}): Asker<AnswerMessage> {
+  #askerFor(pending: Pending, { leavesTime = false } = {}): Asker<Copy> {
     const asker = {
       deadlineMs: pending.deadlineMs - (leavesTime ? this.#core.config.settings.requestTimeoutMs / 2 : 0),
-      onAnswer: (from: ReplicaId, answer: AnswerMessage) => this.#onAnswer(pending, from, answer),
+      onAnswer: (from: ReplicaId, answer: Copy) => this.#onAnswer(pending, from, answer),
       onFailure: (from: ReplicaId, why: NoAnswer) => this.#onFailure(pending, from, why),
       onDeadline: (waiting: readonly ReplicaId[]) => {
         if (asker.deadlineMs < pending.deadlineMs && !pending.round.isMet()) {
@@ -281,7 +329,7 @@ export class Reads {
       this.#heldBytes + bytes > READ_BYTES_IN_FLIGHT_MAX;
   }
 
-  #onAnswer(pending: Pending, from: ReplicaId, answer: AnswerMessage): void {
+  #onAnswer(pending: Pending, from: ReplicaId, answer: Copy): void {
     this.#observe(answer.versions);
     const counts = answer.recovering !== true;
     if (!counts) mark("reads: answer from a recovering replica");

@@ -52,6 +52,8 @@ export interface DrawOptions {
   readonly restores?: boolean;
   /** Whether clients use sessions. */
   readonly sessions?: boolean;
+  /** Whether requests without sessions or siblings are joined. By default only if no option but `moves` is given. */
+  readonly batches?: boolean;
   /** Whether clients delete keys. */
   readonly hasDeletes?: boolean;
   /** Whether values expire while some clocks are wrong. By default never with `moves` or `mode`. */
@@ -151,7 +153,8 @@ export function drawScenario(seed: number, given: DrawOptions = {}): Scenario {
   const options = { ...withoutFile && WITHOUT_FILE, ...hasFounder && FOUNDER, ...given, moves, withoutFile };
   const plain = drawWithoutExpiry(seed, options);
   const hasSiblings = (plain.cluster.keyspace["main"] as Partial<KeyspaceConfig>).siblings;
-  const scenario = isOpen && !plain.clients.sessions && !hasSiblings ? withBatches(plain) : plain;
+  const hasBatches = (given.batches ?? isOpen) && !plain.clients.sessions && !hasSiblings;
+  const scenario = hasBatches ? withBatches(plain) : plain;
   if (hasFounder) return withFounder(scenario);
   if (isOpen && !moves && Random.of(seed, "has sickness").chance(SICKNESS_PER_MILLE)) {
     return withSickness(scenario);

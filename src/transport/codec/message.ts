@@ -28,6 +28,7 @@ import {
 import { encodeForwarded, parseForward, parseForwarded } from "./forward.ts";
 import { parseGroupMessage } from "./group.ts";
 import { BYTES_PER_CHAR_MAX, joinMessages, type Line, LineSplitter } from "./ndjson.ts";
+import { parseAnswerMany, parseReadMany } from "./read_many.ts";
 import { encodeWrite, parseWrite, parseWritten } from "./write.ts";
 
 /** The shape of each described message, by its type. */
@@ -138,6 +139,10 @@ export function parseMessage(input: unknown): Message | undefined {
         floor: input.floor,
       });
     }
+    case "read_many":
+      return parseReadMany(round, input);
+    case "answer_many":
+      return parseAnswerMany(round, input);
     case "forward":
       return parseForward(round, input);
     case "forwarded":

@@ -24,7 +24,7 @@ function askAround(
   cluster.carry();
   const late: Carried[] = [];
   cluster.isCarried = (carried) => {
-    if (carried.message.type !== "read" && carried.message.type !== "scan") return true;
+    if (!["read", "read_many", "scan"].includes(carried.message.type)) return true;
     late.push(carried);
     return false;
   };
@@ -57,6 +57,17 @@ Deno.test("H30: a get finds nothing if one replica answers before a delete and a
       assertEquals(cluster.values(7), NONE);
     }
   }
+});
+
+Deno.test("H30: a get_many tells a collected key from one that was never deleted", () => {
+  const request = { op: "get_many", keys: [7, 8], level: "TWO" } as const;
+  const { cluster, id, arrive } = askAround((cluster) => cluster.stage("r1").request(request));
+  for (const other of ["r2", "r3"]) arrive(other);
+  assertEquals(cluster.stage("r1").reply(id), {
+    ok: true,
+    value: { kind: "values", values: [null, "alive"] },
+  });
+  assertEquals(cluster.values(7), NONE);
 });
 
 Deno.test("H30: a version that is older than the floor but was never deleted is always found", () => {

@@ -1,0 +1,23 @@
+/** The digests and the size of a `read_many`, on which both of its sides agree. @module */
+import type { ByteString } from "../../base/bytes.ts";
+import type { Settings } from "../../config/cluster.ts";
+import { GET_MANY_CHARS_MAX } from "../../protocol/limits.ts";
+import { digestOf } from "../merkle/leaves.ts";
+
+/** Enough for the digests, indexes, floors and punctuation of one message. */
+const SLACK_BYTES = 16 * 1024;
+
+/** Records are compared key by key, so the digest need not cover the key. */
+const NO_KEY = "" as ByteString;
+
+/** 53 bits, so that JSON carries it as a number; 0 only if there is no record. Wire format. */
+export function readDigest(record: Uint8Array | undefined): number {
+  if (record === undefined) return 0;
+  const { high, low } = digestOf(NO_KEY, record);
+  return (high >>> 11) * 2 ** 32 + low || 1;
+}
+
+/** The most bytes of keys or records in one message. JSON escaping can turn one byte into six. */
+export function readManyBytesMax({ lineBytesMax }: Settings): number {
+  return Math.min(GET_MANY_CHARS_MAX, (lineBytesMax - SLACK_BYTES) / 6);
+}

@@ -1,0 +1,76 @@
+/** Gets that travel together, in simulated clusters whose copies differ. @module */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import type { Message } from "../../../src/messages/envelope.ts";
+import { READ_MANY_VERSION, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
+import { SimCluster } from "../../../src/sim/sim_cluster.ts";
+import { StagedCluster } from "../../harness/staged_cluster.ts";
+
+for (const [replicas, read_repair] of [[3, undefined], [5, "blocking"]] as const) {
+  Deno.test(`On ${replicas} replicas, a get_many asks each peer once, finds the newest copies and repairs the others`, async () => {
+    const sent: Message[] = [];
+    const main = {
+      partitioner: "consistent-hash",
+      replication: 3,
+      hinted_handoff: false,
+      anti_entropy: false,
+    };
+    await using cluster = await SimCluster.start({
+      replicas,
+      keyspace: { main: { ...main, ...read_repair && { read_repair } } },
+      meter: { onSent: (message) => sent.push(message), onCommitted: () => {} },
+    });
+    const expected: (string | null)[] = new Array(12).fill(null);
+    const keys = [...expected.keys(), 0];
+    const read = async (): Promise<void> => {
+      sent.length = 0;
+      const result = await cluster.request({ op: "get_many", keys, level: "QUORUM" }, { through: "r1" });
+      assertEquals(result, {
+        ok: true,
+        value: { kind: "values", values: keys.map((key) => expected[key]!) },
+      });
+      await cluster.advance(100);
+    };
+    const countOf = (type: Message["type"]): number => sent.filter((message) => message.type === type).length;
+    const writeWithout = async (absent: string, value: string): Promise<void> => {
+      const through = absent === "r1" ? "r2" : "r1";
+      cluster.partition([absent]);
+      await cluster.advance(2000);
+      for (let key = 0; key < 10; key++) await cluster.put(key, expected[key] = value + key, { through });
+      await cluster.delete(3, { through });
+      expected[3] = null;
+      cluster.heal();
+      await cluster.advance(3000);
+    };
+    for (const absent of ["r1", "r2", "r3"]) {
+      await writeWithout(absent, absent);
+      await read();
+      assertEquals(countOf("write") > 0, absent !== "r1", "r1 repairs its own copies without a message");
+      assertEquals([countOf("read_many"), countOf("read")], [replicas - 1, 0]);
+      await read();
+      assertEquals(countOf("write"), 0);
+      const copies = sent.flatMap((message) => message.type === "answer_many" ? message.copies : []);
+      const hasValues = copies.some((copy) => typeof copy === "object" && copy.versions.length > 0);
+      assertEquals(hasValues, replicas > 3, "only keys that r1 does not hold need their values");
+    }
+    await writeWithout("r1", "x".repeat(SMALL_VALUE_BYTES));
+    await read();
+    assert(countOf("read") > 0, "large values travel alone");
+  });
+}
+
+Deno.test("A peer that does not know read_many is asked for each key", () => {
+  const stage = new StagedCluster({ memberCount: 3 }).stage("r1");
+  stage.linkUp("r3", READ_MANY_VERSION - 1);
+  stage.request({ op: "get_many", keys: [1, 2], level: "ALL" });
+  assertEquals([...new Set(stage.takeSent("read").map(({ message }) => message.key))], [1, 2]);
+});
+
+Deno.test("A matching digest of a recovering peer does not count, and a refusal ends the gets", () => {
+  const stage = new StagedCluster({ memberCount: 3 }).stage("r1");
+  const id = stage.request({ op: "get_many", keys: [1], level: "TWO" });
+  const [second, third] = stage.takeSent("read_many").map(({ message }) => message.round);
+  stage.deliver("r2", { type: "answer_many", round: second!, copies: [true], recovering: true });
+  assertEquals(stage.reply(id), undefined);
+  stage.deliver("r3", { type: "refused", round: third!, code: "unavailable", message: "not now" });
+  assertStringIncludes(JSON.stringify(stage.reply(id)), "r3 refused: not now");
+});
