@@ -21,7 +21,7 @@ Deno.test("After deno install, messages name the installed command", async () =>
   const files = ["-c", join(ROOT, "deno.json"), join(ROOT, "main.ts")];
   await run(Deno.execPath(), "install", "-g", "-A", "--root", cluster.directory, "-n", "quartet", ...files);
   const quartet = join(bin, "quartet");
-  assertMatch(await run(quartet, "client", "get", "7"), / quartet replica --local 2 starts it\.\n$/);
+  assertMatch(await run(quartet, "client", "get", "7"), / quartet replica --local 2 starts it, unless /);
   await Deno.remove(cluster.config);
   assertStringIncludes(await run(quartet, "client", "init"), "\n  quartet client put 7 hello ");
 });
