@@ -35,6 +35,7 @@ import { type ReadCounters, Table } from "./table/table.ts";
 const MEMTABLE_SHARE = 1 / 6;
 const VALUES_SHARE = 1 / 4;
 const BLOCKS_SHARE = 1 / 4;
+const GAPS_SHARE = 1 / 64;
 
 /** The value of `isNew` for a key that may have older entries. */
 const MAY_BE_OLDER = false;
@@ -66,11 +67,12 @@ export class Entries implements StoreView {
   #frozen: Memtable | undefined;
   levels = new Levels([]);
   readonly #snapshots = new Set<Snapshot>();
-  readonly #gaps = new Gaps();
+  readonly #gaps: Gaps;
 
   constructor({ merge, memoryBytes }: EntriesOptions) {
     this.#merge = merge;
     this.memtableBytesMax = MEMTABLE_SHARE * memoryBytes;
+    this.#gaps = new Gaps(GAPS_SHARE * memoryBytes);
     this.blocks = new Cache(
       BLOCKS_SHARE * memoryBytes,
       (_place, { bytes }) => bytes.length + ENTRY_MEMORY_BYTES,

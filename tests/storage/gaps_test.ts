@@ -1,6 +1,7 @@
 /** Tests of scans past removed keys (`src/storage/gaps.ts`). @module */
 import { assert, assertEquals } from "@std/assert";
 import { Random } from "../../src/base/random.ts";
+import { Gaps } from "../../src/storage/gaps.ts";
 import { key, StoreUnderTest, write } from "./store_under_test.ts";
 
 const KEY_COUNT = 2000;
@@ -48,6 +49,49 @@ Deno.test("the consumer of a queue does not read past all removed items each tim
     await store.put(nameOf(i), "");
   }
   assert(readCount < 200, `${readCount} reads for 20 items`);
+});
+
+/** Polls queues in turns. Returns how many of them skip their removed items in the last round. */
+function pollQueues(gaps: Gaps, queueCount: number): number {
+  let skipCount = 0;
+  for (let round = 0; round < 3; round++) {
+    skipCount = 0;
+    for (let i = 0; i < queueCount; i++) {
+      const range = { begin: key(`${nameOf(i)}/`), end: key(`${nameOf(i)}/5`) };
+      if (gaps.skip(range.begin) === range.end) skipCount++;
+      else gaps.add(range, 1000);
+    }
+  }
+  return skipCount;
+}
+
+Deno.test("each queue keeps its gap, and most do if the memory is a little too small", () => {
+  assertEquals(pollQueues(new Gaps(100_000), 800), 800);
+  const count = pollQueues(new Gaps(100_000), 1000);
+  assert(count > 500 && count < 900, `${count} of 1000`);
+});
+
+Deno.test("overlapping gaps skip all of a new range, and never a value", () => {
+  const random = new Random(1);
+  const gaps = new Gaps(Infinity);
+  const hasValue = Array.from({ length: 51 }, () => true);
+  for (let step = 0; step < 3000; step++) {
+    const begin = random.below(50);
+    const end = begin + 1 + random.below(50 - begin);
+    if (random.chance(700)) {
+      hasValue[begin] = true;
+      gaps.onSet(key(nameOf(begin)));
+    } else {
+      for (let i = begin; i < end; i++) hasValue[i] = false;
+      gaps.add({ begin: key(nameOf(begin)), end: key(nameOf(end)) }, 1000);
+      assert(gaps.skip(key(nameOf(begin))) >= nameOf(end), `step ${step}`);
+    }
+    const from = random.below(50);
+    assert(
+      gaps.skip(key(nameOf(from))) <= nameOf(hasValue.findIndex((has, i) => has && i >= from)),
+      `step ${step}`,
+    );
+  }
 });
 
 Deno.test("scans find all entries, whatever was removed and added again", async () => {
