@@ -30,9 +30,17 @@ export function writeAll(file: DiskFile, bytes: Uint8Array, offset: number): voi
 
 /** Reads `length` bytes at `offset`, or fewer at the end of the file. */
 export function readPart(file: DiskFile, offset: number, length: number): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(length);
+  return readInto(file, new Uint8Array(length), offset);
+}
+
+/** Fills a buffer from `offset` on. Returns the filled part, which is shorter at the end of the file. */
+export function readInto(
+  file: DiskFile,
+  bytes: Uint8Array<ArrayBuffer>,
+  offset: number,
+): Uint8Array<ArrayBuffer> {
   let count = 0;
-  while (count < length) {
+  while (count < bytes.length) {
     const taken = file.read(count === 0 ? bytes : bytes.subarray(count), offset + count);
     if (taken === 0) return bytes.subarray(0, count);
     count += taken;

@@ -152,6 +152,26 @@ export class Block {
    * contain the key.
    */
   find(key: ByteString): Uint8Array | undefined {
+    const at = this.#seek(key);
+    return at === this.#end || this.#isAfter(at, key) ? undefined : this.#valueAt(at);
+  }
+
+  /** The value of the first key that is not less than `begin`, if there is such a key. */
+  valueFrom(begin: ByteString): Uint8Array | undefined {
+    const at = this.#seek(begin);
+    return at === this.#end ? undefined : this.#valueAt(at);
+  }
+
+  /** A cursor at the first key that is not less than `begin`. */
+  from(begin: ByteString): BlockCursor {
+    return new BlockCursor(this.bytes, this.#view, { at: this.#seek(begin), end: this.#end, begin });
+  }
+
+  /**
+   * The offset of the first entry that is not less than `key`, or the end of the entries. No key is decoded.
+   * `key` lies between that entry and the previous one, so it begins with the prefix that the two share.
+   */
+  #seek(key: ByteString): number {
     const bytes = this.bytes;
     const view = this.#view;
     const whole = this.#lastWholeBefore(key);
@@ -161,6 +181,7 @@ export class Block {
     /** The length of the prefix that `key` shares with the previous entry. That entry is less than `key`. */
     let common = 0;
     while (at < stop) {
+      const entry = at;
       const shared = view.getUint16(at);
       const rest = view.getUint16(at + 2);
       const length = view.getUint32(at + 4);
@@ -169,26 +190,20 @@ export class Block {
       // Like the previous entry, this entry is less than `key` in the byte at `common`.
       if (shared > common) continue;
       // The previous entry matches `key` in the byte at `shared`, and this entry has a greater byte there.
-      if (shared < common) return undefined;
+      if (shared < common) return entry;
       const end = Math.min(rest, key.length - shared);
       let i = 0;
       while (i < end && bytes[begin + i] === key.charCodeAt(shared + i)) i++;
       common = shared + i;
-      if (i === rest && common === key.length) {
-        return length === DELETED_LENGTH ? DELETED : bytes.subarray(begin + rest, at);
-      }
-      if (i === rest) continue;
-      if (common === key.length || bytes[begin + i]! > key.charCodeAt(common)) return undefined;
+      if (common === key.length || (i < rest && bytes[begin + i]! > key.charCodeAt(common))) return entry;
     }
-    return undefined;
+    return stop;
   }
 
-  /** A cursor at the first key that is not less than `begin`. */
-  from(begin: ByteString): BlockCursor {
-    const at = this.#wholeKeyAt(this.#lastWholeBefore(begin));
-    const cursor = new BlockCursor(this.bytes, this.#view, at, this.#end);
-    while (cursor.key !== undefined && cursor.key < begin) cursor.next();
-    return cursor;
+  #valueAt(at: number): Uint8Array {
+    const begin = at + ENTRY_HEADER_BYTES + this.#view.getUint16(at + 2);
+    const length = this.#view.getUint32(at + 4);
+    return length === DELETED_LENGTH ? DELETED : this.bytes.subarray(begin, begin + length);
   }
 
   /** Index of the last whole key that is not greater than `key`, or 0 if there is none. */
@@ -208,17 +223,18 @@ export class Block {
     return index < this.count ? this.#view.getUint32(this.#end + 4 * index) : this.#end;
   }
 
-  /** Whether the whole key at `at` is greater than `key`. */
+  /** Whether the key at `at` is greater than `key`. Requires: `key` begins with the prefix that it omits. */
   #isAfter(at: number, key: ByteString): boolean {
     const bytes = this.bytes;
+    const shared = this.#view.getUint16(at);
     const length = this.#view.getUint16(at + 2);
     const begin = at + ENTRY_HEADER_BYTES;
-    const end = Math.min(length, key.length);
+    const end = Math.min(length, key.length - shared);
     for (let i = 0; i < end; i++) {
-      const difference = bytes[begin + i]! - key.charCodeAt(i);
+      const difference = bytes[begin + i]! - key.charCodeAt(shared + i);
       if (difference !== 0) return difference > 0;
     }
-    return length > key.length;
+    return shared + length > key.length;
   }
 }
 
@@ -229,11 +245,17 @@ export class BlockCursor {
   readonly #end: number;
   #at: number;
   /** The current key; undefined after the last entry. */
-  key: ByteString | undefined = "" as ByteString;
+  key: ByteString | undefined;
   /** The current value, as a view of the block; `DELETED` for a removed key. */
   value: Uint8Array = DELETED;
 
-  constructor(bytes: Uint8Array, view: DataView, at: number, end: number) {
+  /** Requires: `begin` starts with the prefix that the entry at `at` omits. */
+  constructor(
+    bytes: Uint8Array,
+    view: DataView,
+    { at, end, begin }: { at: number; end: number; begin: ByteString },
+  ) {
+    this.key = begin;
     this.#bytes = bytes;
     this.#view = view;
     this.#at = at;

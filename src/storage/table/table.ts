@@ -8,12 +8,12 @@ import type { Disk, DiskFile } from "../../ports.ts";
 import { CorruptionError } from "../corruption.ts";
 import { DELETED } from "../deleted.ts";
 import { checkFileHeader, FILE_HEADER_BYTES } from "../file_header.ts";
-import { readPart } from "../transfer.ts";
+import { readInto, readPart } from "../transfer.ts";
 import { Block, type BlockCursor, checkBlock, type Place } from "./block.ts";
 import { type KeyHash, mayContain } from "./bloom.ts";
 import type { Cache } from "../../base/cache.ts";
 import { decodeFooter, type Footer, footerLength, TAIL_BYTES } from "./footer.ts";
-import { decodePlace, tableName } from "./table_writer.ts";
+import { BLOCK_BYTES, decodePlace, tableName } from "./table_writer.ts";
 
 /** The later blocks of a cursor bypass the cache, so that a long scan does not push out what gets need. */
 const CACHED_BLOCKS_MAX = 6;
@@ -24,13 +24,25 @@ export type BlockCache = Pick<Cache<number, Block>, "get" | "set">;
 /** Greater than any offset in a cache key. */
 const OFFSET_END = 2 ** 36;
 /**
- * Cache keys hold the table number modulo `NUMBERS` and can collide, so `#cached` checks which table a block
+ * Cache keys hold the table number modulo `NUMBERS` and can collide, so `#fromCache` checks which table a block
  * belongs to.
  */
 const NUMBERS = 2 ** 17;
 
 /** A value that takes more than this share of its block is returned as a view. Smaller ones are copied. */
 const SHARED_PART = 0.5;
+
+/**
+ * A get caches the block around a value that is smaller than this. The block of a larger value has few other
+ * keys, and `Entries` caches the value itself.
+ */
+const SMALL_VALUE_BYTES = BLOCK_BYTES / 8;
+
+/** The most that a cursor reads from the file at once, unless a single block is larger. */
+const READ_AHEAD_BYTES_MAX = 64 * 1024;
+
+/** Gets read their blocks into this buffer, because allocating one costs more than the read. */
+const SCRATCH = new Uint8Array(2 * BLOCK_BYTES);
 
 /** Statistics about key lookups in tables. */
 export interface ReadCounters {
@@ -54,6 +66,7 @@ export class Table {
   hiddenBytes = 0;
   readonly #file: DiskFile;
   readonly #cache: BlockCache;
+  #isClosed = false;
 
   private constructor(number: number, file: DiskFile, bytes: number, footer: Footer, cache: BlockCache) {
     this.number = number;
@@ -110,16 +123,30 @@ export class Table {
    */
   get(key: ByteString, hash: KeyHash, counters: ReadCounters): Uint8Array | undefined {
     if (!this.mayContain(hash)) return undefined;
-    const place = this.#cached(this.footer.index).from(key);
-    if (place.key === undefined) return undefined;
+    const place = this.#cached(this.footer.index).valueFrom(key);
+    if (place === undefined) return undefined;
     counters.blocks++;
-    const block = this.#cached(decodePlace(place.value));
-    const value = block.find(key);
+    const value = this.#find(key, decodePlace(place));
     if (value === undefined) counters.falsePositives++;
+    return value;
+  }
+
+  #find(key: ByteString, place: Place): Uint8Array | undefined {
+    const block = place.length > SCRATCH.length ? this.#cached(place) : this.#fromCache(place);
+    if (block === undefined) return this.#findInFile(key, place);
+    const value = block.find(key);
     // A small value is copied. Why: a view would keep the whole block in memory.
-    return value === undefined || value === DELETED || value.length > SHARED_PART * block.bytes.length
-      ? value
-      : value.slice();
+    return value !== undefined && value.length > SHARED_PART * place.length ? value : copyOf(value);
+  }
+
+  /** Requires: the block fits in `SCRATCH`. */
+  #findInFile(key: ByteString, place: Place): Uint8Array | undefined {
+    const bytes = readInto(this.#file, SCRATCH.subarray(0, place.length), place.offset);
+    const value = this.#checked(bytes, place).find(key);
+    if ((value?.length ?? 0) < SMALL_VALUE_BYTES) {
+      this.#cache.set(this.#cacheKey(place), new Block(bytes.slice()));
+    }
+    return copyOf(value);
   }
 
   /** Whether the table has a value or a marker for a key. Throws `CorruptionError`. */
@@ -139,7 +166,8 @@ export class Table {
   /** A cursor at the first key that is not less than `begin`. With `isOnce`, data blocks bypass the cache. */
   from(begin: ByteString, { isOnce = false } = {}): TableCursor {
     let left = isOnce ? 0 : CACHED_BLOCKS_MAX;
-    const read = (place: Place): Block => left-- > 0 ? this.#cached(place) : this.#read(place);
+    const readAhead = this.#sequentialReader();
+    const read = (place: Place): Block => left-- > 0 ? this.#cached(place) : readAhead(place);
     return new TableCursor(this.#cached(this.footer.index), read, begin);
   }
 
@@ -165,25 +193,57 @@ export class Table {
     return this.#file.sync();
   }
 
-  /** Closes the file. */
+  /** Closes the file, if it is still open. */
   close(): void {
-    this.#file.close();
+    if (!this.#isClosed) this.#file.close();
+    this.#isClosed = true;
+  }
+
+  #cacheKey({ offset }: Place): number {
+    return this.number % NUMBERS * OFFSET_END + offset;
+  }
+
+  #fromCache(place: Place): Block | undefined {
+    const block = this.#cache.get(this.#cacheKey(place));
+    return block?.table === this.number ? block : undefined;
   }
 
   #cached(place: Place): Block {
-    const key = this.number % NUMBERS * OFFSET_END + place.offset;
-    const cached = this.#cache.get(key);
-    if (cached !== undefined && cached.table === this.number) return cached;
+    const cached = this.#fromCache(place);
+    if (cached !== undefined) return cached;
     const block = this.#read(place);
-    this.#cache.set(key, block);
+    this.#cache.set(this.#cacheKey(place), block);
     return block;
   }
 
+  /** Returns a function that reads data blocks in ascending order, several with each read of the file. */
+  #sequentialReader(): (place: Place) => Block {
+    let bytes: Uint8Array | undefined;
+    let offset = 0;
+    return (place) => {
+      if (bytes === undefined || place.offset + place.length > offset + bytes.length) {
+        offset = place.offset;
+        const grown = (bytes?.length ?? 0) + 4 * BLOCK_BYTES;
+        const length = Math.min(grown, READ_AHEAD_BYTES_MAX, this.footer.index.offset - offset);
+        bytes = readPart(this.#file, offset, 2 * place.length > length ? place.length : length);
+      }
+      const at = place.offset - offset;
+      return this.#checked(bytes.subarray(at, at + place.length), place);
+    };
+  }
+
   #read(place: Place): Block {
-    const bytes = readPart(this.#file, place.offset, place.length);
+    return this.#checked(readPart(this.#file, place.offset, place.length), place);
+  }
+
+  #checked(bytes: Uint8Array, place: Place): Block {
     checkBlock(bytes, this.number, this.name, place);
     return new Block(bytes);
   }
+}
+
+function copyOf(value: Uint8Array | undefined): Uint8Array | undefined {
+  return value === DELETED ? value : value?.slice();
 }
 
 /** Steps through the entries of a table. */

@@ -19,6 +19,12 @@ export const BLOCK_BYTES = 4 * 1024;
 /** Number of bytes after which a sync is due. Why: a commit's sync must not wait for the whole table. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
+/** Blocks are collected in a buffer of this size, so that one system call writes many of them. */
+const BUFFER_BYTES = 64 * 1024;
+
+const PLACE = new Uint8Array(12);
+const PLACE_VIEW = new DataView(PLACE.buffer);
+
 /** The file name of a table. */
 export function tableName(table: number): string {
   return `${TABLE_PREFIX}${table}`;
@@ -45,6 +51,9 @@ export class TableWriter {
   readonly #index = new BlockBuilder();
   /** Two hashes for each key. */
   #hashes = new Uint32Array(1024);
+  readonly #buffer = new Uint8Array(BUFFER_BYTES);
+  #bufferedBytes = 0;
+  /** The end of the finished blocks, including those in the buffer. */
   #end = FILE_HEADER_BYTES;
   #syncedEnd = 0;
   #syncing: Promise<void> = Promise.resolve();
@@ -138,6 +147,7 @@ export class TableWriter {
       filter,
     });
     this.#write(footer);
+    this.#drain();
     await this.#syncing;
     await this.#file.sync();
     this.#file.close();
@@ -157,20 +167,29 @@ export class TableWriter {
 
   #write(bytes: Uint8Array): Place {
     const place = { offset: this.#end, length: bytes.length };
-    writeAll(this.#file, bytes, place.offset);
+    if (this.#bufferedBytes + bytes.length > BUFFER_BYTES) this.#drain();
+    if (bytes.length > BUFFER_BYTES) {
+      writeAll(this.#file, bytes, place.offset);
+    } else {
+      this.#buffer.set(bytes, this.#bufferedBytes);
+      this.#bufferedBytes += bytes.length;
+    }
     this.#end += bytes.length;
     return place;
   }
+
+  #drain(): void {
+    writeAll(this.#file, this.#buffer.subarray(0, this.#bufferedBytes), this.#end - this.#bufferedBytes);
+    this.#bufferedBytes = 0;
+  }
 }
 
-/** Encodes the position of a data block for the index. */
+/** Encodes the position of a data block for the index. The bytes stay valid until the next call. */
 function encodePlace({ offset, length }: Place): Uint8Array {
-  const bytes = new Uint8Array(12);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(0, Math.floor(offset / 0x1_0000_0000));
-  view.setUint32(4, offset % 0x1_0000_0000);
-  view.setUint32(8, length);
-  return bytes;
+  PLACE_VIEW.setUint32(0, Math.floor(offset / 0x1_0000_0000));
+  PLACE_VIEW.setUint32(4, offset % 0x1_0000_0000);
+  PLACE_VIEW.setUint32(8, length);
+  return PLACE;
 }
 
 /** Decodes the position of a data block. */

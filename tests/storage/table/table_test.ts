@@ -57,6 +57,7 @@ Deno.test("Table finds each key, no other key, and lists all in order", async ()
     for (let i = 0; i < 200; i++) {
       const key = drawKey(random);
       if (!entries.has(key)) assertEquals(get(key), undefined);
+      assertEquals(table.from(key as ByteString).key, keys.find((each) => each >= key));
     }
     const begin = drawKey(random);
     const found: string[] = [];
@@ -67,6 +68,21 @@ Deno.test("Table finds each key, no other key, and lists all in order", async ()
     assertEquals(found, keys.filter((key) => key >= begin));
     assertEquals([table.first, table.last, table.footer.entryCount], [keys[0], keys.at(-1), keys.length]);
   }
+});
+
+Deno.test("Gets of large values cache no data blocks, and later gets leave the values intact", async () => {
+  const entries = new Map(
+    Array.from({ length: 40 }, (_, i) => [`k${i}` as ByteString, new Uint8Array(1000).fill(i)]),
+  );
+  const disk = newDisk();
+  (await tableOf(disk, entries)).close();
+  const cache = new Cache<number, Block>(Infinity, () => 1);
+  const table = await Table.open(disk, 7, cache);
+  const values = [...entries.keys()].map((key) =>
+    table.get(key, hashOf(key), { blocks: 0, falsePositives: 0 })
+  );
+  assertEquals(values, [...entries.values()]);
+  assertEquals(cache.bytes, 2, "only the filter and the index");
 });
 
 Deno.test("Table notices every flipped bit and every cut", async () => {
