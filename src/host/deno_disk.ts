@@ -3,7 +3,6 @@
  * Windows.
  * @module
  */
-import { setImmediate } from "node:timers";
 import { dirname, join } from "@std/path";
 import { assert } from "../base/assert.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
@@ -102,9 +101,8 @@ export class DenoDisk implements Disk {
   }
 
   pause(ms = 0): Promise<void> {
-    // A delay of 0 uses no timer. Why: a timer waits for at least a millisecond, even if no other event is
-    // waiting.
-    return new Promise((resolve) => void (ms === 0 ? setImmediate(resolve) : setTimeout(resolve, ms)));
+    // `setImmediate` is cheaper than a timer, but Deno runs about 60 of them in a row before it reads a socket.
+    return new Promise((resolve) => void setTimeout(resolve, ms));
   }
 
   /**

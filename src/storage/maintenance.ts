@@ -536,8 +536,11 @@ export class Maintenance {
       for (;;) {
         const index = this.#obsolete.findIndex((table) => !entries.isInSnapshot(table));
         if (index < 0) break;
+        // Close first. The later of the two calls frees the file's blocks, which is slow, and only `remove`
+        // runs on another thread.
+        this.#obsolete[index]!.close();
         await disk.remove(this.#obsolete[index]!.name);
-        this.#obsolete.splice(index, 1)[0]!.close();
+        this.#obsolete.splice(index, 1);
       }
     } catch (error) {
       if (!(error instanceof DiskFullError)) throw error;

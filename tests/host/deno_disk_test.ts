@@ -312,3 +312,22 @@ Deno.test("a write may be retried after a full disk, but not a sync", async () =
     assertEquals(disk.explain(failed), failed);
   });
 });
+
+Deno.test("a task that pauses between its steps lets input from sockets in", () =>
+  withDirectory(async (directory) => {
+    const disk = await DenoDisk.open(directory);
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    using client = await Deno.connect({ port: listener.addr.port });
+    using server = await listener.accept();
+    client.setNoDelay();
+    let pauseCount = 0;
+    for (let i = 0; i < 10; i++) {
+      const buffer = new Uint8Array(1);
+      const read = server.read(buffer);
+      await disk.pause();
+      await client.write(bytes("x"));
+      for (; buffer[0] === 0; pauseCount++) await disk.pause();
+      await read;
+    }
+    assert(pauseCount < 100, `10 reads took ${pauseCount} pauses`);
+  }));
