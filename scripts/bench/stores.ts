@@ -71,8 +71,6 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
   });
   await cluster.begin();
   const statuses = (): Promise<Status[]> => Promise.all(cluster.ids.map((id) => client.status(id)));
-  const findLeader = async (): Promise<string | undefined> =>
-    (await statuses()).find(({ groups = [] }) => groups.some(({ role }) => role === "leader"))?.id;
   return {
     ...ending,
     name: "quartet",
@@ -81,9 +79,17 @@ export async function startQuartet(options: BenchOptions): Promise<Quartet> {
     load,
     places: cluster.places,
     pids: () => cluster.ids.map((id) => cluster.pid(id)),
-    leader: () => eventually(findLeader, { withinMs: 20_000, what: `${LEDGER} has a leader` }),
+    leader: () => leaderOf(client, cluster.ids),
     syncCount: async () => (await statuses()).reduce((sum, { counters }) => sum + (counters.syncs ?? 0), 0),
   };
+}
+
+/** Waits until one of these replicas leads the strong keyspace, and resolves to its id. */
+export function leaderOf(client: ClusterClient, ids: readonly string[]): Promise<string> {
+  return eventually(async () => {
+    const statuses = await Promise.all(ids.map((id) => client.status(id)));
+    return statuses.find(({ groups = [] }) => groups.some(({ role }) => role === "leader"))?.id;
+  }, { withinMs: 20_000, what: `${LEDGER} has a leader` });
 }
 
 function startLoad({ generatorCount, isLibrary }: LoadOptions, secret = ""): LoadProcesses {

@@ -21,7 +21,7 @@ import type { BenchOptions } from "./options.ts";
 import { micro, milliseconds, type Report, tableReport } from "./report.ts";
 import { ratioOf, spreadOf, spreadText, takeTurns } from "./rounds.ts";
 import { build } from "./scans.ts";
-import { PEERS } from "./stores.ts";
+import { leaderOf, PEERS } from "./stores.ts";
 
 type Store = Omit<System, "operations"> & { readonly title: string };
 type Checkout = Store & { readonly cluster: LocalCluster };
@@ -163,7 +163,7 @@ async function take(store: Store, workload: Workload, options: BenchOptions): Pr
 }
 
 /** Starts a cluster from the script of a checkout, and a load process with its library. */
-async function startCheckout(checkout: string, { replicaCount }: BenchOptions): Promise<Checkout> {
+async function startCheckout(checkout: string, { replicaCount, isStrong }: BenchOptions): Promise<Checkout> {
   const directory = await Deno.makeTempDir({ prefix: "quartet-bench-build-" });
   const parts = new AsyncDisposableStack();
   const ending = disposable(() => parts.disposeAsync());
@@ -175,9 +175,12 @@ async function startCheckout(checkout: string, { replicaCount }: BenchOptions): 
     );
     const load = parts.use(new LoadProcesses(1, "node", [LIBRARY_LOAD, "", directory]));
     await cluster.begin();
+    const client = parts.use(new ClusterClient({ places: cluster.places }));
+    // Strong calls go to the leader. Why: otherwise chance would give one checkout a hop more than the other.
+    const leader = isStrong ? () => leaderOf(client, cluster.ids) : undefined;
     const title = checkout === ROOT ? "quartet" : commitOf(checkout, []) ?? "other";
     const pids = (): number[] => cluster.ids.map((id) => cluster.pid(id));
-    return { ...ending, name: "quartet", title, cluster, load, places: cluster.places, pids };
+    return { ...ending, name: "quartet", title, cluster, load, places: cluster.places, pids, leader };
   } catch (error) {
     await ending[Symbol.asyncDispose]();
     throw error;
