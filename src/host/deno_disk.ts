@@ -3,6 +3,7 @@
  * Windows.
  * @module
  */
+import { setImmediate } from "node:timers";
 import { dirname, join } from "@std/path";
 import { assert } from "../base/assert.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
@@ -16,6 +17,9 @@ const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 
 const OPEN_ATTEMPTS_MAX = 500;
 const OPEN_PAUSE_MS = 20;
+
+/** Steps of background work follow each other for this long before the sockets are sure to be read. */
+const BURST_MS = 2;
 
 /** The data directory was removed or replaced, or a file is missing: no write may be acknowledged. */
 export class DirectoryLostError extends Error {
@@ -35,6 +39,7 @@ export class DenoDisk implements Disk {
   /** Invariant: these files exist, unless another program removed them. */
   readonly #names = new Set<string>();
   #loss: DirectoryLostError | undefined;
+  #burstEndMs = 0;
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -100,9 +105,14 @@ export class DenoDisk implements Disk {
     });
   }
 
-  pause(ms = 0): Promise<void> {
-    // `setImmediate` is cheaper than a timer, but Deno runs about 60 of them in a row before it reads a socket.
-    return new Promise((resolve) => void setTimeout(resolve, ms));
+  async pause(ms = 0): Promise<void> {
+    // Only a timer lets requests in: Deno runs about 60 immediates in a row before it reads a socket. But a
+    // timer waits longer than a short step takes, so one for each step would slow down an idle replica's work.
+    if (ms === 0 && performance.now() < this.#burstEndMs) {
+      return new Promise((resolve) => setImmediate(resolve));
+    }
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    this.#burstEndMs = performance.now() + BURST_MS;
   }
 
   /**

@@ -326,7 +326,11 @@ Deno.test("a task that pauses between its steps lets input from sockets in", () 
       const read = server.read(buffer);
       await disk.pause();
       await client.write(bytes("x"));
-      for (; buffer[0] === 0; pauseCount++) await disk.pause();
+      for (; buffer[0] === 0; pauseCount++) {
+        // A step takes at least a millisecond. On a slower machine, the reads take fewer pauses.
+        for (const endMs = performance.now() + 1; performance.now() < endMs;);
+        await disk.pause();
+      }
       await read;
     }
     assert(pauseCount < 100, `10 reads took ${pauseCount} pauses`);
