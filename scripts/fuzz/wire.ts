@@ -79,6 +79,8 @@ function messagesFor(keyspace: string, key: Pattern): Pattern {
     { type: "written", round, superseded: maybe(300, [superseded]), recovering: MARK },
     { type: "refused", round, code: oneOf("disk_full", "overloaded"), message: WORD },
     { type: "read", round, keyspace, key },
+    { type: "read_many", round, keyspace, keys: [key], digests: [round] },
+    { type: "answer_many", round, copies: [FLAG, { versions: VERSIONS }], recovering: MARK },
     { type: "answer", round, versions: VERSIONS, recovering: MARK },
     { type: "fill", ...page },
     { type: "scan", ...page, limit: between(1, 256), prefix: maybe(200, WORD), keys_only: MARK },

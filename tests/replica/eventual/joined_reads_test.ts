@@ -1,7 +1,7 @@
 /** Gets that travel together, in simulated clusters whose copies differ. @module */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { Message } from "../../../src/messages/envelope.ts";
-import { READ_MANY_VERSION, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
+import { lineBytesMin, READ_MANY_VERSION, SMALL_VALUE_BYTES } from "../../../src/protocol/limits.ts";
 import { SimCluster } from "../../../src/sim/sim_cluster.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -73,4 +73,24 @@ Deno.test("A matching digest of a recovering peer does not count, and a refusal 
   assertEquals(stage.reply(id), undefined);
   stage.deliver("r3", { type: "refused", round: third!, code: "unavailable", message: "not now" });
   assertStringIncludes(JSON.stringify(stage.reply(id)), "r3 refused: not now");
+});
+
+Deno.test("Differing copies that do not fit into one line still arrive", () => {
+  const value = "\x01".repeat(4000);
+  const settings = { value_bytes_max: value.length, line_bytes_max: lineBytesMin(value.length) };
+  const cluster = new StagedCluster({ memberCount: 3, settings });
+  const keys = [1, 2, 3, 4, 5, 6];
+  cluster.isCarried = ({ to, message }) => {
+    if (message.type === "answer_many") assert(JSON.stringify(message).length < settings.line_bytes_max);
+    return to !== "r1" || message.type !== "write";
+  };
+  for (const key of keys) cluster.stage("r2").put(key, value, "TWO");
+  cluster.carry();
+  const id = cluster.stage("r1").request({ op: "get_many", keys, level: "ALL" });
+  cluster.carry();
+  assertEquals(cluster.stage("r1").reply(id), {
+    ok: true,
+    value: { kind: "values", values: keys.map(() => value) },
+  });
+  assertEquals(cluster.stage("r1").counter("read_repairs"), keys.length);
 });
