@@ -78,6 +78,8 @@ function kindOf(message: Message, diagram: Flight[] | undefined): MessageKind {
   switch (message.type) {
     case "write":
       return message.cause === "put" ? "write" : message.cause;
+    case "read_many":
+      return "read";
     case "read":
     case "forward":
     case "vote":

@@ -105,8 +105,11 @@ export class JoinedCalls {
   write(request: WriteRequest, limits: Limits, level: Level | undefined, resolve: Done): void {
     const lane = this.#puts.get(request.keyspace);
     const isPut = request.op === "put" && isPlain(request, limits);
+    // One silent replica would cost a cache with a short time limit all the puts of a batch.
+    const isHurried = isPut && request.ttl_ms !== undefined && !limits.isElastic &&
+      limits.timeoutMs < limits.attemptMs;
     // A transaction cannot carry a consistency level.
-    if (isPut && lane?.isAlone === false && (!lane.isStrong || request.level === undefined)) {
+    if (isPut && lane?.isAlone === false && (lane.isStrong ? request.level === undefined : !isHurried)) {
       const joined = lane.isStrong ? undefined : request.level ?? level;
       return this.#join(lane, { request, limits, level: joined, need: "answer", resolve });
     }

@@ -363,13 +363,16 @@ function isGood({ result }: Outcome): boolean {
 /** Also those of single keys. */
 function failuresIn(result: Outcome["result"]): Failure[] {
   if (!result.ok) return [result.failure];
+  if (result.value.kind === "answers") {
+    return result.value.answers.flatMap((each) => typeof each === "number" || each.ok ? [] : each.failure);
+  }
   const values = result.value.kind === "values" ? result.value.values : [];
   return values.filter((value) => typeof value === "object" && value !== null);
 }
 
 /** Whether a write has ended without a word from its replica. */
 function isUnheard({ result }: Outcome): boolean {
-  return !result.ok && !isDefinite(result.failure) && result.failure.coordinator === undefined;
+  return failuresIn(result).some((failure) => !isDefinite(failure) && failure.coordinator === undefined);
 }
 
 function isRefusalOfAddition({ code }: Failure, { isWrite }: Flight): boolean {

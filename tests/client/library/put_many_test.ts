@@ -41,6 +41,14 @@ Deno.test("Concurrent puts share a request if they have the same level, and no s
   ]);
 });
 
+Deno.test("Puts with a TTL and a short time limit do not wait for each other", async () => {
+  await using replica = new ScriptedReplica(answerTo);
+  await using kv = await connect({ addresses: replica.address });
+  await kv.put("first", "1");
+  await Promise.all(["a", "b"].map((key) => kv.put(key, "1", { ttl: "1h", timeout_ms: 2400 })));
+  assertEquals(replica.received.slice(1).map(wordsOf), ["put a", "put b"]);
+});
+
 Deno.test("H15 of joined puts, only those with a definite and temporary failure are repeated", async () => {
   await using replica = new ScriptedReplica(answerTo);
   await using kv = await connect({ addresses: replica.address });
