@@ -33,6 +33,7 @@ const KEYSPACES = {
   [LEDGER]: { mode: "strong", keys: "text", replication: 3 },
 };
 const LOAD_PARTS = 5;
+const SETTLE_MS = 3000;
 const WARM_UP_SECONDS = 0.3;
 
 /** Loads each store once, and then runs one workload after another. The stores take turns. */
@@ -54,9 +55,14 @@ export async function measureYcsb(options: BenchOptions): Promise<Report> {
       name: `${workload}, ${store.title}`,
       take: () => take(store, workload, options),
     }));
-    const [samples] = await takeTurns(isLoad ? LOAD_PARTS : rounds, [turns]);
+    const samples = isLoad ? [] : (await takeTurns(rounds, [turns]))[0]!;
+    // A pause would let compaction catch up, and hide what it costs.
+    for (const turn of isLoad ? turns : []) {
+      samples.push((await takeTurns(LOAD_PARTS, [[turn]]))[0]![0]!);
+      await delay(SETTLE_MS);
+    }
     const name = isLoad ? "loading" : `${workload}, ${WORKLOADS[workload]}`;
-    rows.push([name, ...cellsOf(stores.map((_, index) => samples![index]))]);
+    rows.push([name, ...cellsOf(stores.map((_, index) => samples[index]))]);
   }
   const ratios = stores.slice(1).map(({ title }) => `× ${title}`);
   return tableReport({

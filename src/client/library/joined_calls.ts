@@ -30,6 +30,9 @@ const JOINED_MAX = 64;
 const GROWTH = 1 / 16;
 /** Calls that are made at the same time usually arrive within this many turns of the microtask queue. */
 const GATHER_TURNS = 4;
+/** Fewer calls than this wait for company if at least as many are in flight, at most for `WAIT_MS`. */
+const FEW = 24;
+const WAIT_MS = 2;
 /** A call with a longer key or value is sent in its own request. */
 const KEY_CHARS_MAX = 256;
 const VALUE_CHARS_MAX = 4096;
@@ -57,7 +60,7 @@ interface Call {
   /** The level of a call in a batch; undefined for the default level, and in a transaction. */
   readonly level: Level | undefined;
   readonly need: Need;
-  readonly resolve: Done;
+  resolve: Done;
 }
 
 /** A queue for either the gets or the puts of one keyspace. */
@@ -69,6 +72,9 @@ interface Lane {
   calls: Call[];
   /** Maximum number of calls in one request. The fractional part is ignored; see `GROWTH`. */
   countMax: number;
+  /** The calls in flight. */
+  sentCount: number;
+  stopWaiting: (() => void) | undefined;
 }
 
 /** The lane of each keyspace. `undefined` is the default keyspace. */
@@ -120,7 +126,27 @@ export class JoinedCalls {
   }
 
   #join(lane: Lane, call: Call): void {
-    if (lane.calls.push(call) === 1) afterTurns(GATHER_TURNS, () => this.#sendAll(lane));
+    const { resolve } = call;
+    call.resolve = (answer) => (this.#onAnswered(lane), resolve(answer));
+    if (lane.calls.push(call) === 1) afterTurns(GATHER_TURNS, () => this.#sendOrWait(lane));
+  }
+
+  /**
+   * A few calls wait a moment for the callers of a larger request that is in flight. Otherwise each put among gets
+   * would split its caller off, until all requests are small.
+   */
+  #sendOrWait(lane: Lane): void {
+    const { length } = lane.calls;
+    if (length === 0 || length >= FEW || lane.sentCount < FEW) return this.#sendAll(lane);
+    lane.stopWaiting ??= this.#calls.clock.after(WAIT_MS, () => this.#sendAll(lane));
+  }
+
+  #onAnswered(lane: Lane): void {
+    lane.sentCount--;
+    if (lane.stopWaiting === undefined) return;
+    lane.stopWaiting();
+    lane.stopWaiting = undefined;
+    afterTurns(4 * GATHER_TURNS, () => this.#sendAll(lane));
   }
 
   /**
@@ -132,6 +158,9 @@ export class JoinedCalls {
     const { calls } = lane;
     if (calls.length === 0) return;
     lane.calls = [];
+    lane.sentCount += calls.length;
+    lane.stopWaiting?.();
+    lane.stopWaiting = undefined;
     lane.countMax = Math.min(lane.countMax + GROWTH, JOINED_MAX);
     let begin = 0;
     let chars = 0;
@@ -262,7 +291,7 @@ export class JoinedCalls {
 }
 
 function newLane({ isStrong }: Pick<Lane, "isStrong">): Lane {
-  return { isStrong, isAlone: false, calls: [], countMax: JOINED_MAX };
+  return { isStrong, isAlone: false, calls: [], countMax: JOINED_MAX, sentCount: 0, stopWaiting: undefined };
 }
 
 /** Uses the first successful answer to decide how gets or puts to the keyspace are joined. */
