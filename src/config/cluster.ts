@@ -119,6 +119,7 @@ const LOCAL_KEYS = [
   "old_secret",
   "old_secret_file",
   ...TLS_FILES.map((name) => `tls_${name}`),
+  "http_origins",
 ];
 
 /** How to tell a cluster on loopback from its neighbours; see `local.ts`. */
@@ -181,6 +182,11 @@ export interface ClusterConfig {
   /** The content of `tlsFiles.authority` when the cluster file was read. */
   readonly authority?: string;
   readonly local?: LocalCluster;
+  /**
+   * The origins whose web pages may use this replica over HTTP, spelled as browsers send them. The list is not
+   * agreed, so it never reaches a replica of an earlier release, which could not read it.
+   */
+  readonly httpOrigins?: readonly string[];
   /** Whether clients may inject faults. */
   readonly faults: boolean;
   /** The members. Invariant: in id order. */
@@ -192,7 +198,7 @@ export interface ClusterConfig {
   /** Whether the configuration comes from environment variables (`VIEW`, `K`) instead of a file. */
   readonly isFromEnvironment?: boolean;
   readonly settings: Settings;
-  /** The parsed file, without secrets and the paths of local files. Empty if there is no file. */
+  /** The parsed file, without `LOCAL_KEYS`. Empty if there is no file. */
   readonly content: Readonly<Record<string, unknown>>;
   /** The keyspaces in which a replica may delete the keys that it no longer owns; see `Agreed`. */
   readonly moved?: readonly string[];
@@ -293,7 +299,7 @@ export function parseClusterConfig(document: unknown): Result<ClusterConfig, rea
   const problems: ConfigProblem[] = [];
   const top = new Table(document, "", problems);
   const cluster = top.text("cluster", NAME, "1 to 32 of a–z, 0–9, - and _, not starting with - or _");
-  const local = parseLocal(top);
+  const local = { ...parseLocal(top), ...parseOrigins(top) };
   const faults = top.boolean("faults", { fallback: false });
   const members = top.tables("replica").map(parseMember);
   members.sort((a, b) => a.id < b.id ? -1 : a.id > b.id ? 1 : 0);
@@ -377,6 +383,18 @@ function parseLocal(
   }
   const tlsFiles = missing.length === 0 ? Object.fromEntries(paths) : undefined;
   return JSON.parse(JSON.stringify({ secret, secretFile, oldSecret, oldSecretFile, tlsFiles }));
+}
+
+const ORIGIN = /^https?:\/\/[^\s/\\?#@*,]+\/?$/;
+
+function parseOrigins(top: Table): Pick<ClusterConfig, "httpOrigins"> {
+  if (!top.has("http_origins")) return {};
+  const origins = top.words(
+    "http_origins",
+    { test: (word) => ORIGIN.test(word) && URL.canParse(word) },
+    'one or more origins without a path or wildcard, such as ["http://localhost:5173"]',
+  );
+  return { httpOrigins: origins.map((origin) => new URL(origin).origin) };
 }
 
 const HOST_NAME = /^[a-z0-9]([a-z0-9._-]{0,251}[a-z0-9])?$/;

@@ -64,7 +64,7 @@ export class Table {
   }
 
   /** Reads a non-empty list of words. Ignores case and surrounding whitespace. */
-  words(name: string, form: RegExp, allowed: string): string[] {
+  words(name: string, form: Pick<RegExp, "test">, allowed: string): string[] {
     const value = this.#get(name);
     const items: readonly unknown[] = Array.isArray(value) ? value : [];
     const words = items.map((item) => typeof item === "string" ? plainWord(item) : "");

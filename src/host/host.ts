@@ -9,6 +9,7 @@ import { QUARTET_VERSION } from "../base/quartet_version.ts";
 import { Warnings } from "../base/warnings.ts";
 import { type ClusterConfig, isLoopback } from "../config/cluster.ts";
 import { errorInFormatOf, HttpApi } from "../http/api.ts";
+import { corsHeaders } from "../http/cors.ts";
 import type { Backend } from "../http/routes/route.ts";
 import { errorResponse, type HttpHead, type HttpResponse } from "../http/server/exchange.ts";
 import { HttpServer } from "../http/server/http_server.ts";
@@ -307,11 +308,7 @@ export class Host {
     const place = config.members.find((member) => member.id === id)?.http;
     if (place === undefined) return;
     const local = this.#options.listening.http ?? place;
-    // Without a secret, a port that is published on loopback needs the check of `Host` too.
-    this.#api = new HttpApi(
-      this.#backend(),
-      config.secret === undefined && isLoopback(place.host) ? place : local,
-    );
+    this.#api = this.#newApi();
     const refusal = (asked: HttpHead): HttpResponse | undefined =>
       this.#api!.refusal(asked) ?? (failure && errorInFormatOf(asked, errorResponse(failure)));
     this.#http = await HttpServer.start({
@@ -323,12 +320,22 @@ export class Host {
         return config.settings.valueBytesMax;
       },
       secureContext: () => this.#certificates.offer?.context,
+      headersFor: (headers) => corsHeaders(config, headers),
       answer: async (asked) => failure && refusal(asked) || await this.#api!.answer(asked),
       onError: (cause) => {
         const text = cause instanceof Error ? cause.stack ?? cause.message : String(cause);
         log.write("error", `an HTTP request failed because of a bug: ${text}`);
       },
     });
+  }
+
+  /** Requires: the replica has an HTTP address. */
+  #newApi(): HttpApi {
+    const { config, id, listening } = this.#options;
+    const place = config.members.find((member) => member.id === id)!.http!;
+    // Without a secret, a port that is published on loopback needs the check of `Host` too.
+    const isUnguarded = config.secret === undefined && isLoopback(place.host);
+    return new HttpApi(this.#backend(), isUnguarded ? place : listening.http ?? place);
   }
 
   #backend(): Backend {
@@ -457,8 +464,7 @@ export class Host {
     this.#transport.configure();
     this.#members.configure();
     // Some routes depend on the keyspaces and members.
-    const place = this.config.members.find(({ id }) => id === this.#options.id)?.http;
-    this.#api &&= new HttpApi(this.#backend(), place!);
+    this.#api &&= this.#newApi();
   }
 
   #onWarning(name: string, text: string | undefined): void {

@@ -8,6 +8,7 @@ import { fail, ok, type Result } from "../base/failure.ts";
 import { isLoopback, type Place } from "../config/cluster.ts";
 import { type Bearer, grantOf, revoked } from "../protocol/rights.ts";
 import { bearerOf } from "../transport/secret_proof.ts";
+import { isNamedOrigin, isPreflight, PREFLIGHT_RESPONSE } from "./cors.ts";
 import type { Backend } from "./routes/route.ts";
 import {
   errorResponse,
@@ -52,17 +53,31 @@ export class Access {
   }
 
   /**
-   * Returns an error for a cross-origin POST. Only POST is checked. Why: before a cross-origin PUT or DELETE,
-   * a browser sends a preflight request (OPTIONS), which this API rejects.
+   * Returns an error for a request from a page of another origin that `http_origins` does not name.
+   *
+   * Without that list only POST is checked, because the dashboard looks foreign behind a proxy that changes
+   * `Host`. That is enough: a browser hides the response to a GET, and sends a PUT or DELETE only after a
+   * successful preflight.
    */
   originProblem({ method, headers }: Pick<HttpRequest, "method" | "headers">): HttpResponse | undefined {
     const origin = headers.get("origin");
-    if (method !== "POST" || origin === undefined) return undefined;
+    const { config } = this.#backend;
+    if (origin === undefined || isNamedOrigin(config, headers)) return undefined;
+    if (method !== "POST" && config.httpOrigins === undefined) return undefined;
     if (URL.canParse(origin) && new URL(origin).host === headers.get("host")) return undefined;
     return malformed(
-      `the request comes from a web page of ${JSON.stringify(origin.slice(0, 80))}; send it from a program`,
+      `the request comes from a web page of ${JSON.stringify(origin.slice(0, 80))}; ` +
+        "send it from a program, or add the origin to http_origins",
       403,
     );
+  }
+
+  /** Answers the preflight of a browser. Returns undefined for other requests, and without `http_origins`. */
+  preflight(request: HttpRequest): HttpResponse | undefined {
+    if (this.#backend.config.httpOrigins === undefined || !isPreflight(request)) return undefined;
+    // Refusing a plain preflight keeps the browser from sending its token without TLS.
+    return this.hostProblem(request) ?? this.plainProblem(request) ?? this.originProblem(request) ??
+      PREFLIGHT_RESPONSE;
   }
 
   /** Returns an error for a request without TLS, if the cluster requires it. Probes need none. */

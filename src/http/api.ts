@@ -64,6 +64,8 @@ export class HttpApi {
 
   /** Answers one request. The promise rejects only if there is a bug. */
   async answer(given: HttpRequest): Promise<HttpResponse> {
+    const preflight = this.#access.preflight(given);
+    if (preflight !== undefined) return preflight;
     const request = this.#withKeyInPath(given);
     const matches = this.#find(request);
     const sender = this.#admit(request, matches);

@@ -103,6 +103,11 @@ export interface Change {
   readonly version?: VersionName;
 }
 
+/** A change with its revision (see `cursor.ts`), which is absent if another replica has reported the change. */
+export interface NumberedChange extends Change {
+  readonly revision?: number;
+}
+
 /** The reply to a `watch`. */
 export interface Changes {
   /** The replica that reports the changes. */

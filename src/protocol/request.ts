@@ -181,6 +181,8 @@ export interface WatchRequest {
   readonly after?: string;
   /** The maximum time to wait for changes. */
   readonly wait_ms?: number;
+  /** Asks for `NumberedChange`s. Only for callers within the replica's process; not part of the wire format. */
+  readonly isNumbered?: true;
 }
 
 /**

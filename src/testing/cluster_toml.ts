@@ -25,7 +25,7 @@ export interface ClusterOptions {
   /** Fields of `[settings]`. */
   readonly settings?: Fields;
   /** Top-level fields, such as `secret`. */
-  readonly top?: Fields;
+  readonly top?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   /** Whether replicas answer HTTP. */
   readonly http?: boolean;
   /**

@@ -174,3 +174,45 @@ Deno.test("A start and --check report an HTTP address that is in use", async () 
       "(ss -ltnp shows it), or give r1 another HTTP address in",
   );
 });
+
+Deno.test("Only named origins get CORS, and a change of the configuration alters neither that nor the check of Host", async () => {
+  const secret = "9f8e7d6c correct horse battery";
+  const origin = "http://localhost:5173";
+  await using cluster = await LocalCluster.create({
+    replicas: 1,
+    keyspaces: ALONE,
+    http: true,
+    top: { secret, http_origins: [origin] },
+  });
+  await cluster.start("r1", "--listen-http", "0.0.0.0");
+  const { host, httpPort } = cluster.places[0]!;
+  const send = async (
+    method: string,
+    from: string,
+    header: string,
+  ): Promise<[number, string | undefined]> => {
+    using client = await RawHttp.open(httpPort!, host);
+    await client.send(
+      `${method} /items/a HTTP/1.1\r\nHost: kv.example\r\nOrigin: ${from}\r\n${header}\r\n\r\n`,
+    );
+    const { status, head } = await client.answer();
+    return [status, /Access-Control-Allow-Origin: (.*)/.exec(head)?.[1]];
+  };
+  const preflight = "Access-Control-Request-Method: PUT";
+  assertEquals(await send("OPTIONS", origin, preflight), [200, origin]);
+  const token = `Authorization: Bearer ${
+    (await cluster.client("token", "create", "page", "--read", "items")).stdout.trim()
+  }`;
+  assertEquals(await send("OPTIONS", origin, preflight), [200, origin]);
+  assertEquals(await send("GET", origin, token), [404, origin]);
+  assertEquals(await send("DELETE", origin, token), [403, origin]);
+  assertEquals(await send("GET", origin, preflight), [401, origin]);
+  assertEquals(await send("PUT", origin, `${token}\r\nContent-Length: 99999999`), [413, origin]);
+  for (const other of ["null", `${origin}0`, "https://localhost:5173"]) {
+    assertEquals(await send("OPTIONS", other, preflight), [403, undefined]);
+    for (const method of ["GET", "PUT", "POST", "DELETE"]) {
+      assertEquals(await send(method, other, `Authorization: Bearer ${secret}`), [403, undefined]);
+    }
+  }
+  assertStringIncludes((await cluster.client("apply", "--yes")).stderr, "apply does not change http_origins");
+});

@@ -63,6 +63,20 @@ Deno.test("Members are sorted by id", () => {
   ]);
 });
 
+Deno.test("http_origins are spelled as by browsers, and are no part of what replicas agree on", () => {
+  const config = parseClusterConfig(
+    documentOf({ http_origins: ["HTTPS://App.example:443/", "http://[::1]:81"] }),
+  );
+  assert(config.ok);
+  assertEquals(config.value.httpOrigins, ["https://app.example", "http://[::1]:81"]);
+  assert(!("http_origins" in config.value.content));
+  for (
+    const wrong of ["*", "null", "a.example", "https://*.example", "http://a/b", "http://a:99999", "file://a"]
+  ) {
+    assert(!parseClusterConfig(documentOf({ http_origins: [wrong] })).ok, wrong);
+  }
+});
+
 Deno.test("http_hosts are read in any case", () => {
   const replica = [{ id: "r1", address: "a:1", http_hosts: [" KV.example.com", "kv "] }];
   const config = parseClusterConfig(documentOf({ replica }));
@@ -187,7 +201,7 @@ Deno.test("Each problem has the path, the value and the allowed values", () => {
     [{ settings: 7 }, "settings: 7 is not a table"],
     [
       { replicas: [] },
-      "replicas: unknown key; known here: cluster, secret, secret_file, old_secret, old_secret_file, tls_certificate, tls_key, tls_authority, faults, replica, keyspace, default_keyspace, http_keyspace, settings",
+      "replicas: unknown key; known here: cluster, secret, secret_file, old_secret, old_secret_file, tls_certificate, tls_key, tls_authority, http_origins, faults, replica, keyspace, default_keyspace, http_keyspace, settings",
     ],
   ];
   for (const [changes, problem] of cases) assertEquals(problems(changes)[0], problem);

@@ -132,7 +132,7 @@ Deno.test("An invalid request gets an error with the wrong value, and does not r
       [
         "PUT",
         KEY,
-        { body: "x", headers: { "Content-Type": "text/plain; charset=latin1" } },
+        { body: "é", headers: { "Content-Type": "text/plain; charset=latin1" } },
         /^415 the body is in latin1; allowed: UTF-8$/,
       ],
       ["PUT", KEY, { body: { value: "\ud800" } }, /^400 "value" is .*well-formed/],

@@ -65,7 +65,7 @@ Deno.test("A value in another form, or an unknown form, is a clear error", async
   const cases = [
     ["GET", `${KEY}?as=json`, undefined, /^the value is not JSON; read it with as=text$/],
     ["GET", `${KEY}?as=binary`, undefined, /^the value is not base64; read it with as=text$/],
-    ["GET", `${KEY}?as=base64`, undefined, /^"as" is "base64"; allowed: text, json, binary$/],
+    ["GET", `${KEY}?as=base64`, undefined, /^"as" is "base64"; allowed: text, json, binary, raw$/],
     ["PUT", KEY, { ...body, as: "json" }, /^"as" is in the body; send it in the query, as in \?as=json$/],
     ["PUT", `${KEY}?as=json`, {}, /^"value" is missing; allowed: \{"value": any JSON\}$/],
     ["PUT", `${KEY}?as=binary&value=x`, undefined, /unknown field "value"/],
@@ -80,5 +80,33 @@ Deno.test("A value in another form, or an unknown form, is a clear error", async
     const { status, json } = await http.ask(method, target, { body: given });
     assertEquals([status >= 400, json.error.definite], [true, true]);
     assertMatch(json.error.message, message);
+  }
+});
+
+Deno.test("With as=raw the body is the text of the value, and Accept alone still gets JSON", async () => {
+  const http = new StagedApi();
+  for (const type of ["text/plain;charset=UTF-8", "application/x-www-form-urlencoded", "text/html"]) {
+    for (const body of ["<script>é</script>\n", '{"value":"a"}', ""]) {
+      await http.ask("PUT", `${KEY}?as=raw`, { body, headers: { "Content-Type": type } });
+      const raw = await http.answer("GET", `${KEY}?as=raw`, { headers: { Accept: "text/html" } });
+      assertEquals([raw.status, raw.type, raw.body], [200, "text/plain; charset=utf-8", body]);
+      assertEquals((await http.ask("GET", KEY, { headers: { Accept: "text/plain" } })).json.value, body);
+    }
+  }
+  await http.ask("DELETE", KEY);
+  assertEquals((await http.ask("GET", `${KEY}?as=raw`)).json.error.code, "not_found");
+});
+
+Deno.test("ASCII is accepted in the charsets that contain it, and so is Python's True", async () => {
+  const http = new StagedApi();
+  for (const [charset, status] of [["ISO-8859-1", 200], ['"US-ASCII"', 200], ["UTF-16LE", 415]] as const) {
+    const headers = { "Content-Type": `text/plain; charset=${charset}` };
+    assertEquals((await http.ask("PUT", KEY, { body: "hi", headers })).status, status, charset);
+  }
+  for (const [word, value] of [["True", "hi"], ["False", undefined]]) {
+    assertEquals(
+      (await http.ask("GET", `/v1/keyspaces/main/keys?values=${word}`)).json.entries[0].value,
+      value,
+    );
   }
 });

@@ -28,7 +28,7 @@ Deno.test("The event stream begins with the current values or after a cursor, an
   await http.ask("PUT", "/v1/keyspaces/items/keys/user:1", { body: { value: "a" } });
   const path = "/v1/keyspaces/items/watch";
   const state = await http.answer("GET", `${path}?prefix=user:&after=0`);
-  assertEquals([state.status, state.type], [200, "text/event-stream"]);
+  assertEquals([state.status, state.type], [200, "text/event-stream; charset=utf-8"]);
   assertEquals(state.headers, { "X-Accel-Buffering": "no" }, "nginx must pass the events on at once");
   const [retry, begin, reset] = await eventsOf(state, 3);
   assertEquals([retry, begin], [
@@ -111,7 +111,7 @@ Deno.test("A stream is sent part by part until the server stops, and leaves conn
   await clients[2]!.send(GET);
   assertEquals((await clients[2]!.answer()).status, 200);
   const stopped = echo.server.stop({ drainMs: 20_000 });
-  assertEquals(await clients[0]!.ended(), "onetwoended: stopping");
+  assertEquals(await clients[0]!.ended(), "3\r\none\r\n3\r\ntwo\r\nf\r\nended: stopping\r\n0\r\n\r\n");
   clients[0]![Symbol.dispose]();
   clients[2]![Symbol.dispose]();
   await stopped;
@@ -192,4 +192,49 @@ Deno.test("A stream waits for its reader, and ends with a reason if the client d
   assert(echo.server.heldBytes < 1024 * 1024, `${echo.server.heldBytes} bytes are held`);
   await echo.until(() => overMs !== undefined, "the server ends the stream");
   assertStringIncludes((await client.ended()).slice(-100), "ended: slow");
+});
+
+Deno.test("A stream has chunks that count bytes, except with HTTP/1.0", async () => {
+  await using echo = await streaming(async function* (): AsyncGenerator<string> {
+    yield* ["é", "", "a"];
+  });
+  for (const [version, body] of [["1.1", "2\r\né\r\n1\r\na\r\n0\r\n\r\n"], ["1.0", "éa"]] as const) {
+    using client = await echo.open();
+    await client.send(GET.replace("1.1", version));
+    assertEquals((await client.answer()).head.includes("Transfer-Encoding: chunked"), version === "1.1");
+    assertEquals(await client.ended(), body);
+  }
+});
+
+Deno.test("Many changes come in short lines, from each of which a client can resume", async () => {
+  const http = new StagedApi({ others: { ledger: { mode: "strong", keys: "text" } } });
+  http.stage.tick(1000);
+  const path = "/v1/keyspaces/ledger";
+  const value = `${"é".repeat(12_000)}\u0085\u2028\u2029`;
+  const read = async (
+    after: string,
+    count: number,
+  ): Promise<{ keys: string; next: string; reset?: true }[]> => {
+    const events = await eventsOf(await http.answer("GET", `${path}/watch?after=${after}`), 2 + count);
+    return events.slice(2).map((event) => {
+      assert(new TextEncoder().encode(event).length < 65_536 && !/[\u0085\u2028\u2029]|revision/.test(event));
+      const { changes, ...rest } = JSON.parse(event.split("data: ")[1]!);
+      for (const change of changes) assertEquals(change.value, value);
+      return { keys: changes.map(({ key }: { key: string }) => key).join(""), ...rest };
+    });
+  };
+  const [empty] = await read("0", 1);
+  for (const keys of ["a", "bc", "d", "e"]) {
+    await http.ask("POST", `${path}/txn`, {
+      body: { then: [...keys].map((key) => ({ op: "put", key, value })) },
+    });
+  }
+  const events = await read(empty!.next, 3);
+  assertEquals(events.map(({ keys }) => keys), ["a", "bc", "de"], "a transaction stays together");
+  assertEquals(await read(events[0]!.next, 2), events.slice(1));
+  assertEquals(await read("0", 3), [
+    { keys: "ab", next: "0", reset: true },
+    { keys: "cd", next: "0" },
+    { keys: "e", next: events[2]!.next },
+  ]);
 });

@@ -28,8 +28,8 @@ towards levels. A new replica can be started before or after apply. A removed re
 all of its writes. apply shows what the change waits for; if you interrupt apply, the change continues, and another
 apply waits for it again.
 
-The address of a replica can change while that replica is stopped. To change the secret, edit the files of all replicas and
-restart them.
+The address of a replica can change while that replica is stopped. To change the secret or http_origins, edit the files of
+all replicas and restart them.
 
 If most replicas are lost for good, use member remove with --force, which needs no edit of the file. apply --force also
 works, but like every apply it undoes the commands that the file lacks. Writes that only the lost replicas have are lost. Never
@@ -70,6 +70,11 @@ EXAMPLES
 async function applyFile(call: Call, options: ChangeOptions): Promise<number> {
   if (call.file === undefined) throw new UsageError("name the cluster file with --config FILE");
   // The file is read again. Why: in a console, the user may have edited the file since the console started.
-  const { content } = await configOf(call.file);
+  const { content, httpOrigins } = await configOf(call.file);
+  if (httpOrigins !== undefined) {
+    call.output.note(
+      "apply does not change http_origins: each replica reads it from its own file when it starts",
+    );
+  }
   return await changeConfiguration(call, () => ok(content), options);
 }

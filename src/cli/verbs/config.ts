@@ -13,8 +13,8 @@ export const CONFIG: Verb = defineVerb({
   words: "",
   summary: "shows the configuration on which the replicas have agreed",
   details:
-    `The output is a cluster file, without the secret. The first lines are comments: the number of the configuration, which
-grows with each change, any replicas that run a different configuration, and the progress while keys move.
+    `The output is a cluster file, without the secret and http_origins. The first lines are comments: the number of the
+configuration, which grows with each change, any replicas that run a different configuration, and the progress while keys move.
 
 EXAMPLES
   quartet client config

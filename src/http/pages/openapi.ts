@@ -16,7 +16,8 @@ const PATH_PARAMETERS: Readonly<Record<string, string>> = {
   replica: "the id of a member",
 };
 
-const DENIED = "the token lacks the right, the cluster requires TLS, or a POST comes from a foreign web page";
+const DENIED =
+  "the token lacks the right, the cluster requires TLS, or the origin of a web page is not in `http_origins`";
 
 /** Builds the OpenAPI document for these routes. */
 export function describeApi(
@@ -50,7 +51,8 @@ export function describeApi(
       title: "quartet",
       version: QUARTET_VERSION,
       description: "A replicated key-value store. You can send any request to any replica. In an error, " +
-        "`definite` is true if the request had no effect and will have none.",
+        "`definite` is true if the request had no effect and will have none. " +
+        "Web pages of other origins can use the API if `http_origins` in the cluster file names them.",
       license: { name: "MIT", identifier: "MIT" },
     },
     servers: [{ url: "/" }],

@@ -79,8 +79,8 @@ export const TTL_MS: DescribedField = {
 export const AS: DescribedField = {
   name: "as",
   description:
-    "the format of the value: `text`, `json` (`value` is any JSON) or `binary` (the body is the raw value)",
-  schema: { type: "string", enum: ["text", "json", "binary"], default: "text" },
+    "the format of the value: `text`, `json` (`value` is any JSON), `binary` (the body is the value, as bytes) or `raw` (the body is the value, as text)",
+  schema: { type: "string", enum: ["text", "json", "binary", "raw"], default: "text" },
 };
 
 /** The format of the values in a batch. */

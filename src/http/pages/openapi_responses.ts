@@ -9,7 +9,7 @@ const DESCRIPTIONS: Readonly<Record<number, string>> = {
   400:
     "`malformed_request`: the request is invalid, and the message says why. `key_out_of_range`: the keyspace cannot have this key",
   401: "the secret or the token is missing, wrong or revoked; send `Authorization: Bearer SECRET`",
-  403: "the request comes from a web page of another site",
+  403: "the request comes from a web page of another site that is not in `http_origins`",
   404:
     "`not_found`: the key does not exist, was deleted or has expired. `unknown_keyspace`: the cluster has no such keyspace",
   408: "the request took too long to arrive",
@@ -107,7 +107,10 @@ export function conditionalReadResponses(
   const { description, content } = responses[200] as { description: string; content: JsonObject };
   const success = {
     description,
-    content: { ...content, ...(hasBytes && { "application/octet-stream": {} }) },
+    content: {
+      ...content,
+      ...(hasBytes && { "application/octet-stream": {}, "text/plain": { schema: { type: "string" } } }),
+    },
   };
   return {
     ...withTag(

@@ -96,11 +96,11 @@ export function routesOfKey({ path, noun, schema, put, form, answer }: {
 }
 
 /**
- * Converts the query strings "true" and "false" to booleans. Any other value is returned unchanged, for the
- * parser to validate.
+ * Converts the query strings "true" and "false" to booleans, in any case, because Python writes "True". Any
+ * other value is returned unchanged, for the parser to validate.
  */
 export function booleanOf(value: unknown): unknown {
-  return value === "true" ? true : value === "false" ? false : value;
+  return typeof value === "string" && /^(true|false)$/i.test(value) ? value.toLowerCase() === "true" : value;
 }
 
 /** Converts an integer in a query to a number. Any other value is returned unchanged, as by `booleanOf`. */

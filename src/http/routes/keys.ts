@@ -22,13 +22,14 @@ import {
   routesOfKey,
 } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
-import { binaryReply, encodeJsonValue, jsonReply } from "./value_forms.ts";
+import { binaryReply, encodeJsonValue, jsonReply, rawReply } from "./value_forms.ts";
 
 /** The value formats (`as`), each with the body types that a put accepts and its response function. */
 const FORMS = {
   text: { body: ["json", "text", "bytes"], respond: replyResponse },
   json: { body: ["json"], respond: jsonReply },
   binary: { body: ["bytes"], respond: binaryReply },
+  raw: { body: ["text"], respond: rawReply },
 } as const;
 
 const BYTES = "application/octet-stream";
@@ -102,8 +103,8 @@ function valueRoutes(backend: Backend): Route[] {
       if (!isForm(as)) return errorResponse(wrongField("as", as, Object.keys(FORMS).join(", ")));
       const { body, respond } = FORMS[as];
       const rules = op === "put" ? { ...PUT_RULES, body } : KEY_RULES;
-      // With `as=binary` the body is the value, so a `value` field is not allowed.
-      const known = rules.fields.filter(({ name }) => as !== "binary" || name !== "value");
+      // With `as=binary` and `as=raw` the body is the value, so a `value` field is not allowed.
+      const known = rules.fields.filter(({ name }) => body[0] === "json" || name !== "value");
       const fields = readFields(request, { ...rules, fields: [...known, AS] });
       if (!fields.ok) return fields.failure;
       if (fields.value.delete("as") && named === null) {

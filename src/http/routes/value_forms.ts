@@ -1,5 +1,5 @@
 /**
- * Converts JSON and binary values for the HTTP parameter `as`. Values are always stored as text: JSON in
+ * Converts JSON, binary and raw values for the HTTP parameter `as`. Values are always stored as text: JSON in
  * compact form, and bytes as base64.
  * @module
  */
@@ -90,22 +90,35 @@ export function jsonReply(result: Result<Reply, Failure>): HttpResponse {
   return replyResponse(result, (value) => value);
 }
 
-/**
- * Builds a response that contains the value as bytes, or an error if the value is not base64. The headers
- * carry the session token and, if there are no siblings, the causal context.
- */
+/** Builds a response whose body is the text of the value. A browser never runs that text as a page or script. */
+export function rawReply(result: Result<Reply, Failure>): HttpResponse {
+  if (!result.ok || result.value.kind !== "value") return replyResponse(result);
+  const headers = { ...receiptHeaders(result.value), "Content-Security-Policy": "sandbox" };
+  return { status: 200, type: "text/plain; charset=utf-8", body: result.value.value, headers };
+}
+
+/** Builds a response that contains the value as bytes, or an error if the value is not base64. */
 export function binaryReply(result: Result<Reply, Failure>): HttpResponse {
   if (!result.ok) return errorResponse(binaryFailure(result.failure));
   if (result.value.kind !== "value") return replyResponse(result);
-  const { value, siblings, receipt } = result.value;
-  const bytes = bytesOfBase64(value);
+  const bytes = bytesOfBase64(result.value.value);
   if (bytes === undefined) return malformed("the value is not base64; read it with as=text");
-  const headers = {
+  return {
+    status: 200,
+    type: "application/octet-stream",
+    body: "",
+    bytes,
+    headers: receiptHeaders(result.value),
+  };
+}
+
+/** The parts of a receipt that go into headers when the body is the bare value. */
+function receiptHeaders({ siblings, receipt }: Extract<Reply, { kind: "value" }>): Record<string, string> {
+  return {
     ...(receipt.session !== undefined && { [SESSION.header!]: receipt.session }),
     // The context is omitted if there are siblings. Why: a write with this context would also replace the
     // values that the client has not received.
     ...(receipt.context !== undefined && siblings === undefined && { [CONTEXT.header!]: receipt.context }),
     ...(receipt.maybe_stale && { "X-Quartet-Maybe-Stale": "true" }),
   };
-  return { status: 200, type: "application/octet-stream", body: "", bytes, headers };
 }

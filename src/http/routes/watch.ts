@@ -1,5 +1,5 @@
 /** `/v1/keyspaces/{keyspace}/watch`: the changes of keys as an event stream, for `EventSource`. @module */
-import { type WatchBatch, watchKeys, type WatchOptions } from "../../client/watch.ts";
+import { watchKeys, type WatchOptions } from "../../client/watch.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
@@ -10,6 +10,7 @@ import { errorResponse, type HttpResponse } from "../server/exchange.ts";
 import { readFields } from "../server/fields.ts";
 import { replyResponse } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
+import { batchEvents } from "./watch_events.ts";
 
 /**
  * The timeout of each watch request equals the age of its stream, clamped to these limits. Why: a watch keeps
@@ -92,15 +93,19 @@ async function* eventsOf(
   yield `${RETRY_LINE}\n`;
   // The cursor is sent at once. Why: a client that loses the connection before the first change must know
   // where to continue.
-  if (options.after !== undefined) {
-    yield eventOf({ changes: [], next: options.after, isReset: false, isStale: false });
+  let { after } = options;
+  if (after !== undefined) {
+    for (const event of batchEvents({ changes: [], next: after, isReset: false, isStale: false }, after)) {
+      yield event;
+    }
   }
   const begunMs = performance.now();
   const batches = watchKeys({
     ask: (request) => {
-      if (request.op !== "watch" || request.wait_ms !== undefined) return ask(request);
+      if (request.op !== "watch") return ask(request);
       const lastedMs = Math.round(performance.now() - begunMs);
-      return ask({ ...request, wait_ms: Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs)) });
+      const waitMs = request.wait_ms ?? Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, lastedMs));
+      return ask({ ...request, wait_ms: waitMs, isNumbered: true });
     },
     pause: () => Promise.resolve(),
     onFailure: (why) => {
@@ -110,24 +115,14 @@ async function* eventsOf(
   }, { ...options, signal: end.signal });
   for (;;) {
     const { done, value } = await batches.next();
-    if (!done) yield eventOf(value);
-    else {
+    if (done) {
       const why = value ?? failure;
       if (why !== undefined) yield failureEvent(why);
       return;
     }
+    for (const event of batchEvents(value, after)) yield event;
+    after = value.next;
   }
-}
-
-function eventOf({ changes, next, isReset, isStale }: WatchBatch): string {
-  const data = {
-    ...(isReset ? { reset: true } : {}),
-    changes,
-    next,
-    ...(isStale ? { maybe_stale: true } : {}),
-  };
-  const type = changes.length === 0 && !isReset ? "event: progress\n" : "";
-  return `${type}id: ${next}\ndata: ${JSON.stringify(data)}\n\n`;
 }
 
 function failureEvent(failure: Failure): string {

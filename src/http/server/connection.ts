@@ -6,6 +6,7 @@
  * between Deno versions, and a binary may be compiled with a version that lacks them. See `DESIGN.md`.
  * @module
  */
+import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type { SecureContext } from "node:tls";
 import { byteString, encodeText } from "../../base/bytes.ts";
@@ -22,6 +23,7 @@ import {
   type HttpResponse,
   type HttpStream,
   malformed,
+  withHeaders,
 } from "./exchange.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { Output } from "./output.ts";
@@ -59,6 +61,8 @@ export interface ConnectionContext {
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
   refusal(head: HttpHead): HttpResponse | undefined;
   answer(asked: HttpRequest): Promise<HttpResponse>;
+  /** Further headers for the response to a request with these headers, also for the server's own errors. */
+  headersFor(headers: HttpHead["headers"]): HttpResponse["headers"];
   /** Whether the server allows another streamed response. */
   mayStream(): boolean;
   /** Called when the memory held for the connection has changed by this many bytes. */
@@ -86,6 +90,8 @@ const TOO_MANY_STREAMS = errorResponse({
   message: "this replica has too many event streams; close some or use another replica",
 });
 const CONTINUE = encodeText("HTTP/1.1 100 Continue\r\n\r\n");
+const CHUNKED = { "Transfer-Encoding": "chunked" };
+const LAST_CHUNK = "0\r\n\r\n";
 /** A refused client that sends no request gets its response after this time. */
 const REFUSAL_WAIT_MS = 200;
 /** While more bytes than this are unsent, the next request or the next part of a stream is delayed. */
@@ -389,12 +395,15 @@ export class HttpConnection {
     this.#refuseRest(malformed(message, 408), this.#head ?? this.#begun());
   }
 
-  #send(given: HttpResponse, head: ResponseTo | undefined): void {
+  #send(given: HttpResponse, head: ResponseTo): void {
     if (this.#state === "closed" || this.#state === "lingering") return;
-    const response = head === undefined ? given : forEventSource(given, head);
-    if (response.stream !== undefined && head?.method !== "HEAD") {
+    const response = withHeaders(
+      forEventSource(given, head),
+      head.headers && this.#context.headersFor(head.headers),
+    );
+    if (response.stream !== undefined && head.method !== "HEAD") {
       if (!this.#context.mayStream()) return this.#send(TOO_MANY_STREAMS, head);
-      this.#stream(response, response.stream).catch((cause) => {
+      this.#stream(response, response.stream, head).catch((cause) => {
         this.#context.onBug(cause);
         this.close();
       });
@@ -403,9 +412,9 @@ export class HttpConnection {
     const body = response.bytes ?? encodeText(response.body);
     // For a HEAD request to a streaming route, the content length is unknown.
     const text = encodeHead(response, response.stream ? undefined : body.length, {
-      connection: this.#isLast ? "close" : head?.isOld ? "keep-alive" : undefined,
+      connection: this.#isLast ? "close" : head.isOld ? "keep-alive" : undefined,
     });
-    const bytes = new Uint8Array(text.length + (head?.method === "HEAD" ? 0 : body.length));
+    const bytes = new Uint8Array(text.length + (head.method === "HEAD" ? 0 : body.length));
     // A head contains only ASCII.
     for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
     if (bytes.length > text.length) bytes.set(body, text.length);
@@ -417,20 +426,27 @@ export class HttpConnection {
     if (!this.#isHeldBack) this.#continue();
   }
 
-  /** Streams a response. Each part is sent once the client has read enough of the earlier parts. */
-  async #stream(response: HttpResponse, stream: HttpStream): Promise<void> {
+  /**
+   * Streams a response. Each part is sent once the client has read enough of the earlier parts. The parts are
+   * chunks, because Python's `requests` otherwise waits until its buffer is full. HTTP/1.0 has no chunks.
+   */
+  async #stream(response: HttpResponse, stream: HttpStream, { isOld }: ResponseTo): Promise<void> {
+    const framed = (part: string): string => isOld ? part : chunkOf(part);
     const end = this.#streamEnd = new AbortController();
     this.#state = "streaming";
-    this.#lastPart = (reason) => stream.last(reason);
-    this.#write(encodeText(encodeHead(response, undefined, { connection: "close" })));
+    this.#lastPart = (reason) => framed(stream.last(reason)) + (isOld ? "" : LAST_CHUNK);
+    const head = isOld ? response : withHeaders(response, CHUNKED);
+    this.#write(encodeText(encodeHead(head, undefined, { connection: "close" })));
     for await (const part of stream.parts(end.signal)) {
       if (!this.isStreaming) return;
-      this.#write(encodeText(part));
+      this.#write(encodeText(framed(part)));
       while (this.isStreaming && this.#output.bytes > UNSENT_BYTES_MAX) {
         await new Promise<void>((resolve) => this.#onRead = resolve);
       }
     }
-    if (this.isStreaming) this.#linger();
+    if (!this.isStreaming) return;
+    if (!isOld) this.#write(encodeText(LAST_CHUNK));
+    this.#linger();
   }
 
   #endStream(reason: "slow" | "stopping"): void {
@@ -519,6 +535,11 @@ export class HttpConnection {
       this.close();
     }
   }
+}
+
+/** An empty text gets no chunk, because an empty chunk ends the body. */
+function chunkOf(text: string): string {
+  return text === "" ? "" : `${Buffer.byteLength(text).toString(16)}\r\n${text}\r\n`;
 }
 
 function tooLarge(bodyBytesMax: number): HttpResponse {

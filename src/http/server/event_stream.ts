@@ -4,7 +4,8 @@ import type { HttpRequest, HttpResponse } from "./exchange.ts";
 /** The head of a response with events. Without the header, nginx holds events back until its buffer is full. */
 export const EVENT_STREAM = {
   status: 200,
-  type: "text/event-stream",
+  // Without the charset, Python's `requests` decodes the events as Latin-1.
+  type: "text/event-stream; charset=utf-8",
   headers: { "X-Accel-Buffering": "no" },
 } as const;
 
@@ -16,9 +17,17 @@ const TEMPORARY: ReadonlySet<number> = new Set([503, 504, 507]);
 
 const WATCH_PATH = /^\/v1\/keyspaces\/[^/]+\/watch$/;
 
+/** Escapes the characters in JSON at which Python's `splitlines` and Java's `Scanner` would end the line. */
+export function oneLine(json: string): string {
+  return json.replace(
+    /[\u0085\u2028\u2029]/g,
+    (end) => `\\u${end.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
 /** The last event of a stream. `error` is the JSON body of an error response. */
 export function endEvent(error: string): string {
-  return `event: end\ndata: ${error}\n\n`;
+  return `event: end\ndata: ${oneLine(error)}\n\n`;
 }
 
 /**
@@ -30,7 +39,7 @@ export function forEventSource(
   { method, path = "", headers }: Partial<Pick<HttpRequest, "method" | "path" | "headers">>,
 ): HttpResponse {
   if (!TEMPORARY.has(response.status) || method !== "GET" || !WATCH_PATH.test(path)) return response;
-  if (!headers?.get("accept")?.toLowerCase().includes(EVENT_STREAM.type)) return response;
+  if (!headers?.get("accept")?.toLowerCase().includes("text/event-stream")) return response;
   // The id is repeated, because by the standard an event without one would clear the client's cursor.
   const id = headers.get("last-event-id");
   const idLine = id === undefined ? "" : `id: ${id}\n`;

@@ -64,6 +64,11 @@ export function jsonTextResponse(status: number, body: string): HttpResponse {
   return { status, type: JSON_TYPE, body };
 }
 
+/** A response with further headers. */
+export function withHeaders(response: HttpResponse, headers: HttpResponse["headers"]): HttpResponse {
+  return headers === undefined ? response : { ...response, headers: { ...response.headers, ...headers } };
+}
+
 /** Converts a failure to the JSON error object, which always includes `definite`. */
 export function errorBody(failure: Failure): Omit<Failure, "definite"> & { readonly definite: boolean } {
   const { code, message, definite: _, ...details } = failure;

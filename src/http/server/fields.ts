@@ -29,8 +29,8 @@ export interface FieldRules {
   readonly fields: readonly Field[];
   /**
    * The allowed body formats. The first format applies if `Content-Type` is missing. With `text` and `bytes`,
-   * the whole body becomes the field `value`; bytes are encoded as base64. If `bytes` is the only format, any
-   * media type but that of a form upload is accepted.
+   * the whole body becomes the field `value`; bytes are encoded as base64. If one of them is the only format,
+   * any media type but that of a form upload is accepted.
    */
   readonly body: readonly BodyFormat[];
   /** The field that receives a JSON array body. Absent if the body must be an object. */
@@ -46,6 +46,9 @@ const TYPES = {
 
 /** Content-Encoding values that mean no compression. Some clients put the charset in this header. */
 const PLAIN_CODINGS: ReadonlySet<string> = new Set(["", "identity", "utf-8", "utf8"]);
+
+/** Charsets in which ASCII has the same bytes as in UTF-8. Some Java clients label every string with one. */
+const ASCII_CHARSET = /^"?((us-)?ascii|iso[-_]?8859[-_]\d+|latin-?1|(windows-|cp)125\d)"?$/;
 
 const OWN_HEADERS = ["X-Quartet-Level", "X-Quartet-Session", "X-Quartet-Context"];
 
@@ -112,7 +115,7 @@ function unknownHeader({ headers }: HttpRequest): HttpResponse | undefined {
 
 function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules): HttpResponse | undefined {
   const type = request.headers.get("content-type");
-  const kind = formatOf(type, rules);
+  const kind = formatOf(request, rules);
   if (typeof kind !== "string") return kind;
   if (kind === "bytes") return addField(fields, "value", base64Of(request.body));
   const text = bodyText(request.body, kind);
@@ -123,7 +126,7 @@ function addBody(fields: RequestFields, request: HttpRequest, rules: FieldRules)
     return malformed(`the body is not UTF-8${hint}`);
   }
   if (kind === "text") {
-    return isMislabelled(text, type, rules)
+    return !isBare(rules) && isMislabelled(text, type, rules)
       ? malformed(
         "the body is a JSON object sent as text/plain; send Content-Type: application/json, " +
           "or text/plain without a charset to store the text itself",
@@ -187,19 +190,25 @@ function isMislabelled(text: string, type: string | undefined, rules: FieldRules
     Object.keys(input).every((name) => isKnown(name, rules));
 }
 
+/** Whether the body is the value, whatever its media type. */
+function isBare({ body }: Pick<FieldRules, "body">): boolean {
+  return body[0] === "bytes" || body[0] === "text";
+}
+
 /**
- * Whether an empty body means an empty value. True if only bytes are allowed, or if the media type selects
+ * Whether an empty body means an empty value. True if the body is bare, or if the media type selects
  * the format `text` or `bytes`.
  */
 function isEmptyValue({ headers }: HttpRequest, { body }: FieldRules): boolean {
   const type = (headers.get("content-type") ?? "").split(";")[0]!.trim().toLowerCase();
-  return body[0] === "bytes" || body.some((kind) => /text|bytes/.test(kind) && TYPES[kind] === type);
+  return isBare({ body }) || body.some((kind) => /text|bytes/.test(kind) && TYPES[kind] === type);
 }
 
 /** The format of the body, or the error if the format is not supported. */
-function formatOf(type: string | undefined, { body }: FieldRules): BodyFormat | HttpResponse {
+function formatOf(request: HttpRequest, { body }: FieldRules): BodyFormat | HttpResponse {
+  const type = request.headers.get("content-type");
   const [name = "", ...parameters] = (type ?? "").split(";").map((part) => part.trim().toLowerCase());
-  if (name === "multipart/form-data" && body.includes("bytes")) {
+  if (name === "multipart/form-data" && (body.includes("bytes") || isBare({ body }))) {
     const message = "the body is a form upload (multipart/form-data); send the file itself as the body, " +
       "as curl -T FILE does, with ?as=binary";
     return malformed(message, 415);
@@ -208,15 +217,22 @@ function formatOf(type: string | undefined, { body }: FieldRules): BodyFormat | 
   if (body[0] === "bytes") return "bytes";
   const charset = parameters.find((parameter) => parameter.startsWith("charset="))?.slice("charset=".length);
   const allowed = body.map((kind) => TYPES[kind]).join(", ");
-  if (charset !== undefined && !/^"?utf-?8"?$/.test(charset)) {
+  if (charset !== undefined && !readsAsUtf8(request.body, charset)) {
     return malformed(`the body is in ${charset.slice(0, 40)}; allowed: UTF-8`, 415);
   }
-  const kind = name === "" ? body[0] : body.find((candidate) => TYPES[candidate] === name);
+  const kind = name === "" || isBare({ body })
+    ? body[0]
+    : body.find((candidate) => TYPES[candidate] === name);
   if (kind !== undefined) return kind;
   const came = body.length === 0
     ? "this path takes no body"
     : `Content-Type is ${show(name)}; allowed: ${allowed}`;
   return malformed(came, 415);
+}
+
+/** Whether bytes in this charset mean the same in UTF-8. */
+function readsAsUtf8(bytes: Uint8Array, charset: string): boolean {
+  return /^"?utf-?8"?$/.test(charset) || (ASCII_CHARSET.test(charset) && bytes.every((byte) => byte < 0x80));
 }
 
 function addObject(fields: RequestFields, input: Fields, rules: FieldRules): HttpResponse | undefined {

@@ -33,6 +33,7 @@ export interface HttpServerOptions {
   readonly repeat?: Repeat;
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
   refusal?(head: HttpHead): HttpResponse | undefined;
+  readonly headersFor?: ConnectionContext["headersFor"];
   readonly secureContext?: ConnectionContext["secureContext"];
   /** Answers a request. The promise rejects only because of a bug. */
   answer(request: HttpRequest): Promise<HttpResponse>;
@@ -197,6 +198,7 @@ export class HttpServer {
       turns,
       nowMs: () => performance.now(),
       refusal: refusal ?? ((): undefined => undefined),
+      headersFor: options.headersFor ?? ((): undefined => undefined),
       secureContext: options.secureContext ?? ((): undefined => undefined),
       answer,
       mayStream: () => {

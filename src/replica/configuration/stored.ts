@@ -271,13 +271,14 @@ export function runningConfig(start: ConfigurationStart): ClusterConfig {
     content: withEdits(value.content, localEdits(value, openEdits(start))),
   });
   if (!config.ok) throw new TypeError(`the agreed configuration is invalid: ${problemsText(config.failure)}`);
-  const { secret, oldSecret, tlsFiles, authority, isFromEnvironment, local } = start.file;
+  const { secret, oldSecret, tlsFiles, authority, httpOrigins, isFromEnvironment, local } = start.file;
   const { identity, settled = 0, revived = [], forced, absent = {}, tokens, certificates, purged } = value;
   return {
     ...config.value,
     ...(secret !== undefined && { secret }),
     ...(oldSecret !== undefined && { oldSecret }),
     ...(tlsFiles !== undefined && { tlsFiles, authority }),
+    ...(httpOrigins && { httpOrigins }),
     ...(isFromEnvironment && { isFromEnvironment }),
     ...(local && { local, members: config.value.members.map((member) => asChosen(member, local)) }),
     agreement: {

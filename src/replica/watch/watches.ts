@@ -25,7 +25,7 @@ import {
   WATCH_PLACE_MS,
   WATCHES_MAX,
 } from "../../protocol/limits.ts";
-import type { Change, Changes } from "../../protocol/reply.ts";
+import type { Change, Changes, NumberedChange } from "../../protocol/reply.ts";
 import type { RequestId, WatchRequest } from "../../protocol/request.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
@@ -351,7 +351,7 @@ export class Watches {
     const { keyspace, from, checked } = watch;
     const { valueBytesMax } = this.#core.config.settings;
     const bounds = pageBounds({ limit: PAGE_COUNT_MAX }, valueBytesMax);
-    const changes: Change[] = [];
+    const changes: NumberedChange[] = [];
     const latest = new Set<string>();
     let bytes = 0;
     let last = 0;
@@ -368,7 +368,7 @@ export class Watches {
         return { changes, revision: kept.revision - 1 };
       }
       if (kept.state === undefined) latest.add(kept.storeKey);
-      changes.push(change);
+      changes.push(watch.request.isNumbered ? { ...change, revision: kept.revision } : change);
       bytes += size;
       last = kept.revision;
     }
@@ -390,7 +390,8 @@ export class Watches {
     mark("watch: forwarded to another member");
     asked.push(next);
     const waitMs = Math.max(0, Math.round(endMs - queue.now.monotonicMs));
-    const forwarded = { ...request, keyspace: keyspace.name, wait_ms: Math.min(waitMs, WATCH_MS_MAX) };
+    const { isNumbered: _, ...fields } = request;
+    const forwarded = { ...fields, keyspace: keyspace.name, wait_ms: Math.min(waitMs, WATCH_MS_MAX) };
     questions.ask([next], { type: "forward", life: 0, request: forwarded }, {
       deadlineMs: queue.now.monotonicMs + waitMs + config.settings.requestTimeoutMs,
       onAnswer: (_from, { reply }) => {

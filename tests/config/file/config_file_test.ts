@@ -44,7 +44,7 @@ cluster.toml:9: replica[2].port: unknown key; known here: id, address, http, htt
 cluster.toml:11: keyspace.main.keys: "bits" is not allowed; allowed: byte, text
 cluster.toml:12: keyspace.main.replication: 9 is not allowed; allowed: an integer from 1 to 2
 cluster.toml:14: settings.heartbeat_interval_ms: "often" is not allowed; allowed: an integer from 10 to 60000
-cluster.toml:2: colour: unknown key; known here: cluster, secret, secret_file, old_secret, old_secret_file, tls_certificate, tls_key, tls_authority, faults, replica, keyspace, default_keyspace, http_keyspace, settings`,
+cluster.toml:2: colour: unknown key; known here: cluster, secret, secret_file, old_secret, old_secret_file, tls_certificate, tls_key, tls_authority, http_origins, faults, replica, keyspace, default_keyspace, http_keyspace, settings`,
   );
 });
 

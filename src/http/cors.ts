@@ -1,0 +1,40 @@
+/** Lets web pages of the origins in `http_origins` use the API (Fetch standard, CORS protocol). @module */
+import type { ClusterConfig } from "../config/cluster.ts";
+import type { HttpRequest, HttpResponse } from "./server/exchange.ts";
+
+type Origins = Pick<ClusterConfig, "httpOrigins">;
+
+/** Whether a request comes from a page of an origin that the configuration names. */
+export function isNamedOrigin({ httpOrigins = [] }: Origins, headers: HttpRequest["headers"]): boolean {
+  return httpOrigins.includes(headers.get("origin") ?? "");
+}
+
+/** The headers that let a page read a response, if its origin is named. Cookies are never allowed. */
+export function corsHeaders(config: Origins, headers: HttpRequest["headers"]): HttpResponse["headers"] {
+  if (!isNamedOrigin(config, headers)) return undefined;
+  return {
+    "Access-Control-Allow-Origin": headers.get("origin")!,
+    "Access-Control-Expose-Headers": "*",
+    Vary: "Origin",
+  };
+}
+
+/** Whether a browser asks if it may send a request. It sends no token with this question. */
+export function isPreflight({ method, headers }: HttpRequest): boolean {
+  return method === "OPTIONS" && headers.has("origin") && headers.has("access-control-request-method");
+}
+
+/**
+ * The answer is the same for all paths, so that a page can read the error for a wrong one. It has no
+ * `Access-Control-Max-Age`, which would let a page go on writing after `http_origins` has been removed.
+ */
+export const PREFLIGHT_RESPONSE: HttpResponse = {
+  status: 200,
+  type: "text/plain",
+  body: "",
+  headers: {
+    "Access-Control-Allow-Methods": "GET, HEAD, PUT, POST, DELETE",
+    // The wildcard does not cover Authorization.
+    "Access-Control-Allow-Headers": "Authorization, *",
+  },
+};
