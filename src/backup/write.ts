@@ -116,8 +116,7 @@ async function* portions(batches: Entries<Pair>): AsyncGenerator<{ pairs: Pair[]
   }
 }
 
-/** No entries. Replacing a part with them deletes it. */
-export async function* noEntries(): AsyncGenerator<Entry[]> {}
+async function* noEntries(): AsyncGenerator<Entry[]> {}
 
 /** Gives single keys their values, or deletes those without any. */
 class KeyWriter {

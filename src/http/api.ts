@@ -121,7 +121,7 @@ export class HttpApi {
     request: HttpRequest,
   ): HttpResponse | Promise<HttpResponse> {
     const need = { right: routeRight(route.method, route.path), what: `${route.method} ${route.path}` };
-    const problem = rightProblem(bearer, this.#backend.config, need);
+    const problem = rightProblem(bearer, this.#backend.config, { ...need, keyspace: parameters.keyspace });
     if (problem !== undefined) return errorInFormatOf(request, errorResponse(problem));
     const routes = this.#limited.get(bearer.hash) ?? routesOf(this.#backend.limitedTo!(bearer));
     this.#limited.set(bearer.hash, routes);

@@ -81,6 +81,9 @@ export const REQUEST_RIGHTS: Readonly<Record<Request["op"], Right>> = {
 /** The right that each HTTP route needs before the requests that it makes are checked, by path or by method and path. */
 const ROUTE_RIGHTS: Readonly<Record<string, Right>> = {
   "/v1/keyspaces/{keyspace}/keys": "member",
+  // Also if no key has the prefix, so that no delete is sent.
+  "DELETE /v1/keyspaces/{keyspace}/keys": "write",
+  "/v1/keyspaces/{keyspace}/count": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}/expire": "member",
   "/v1/keyspaces/{keyspace}/keys/{key}/increment": "member",

@@ -217,6 +217,10 @@ clusterTest(
     const [reader, writer] = [await effectsOf(holders.reader), await effectsOf(holders.writer)];
     assertEquals(reader.changed, []);
     assertEquals(
+      [reader, writer].map(({ accepted }) => accepted.includes("DELETE /v1/keyspaces/{keyspace}/keys")),
+      [false, true],
+    );
+    assertEquals(
       [reader, writer].map(({ accepted }) => accepted.filter((what) => what.includes("/locks/")).length),
       [0, 3],
     );

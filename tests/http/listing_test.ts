@@ -16,7 +16,7 @@ async function filled(): Promise<StagedApi> {
 Deno.test("Keys are listed in order, one page at a time", async () => {
   const http = await filled();
   const keys: string[] = [];
-  let query = "limit=3";
+  let query = "limit=3&after=";
   for (let more = true; more;) {
     const page = await http.ask("GET", `${ITEMS}?${query}`);
     assertEquals(page.status, 200);
@@ -69,7 +69,7 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
     ],
     [
       `${ITEMS}?page=2`,
-      /^400 malformed_request the query has the unknown field "page"; known here: prefix, after, limit, level, values$/,
+      /^400 malformed_request the query has the unknown field "page"; known here: prefix, after, before, separator, limit, level, values$/,
     ],
     [
       `${ITEMS}?prefix=${"p".repeat(1025)}`,
@@ -83,7 +83,8 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
       "/v1/keyspaces/main/keys?after=256",
       /^400 key_out_of_range "after": key "256" is out of range; allowed: 0 to 255$/,
     ],
-    [`${ITEMS}?after=`, /^400 malformed_request "after": the key is empty; allowed: 1 to 1024 bytes/],
+    [`${ITEMS}?before=`, /^400 malformed_request "before" is ""/],
+    [`${ITEMS}?separator=`, /^400 malformed_request "separator" is ""/],
     ["/v1/keyspaces/none/keys", /^404 unknown_keyspace no keyspace "none"; known: main, items$/],
   ];
   for (const [target, expected] of cases) {
@@ -99,4 +100,29 @@ Deno.test("An invalid listing gets an error with its code and the allowed values
   });
   const refused = await apart.ask("GET", ITEMS);
   assertEquals([refused.status, refused.json.error.code], [503, "unavailable"]);
+});
+
+Deno.test("A delete by prefix refuses an empty prefix, and whatever it would ignore", async () => {
+  const http = await filled();
+  for (const query of ["", "prefix=", "key=", "prefix=a&before=a", "prefix=a&limit=1", "prefix=a&key=b"]) {
+    assertEquals((await http.ask("DELETE", `${ITEMS}?${query}`)).status, 400, query);
+  }
+  assertEquals(
+    (await http.ask("DELETE", `${ITEMS}?prefix=a`, { headers: { "If-Match": '"1"' } })).status,
+    400,
+  );
+  assertEquals(http.requests, []);
+  assertEquals((await http.ask("DELETE", `${ITEMS}?prefix=a`)).json, { keyspace: "items", deleted: 1 });
+  assertEquals((await http.ask("GET", "/v1/keyspaces/items/count?before=d")).json.count, 2);
+});
+
+Deno.test("Byte keys end before a number, and have no separator", async () => {
+  const http = new StagedApi();
+  for (const key of [9, 10]) {
+    await http.ask("PUT", `/v1/keyspaces/main/keys/${key}`, { body: { value: "x" } });
+  }
+  assertEquals((await http.ask("GET", "/v1/keyspaces/main/count?before=10")).json.count, 1);
+  for (const query of ["before=x", "separator=1"]) {
+    assertEquals((await http.ask("GET", `/v1/keyspaces/main/keys?${query}`)).status, 400);
+  }
 });

@@ -4,6 +4,7 @@ export {
   type BatchResult,
   type Entry,
   type IncrementOptions,
+  type KeysOptions,
   type KvClient,
   type Operation,
   type PutOptions,

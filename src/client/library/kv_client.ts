@@ -21,8 +21,10 @@ import { show, unknownField, wrongField } from "../../protocol/fields.ts";
 import { isTtl, parseTtl } from "../../transport/codec/ttl.ts";
 import { expiringIncrement } from "../counter.ts";
 import { deleteShown } from "../delete.ts";
+import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
-import { pageLimit, scanPages } from "../pages.ts";
+import { pageLimit } from "../pages.ts";
+import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
 import { CallQueue, type Send } from "./call_queue.ts";
 import { type CallOptions, type Calls, isTemporary } from "./calls.ts";
 import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
@@ -72,8 +74,16 @@ export interface ScanOptions extends ReadOptions {
   readonly prefix?: string;
   /** Only keys after this one. */
   readonly after?: WireKey;
+  /** Only keys before this one. */
+  readonly before?: WireKey;
   /** At most this many keys. */
   readonly limit?: number;
+}
+
+/** Options of a listing without values. */
+export interface KeysOptions extends ScanOptions {
+  /** Lists one level: keys with this text after the prefix appear once, as their folder, such as "a/". */
+  readonly separator?: string;
 }
 
 /** The answer to a read of one key. */
@@ -379,13 +389,51 @@ export class KvClient implements AsyncDisposable {
   }
 
   /** Yields the keys in order. Text keys are sorted bytewise, and integer keys numerically. */
-  async *keys(options: string | ScanOptions = {}): AsyncGenerator<WireKey, void, void> {
+  async *keys(options: string | KeysOptions = {}): AsyncGenerator<WireKey, void, void> {
     for await (const { key } of this.#pages(options, { keys_only: true })) yield key;
   }
 
   /** Yields keys and values in key order. A scan is not a snapshot: each page is read at a different time. */
   scan(options: string | ScanOptions = {}): AsyncGenerator<Entry, void, void> {
     return this.#pages(options, {}) as AsyncGenerator<Entry, void, void>;
+  }
+
+  /** Counts what `keys` would yield, and takes about as long. */
+  async count(options: string | Omit<KeysOptions, "limit"> = {}): Promise<number> {
+    const given = typeof options === "string" ? { prefix: options } : this.#checked(options);
+    refuseOptions("count", given, ["limit", "key"]);
+    return orThrow(await countRange(this.#scanner(given), this.#rangeOf(given)));
+  }
+
+  /**
+   * Deletes the keys that start with `prefix`, which must not be empty, and resolves to their number. They are
+   * deleted one by one, with their siblings, by default at `QUORUM` or above. `timeout_ms` is for each step. After
+   * an error that is not `definite` the work may be half done; call it again.
+   */
+  async deletePrefix(prefix: string, options: ReadOptions = NO_OPTIONS): Promise<number> {
+    const { keyspace, level } = this.#rangeOf(this.#checked(options));
+    refuseOptions("deletePrefix", options, [
+      "prefix",
+      "after",
+      "before",
+      "separator",
+      "limit",
+      "key",
+      "context",
+    ]);
+    const deletion = await deletePrefix({
+      send: this.#scanner(options),
+      delete: async (key, { session, level: found }) => {
+        const client = session === undefined ? this : this.session(session);
+        const receipt = await client.delete(
+          key,
+          level === undefined ? { ...options, level: found } : options,
+        );
+        if (client !== this) this.#session?.add(receipt.session);
+        return receipt;
+      },
+    }, { keyspace, prefix, level });
+    return orThrow(deletedCount(deletion));
   }
 
   /**
@@ -395,6 +443,7 @@ export class KvClient implements AsyncDisposable {
    */
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
     const watched = typeof options === "string" ? { prefix: options } : this.#checked(options);
+    refuseOptions("watch", watched, ["before", "separator"]);
     return watchChanges(this.#parts.calls, this.#defaults.keyspace, watched);
   }
 
@@ -615,37 +664,49 @@ export class KvClient implements AsyncDisposable {
     };
   }
 
+  #scanner(options: CallOptions): SendScan {
+    return (scan) => this.#queue.run(options, (limits) => this.#parts.calls.send(scan, limits));
+  }
+
+  #rangeOf({ prefix, after, before, separator, level = this.#defaults.level }: KeysOptions): Range {
+    return {
+      keyspace: this.#defaults.keyspace,
+      prefix: prefix || undefined,
+      after,
+      before,
+      separator,
+      level,
+    };
+  }
+
   async *#pages(
-    options: string | ScanOptions,
+    options: string | KeysOptions,
     { keys_only }: { readonly keys_only?: true },
-  ): AsyncGenerator<PageEntry, void, void> {
+  ): AsyncGenerator<PageEntry | Folder, void, void> {
     const given = typeof options === "string" ? { prefix: options } : this.#checked(options);
-    const { prefix, level = this.#defaults.level } = given;
-    const { keyspace } = this.#defaults;
-    const request = { op: "scan", keyspace, prefix: prefix || undefined, level, keys_only } as const;
+    if (!keys_only && given.separator !== undefined) {
+      refuse("folders have no values; use keys with a separator");
+    }
+    const range = { ...this.#rangeOf(given), keys_only };
     let { limit: left = Infinity } = given;
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
       throw new QuartetError(wrongField("limit", left, "a number of keys"));
     }
     const { calls } = this.#parts;
-    const send = (after: WireKey | undefined): ReturnType<CallQueue["run"]> => {
-      const next = { ...request, after, limit: pageLimit(left) };
-      return this.#queue.run(given, (limits) => calls.send(next, limits));
-    };
+    const send = (after: WireKey | undefined): ReturnType<typeof rangePage> =>
+      rangePage(this.#scanner(given), { ...range, after, limit: pageLimit(left) });
     let ahead: { readonly answer: ReturnType<typeof send>; readonly sinceMs: number } | undefined;
-    const pages = scanPages(async (after) => {
-      if (left <= 0) return undefined;
+    for (let { after } = given; left > 0;) {
       // After a long pause of the program the early page is stale, and its time limit may have passed.
       const isFresh = ahead !== undefined && calls.clock.nowMs() - ahead.sinceMs < AHEAD_MS &&
         !given.signal?.aborted;
-      return await (isFresh ? ahead!.answer : send(after));
-    }, given.after);
-    for await (const page of pages) {
-      const { entries, more, last } = orThrow(page);
+      const { entries, more, last } = orThrow(await (isFresh ? ahead!.answer : send(after)));
       const count = Math.min(entries.length, left);
       left -= count;
       if (more && left > 0) ahead = { answer: send(last), sinceMs: calls.clock.nowMs() };
       for (let at = 0; at < count; at++) yield entries[at]!;
+      if (!more) return;
+      after = last;
     }
   }
 }
@@ -662,6 +723,12 @@ function notSentAfter({ code, message }: QuartetError): QuartetError {
 /** Throws `QuartetError` if there is a problem. */
 function refuse(problem: string | undefined): undefined {
   if (problem !== undefined) throw new QuartetError({ code: "malformed_request", message: problem });
+}
+
+/** Throws `QuartetError` for an option that selects keys in other calls, and that this one would ignore. */
+function refuseOptions(call: string, options: object, names: readonly string[]): void {
+  const name = names.find((each) => (options as Record<string, unknown>)[each] !== undefined);
+  if (name !== undefined) refuse(`${call} has no option ${show(name)}`);
 }
 
 function expectationOf(expected: string | undefined | Expectation | Reading): Expectation {

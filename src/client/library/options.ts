@@ -5,7 +5,18 @@ import { show } from "../../protocol/fields.ts";
 /** The options of all calls. Each call accepts them all, so that a program can use one object for several calls. */
 const KNOWN: ReadonlySet<string> = new Set([
   ...["timeout_ms", "signal", "level", "context", "ttl", "ttl_ms"],
-  ...["prefix", "after", "limit", "key", "onReset", "onProgress", "onFailure", "renewals"],
+  ...[
+    "prefix",
+    "after",
+    "before",
+    "separator",
+    "limit",
+    "key",
+    "onReset",
+    "onProgress",
+    "onFailure",
+    "renewals",
+  ],
   ...["addresses", "config", "secret", "token", "tls", "authority", "keyspace", "discover"],
 ]);
 
@@ -19,6 +30,8 @@ const MEANT: Readonly<Record<string, string>> = {
   expiration: "ttl",
   consistency: "level",
   count: "limit",
+  end: "before",
+  delimiter: "separator",
   abortsignal: "signal",
   host: "addresses",
   hosts: "addresses",

@@ -112,13 +112,19 @@ export const CAUSAL_PAYLOAD: DescribedField = {
 export const PAGE_FIELDS: readonly DescribedField[] = [
   {
     name: "prefix",
-    description: "list only keys with this prefix; for text keys",
+    description: "only keys with this prefix; for text keys",
     schema: { type: "string" },
   },
   {
     name: "after",
-    description: "list only keys after this key, such as `last` of the previous page",
+    description: "only keys after this key, such as `last` of the previous page; empty for the first page",
     schema: { type: "string" },
+  },
+  { name: "before", description: "only keys before this key", schema: { type: "string", minLength: 1 } },
+  {
+    name: "separator",
+    description: "one level: keys with this text after the prefix appear once, as their folder",
+    schema: { type: "string", minLength: 1 },
   },
   {
     name: "limit",

@@ -146,13 +146,21 @@ const PAGE_ENTRY: SchemasOf<PageEntry> = {
   version: schemaOf("Version"),
 };
 
+const FOLDER = object({
+  key: text,
+  folder: {
+    const: true,
+    description: "with `separator`: the entry stands for all keys that start with `key`",
+  },
+});
+
 const PAGE: SchemasOf<Omit<Page, "index" | "total">> = {
   coordinator: text,
   keyspace: text,
   level: LEVEL.schema,
   required: { ...count, description: "the minimum number of copies that were read for each key" },
   copies: COPIES,
-  entries: { type: "array", items: object(PAGE_ENTRY) },
+  entries: { type: "array", items: { oneOf: [object(PAGE_ENTRY), FOLDER] } },
   more: { ...boolean, description: "there may be more keys after this page" },
   "last?": { oneOf: [text, count], description: "send this key as `after` to get the next page" },
 };
@@ -195,6 +203,8 @@ export const SCHEMAS: Readonly<Record<string, JsonObject>> = {
   Value: object({ value: VALUE, "siblings?": SIBLINGS, ...RECEIPT }),
   Sibling: object(SIBLING),
   Page: object(PAGE),
+  Count: object({ keyspace: text, count }),
+  Deleted: object({ keyspace: text, deleted: count }),
   Transaction: bodySchema(
     {},
     {

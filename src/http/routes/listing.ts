@@ -1,18 +1,37 @@
-/** `/v1/keyspaces/{keyspace}/keys`: lists the keys of a keyspace, one page at a time. @module */
-import { fail, type Result } from "../../base/failure.ts";
-import type { Request } from "../../protocol/request.ts";
+/** The routes that list, count and delete many keys of a keyspace. @module */
+import { fail, ok, type Result } from "../../base/failure.ts";
+import { deleteShown } from "../../client/delete.ts";
+import { deletedCount, deletePrefix, type Deleter } from "../../client/delete_prefix.ts";
+import { orThrow } from "../../client/library/quartet_error.ts";
+import { countRange, type Range, rangePage } from "../../client/ranges.ts";
 import { wrongField } from "../../protocol/fields.ts";
+import type { Receipt, Reply } from "../../protocol/reply.ts";
 import { parseStrictRequest } from "../../transport/codec/strict_request.ts";
-import { PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
-import { NO_KEYSPACE, readResponses } from "../pages/openapi_responses.ts";
-import { errorResponse, type HttpResponse, jsonResponse } from "../server/exchange.ts";
-import { readFields, type RequestFields } from "../server/fields.ts";
-import { booleanOf, integerOf, replyResponse } from "./key_request.ts";
+import { type DescribedField, LEVEL, PAGE_FIELDS, parametersOf } from "../pages/openapi_fields.ts";
+import { NO_KEYSPACE, readResponses, transactionResponses } from "../pages/openapi_responses.ts";
+import { errorResponse, type HttpRequest, type HttpResponse, jsonResponse } from "../server/exchange.ts";
+import { readFields } from "../server/fields.ts";
+import { conditionProblem } from "./condition.ts";
+import { booleanOf, integerOf } from "./key_request.ts";
 import type { Backend, Route } from "./route.ts";
 
-/** The route for the keys of a keyspace. */
-export function listingRoutes({ ask }: Backend): Route[] {
-  return [{
+const COUNT_FIELDS = PAGE_FIELDS.filter(({ name }) => name !== "limit" && name !== "values");
+
+const DELETED_PREFIX: DescribedField = {
+  name: "prefix",
+  description: "delete the keys with this prefix; required, and not empty",
+  schema: { type: "string", minLength: 1 },
+};
+
+/** Running deletions share this many requests, so that they leave room for other clients. */
+const DELETES_MAX = 128;
+
+export function listingRoutes(backend: Backend): Route[] {
+  return [listRoute(backend), deleteRoute(backend), countRoute(backend)];
+}
+
+function listRoute({ ask }: Backend): Route {
+  return {
     method: "GET",
     path: "/v1/keyspaces/{keyspace}/keys",
     described: {
@@ -22,29 +41,92 @@ export function listingRoutes({ ask }: Backend): Route[] {
       parameters: parametersOf(...PAGE_FIELDS),
       responses: readResponses("Page", NO_KEYSPACE),
     },
-    answer: async (request, { keyspace = "" }): Promise<HttpResponse> => {
-      const fields = readFields(request, { fields: PAGE_FIELDS, body: ["json"] });
-      if (!fields.ok) return fields.failure;
-      const scan = scanRequest(keyspace, fields.value);
-      if (!scan.ok) return scan.failure;
-      const result = await ask(scan.value);
-      return result.ok && result.value.kind === "page"
-        ? jsonResponse(200, result.value.page)
-        : replyResponse(result);
+    answer: async (request, { keyspace = "" }) => {
+      const range = readRange(request, keyspace, PAGE_FIELDS);
+      if (!range.ok) return range.failure;
+      const page = await rangePage(ask, range.value);
+      return page.ok ? jsonResponse(200, page.value) : errorResponse(page.failure);
     },
-  }];
+  };
 }
 
-function scanRequest(keyspace: string, fields: RequestFields): Result<Request, HttpResponse> {
-  const { values = false, limit, ...rest } = Object.fromEntries(fields);
+function countRoute({ ask }: Backend): Route {
+  return {
+    method: "GET",
+    path: "/v1/keyspaces/{keyspace}/count",
+    described: {
+      summary: "Count keys",
+      description: "Reads all pages of a listing, and may or may not count keys that are written meanwhile.",
+      parameters: parametersOf(...COUNT_FIELDS),
+      responses: readResponses("Count", NO_KEYSPACE),
+    },
+    answer: async (request, { keyspace = "" }) => {
+      const range = readRange(request, keyspace, COUNT_FIELDS);
+      if (!range.ok) return range.failure;
+      const count = await countRange(whileConnected(ask, request), range.value);
+      return count.ok ? jsonResponse(200, { keyspace, count: count.value }) : errorResponse(count.failure);
+    },
+  };
+}
+
+function deleteRoute({ ask }: Backend): Route {
+  let runningCount = 0;
+  return {
+    method: "DELETE",
+    path: "/v1/keyspaces/{keyspace}/keys",
+    described: {
+      summary: "Delete all keys with a prefix",
+      description: "Deletes them one by one, with their siblings, by default at `QUORUM` or above. " +
+        "After an error whose `definite` is false the work may be half done; send the request again.",
+      parameters: parametersOf(DELETED_PREFIX, LEVEL),
+      responses: transactionResponses("Deleted", "a key has too many concurrent versions"),
+    },
+    answer: async (request, { keyspace = "" }) => {
+      const problem = conditionProblem(request, "is allowed only for one key; leave it out");
+      if (problem !== undefined) return problem;
+      const range = readRange(request, keyspace, [DELETED_PREFIX, LEVEL]);
+      if (!range.ok) return range.failure;
+      const deleter: Deleter = {
+        send: whileConnected(ask, request),
+        concurrency: () => Math.ceil(DELETES_MAX / runningCount),
+        async delete(key, options): Promise<Receipt> {
+          const reply = orThrow(await deleteShown(ask, { op: "delete", keyspace, key, ...options }));
+          return (reply as Extract<Reply, { kind: "written" }>).receipt;
+        },
+      };
+      runningCount++;
+      const count = deletedCount(await deletePrefix(deleter, range.value).finally(() => runningCount--));
+      return count.ok ? jsonResponse(200, { keyspace, deleted: count.value }) : errorResponse(count.failure);
+    },
+  };
+}
+
+/** Refuses further pages once the client has left. */
+function whileConnected(ask: Backend["ask"], { gone }: HttpRequest): Backend["ask"] {
+  return (request) =>
+    gone?.aborted
+      ? Promise.resolve(fail({ code: "unavailable", message: "the client has closed its connection" }))
+      : ask(request);
+}
+
+function readRange(
+  request: HttpRequest,
+  keyspace: string,
+  fields: readonly DescribedField[],
+): Result<Range, HttpResponse> {
+  const read = readFields(request, { fields, body: ["json"] });
+  if (!read.ok) return read;
+  const { values = false, limit, after, before, separator, ...rest } = Object.fromEntries(read.value);
   const hasValues = booleanOf(values);
   if (typeof hasValues !== "boolean") return fail(errorResponse(wrongField("values", values, "true, false")));
-  const parsed = parseStrictRequest({
+  const scan = parseStrictRequest({
     op: "scan",
     keyspace,
     ...rest,
+    after: after === "" ? undefined : after,
     limit: integerOf(limit),
     keys_only: !hasValues,
   });
-  return parsed.ok ? parsed : fail(errorResponse(parsed.failure));
+  // `rangePage` checks `before` and `separator`.
+  return scan.ok ? ok({ ...scan.value, before, separator } as Range) : fail(errorResponse(scan.failure));
 }

@@ -1,13 +1,18 @@
 /** `count` and `delete --prefix`. @module */
-import { type Part, scanned } from "../../../backup/read.ts";
-import { noEntries, writeLevel } from "../../../backup/write.ts";
+import { persist, sendPatiently } from "../../../backup/cluster.ts";
+import type { Part } from "../../../backup/read.ts";
+import { writeLevel } from "../../../backup/write.ts";
+import { deletePrefix } from "../../../client/delete_prefix.ts";
+import { orThrow } from "../../../client/library/quartet_error.ts";
+import { countRange, type Range } from "../../../client/ranges.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { UsageError, wordCountError } from "../../text/arguments.ts";
 import { defineVerb, OPTIONAL_WORD, OTHER_WORDS } from "../../text/syntax.ts";
 import type { Action, Call, Verb } from "../../text/verb.ts";
 import { quoteWord } from "../../console/words.ts";
-import { DELETE as DELETE_KEY, levelOf, SCAN_LEVEL_FLAG } from "../data/keys.ts";
-import { type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
+import { DELETE as DELETE_KEY, levelOf } from "../data/keys.ts";
+import { RANGE_FLAGS } from "../data/scan.ts";
+import { HalfDoneError, type Job, keysText, partOf, PREFIX_FLAG, runJob } from "./job.ts";
 
 export const COUNT: Verb = defineVerb({
   name: "count",
@@ -20,12 +25,12 @@ EXAMPLES
   quartet client count
   quartet client count user: --keyspace items --level ALL`,
   operands: { prefix: OPTIONAL_WORD },
-  flags: { level: SCAN_LEVEL_FLAG },
-  prepare({ prefix }, { level }): Action {
+  flags: RANGE_FLAGS,
+  prepare({ prefix }, { level, after, before, separator }): Action {
     return (call) =>
       runJob(call, "-", async (job) => {
         const part = askedPart(job, prefix || undefined, level);
-        const count = await countKeys(job, part);
+        const count = await countKeys(job, part, { after, before, separator });
         job.report(
           { keyspace: part.keyspace.name, count },
           [String(count)],
@@ -51,18 +56,19 @@ export const DELETE: Verb = defineVerb({
   },
   prepare({ words }, { prefix, yes }, given): Action {
     if (prefix === undefined) return DELETE_KEY.parse(given);
+    if (prefix === "") throw new UsageError("--prefix is empty, which would delete all keys");
     const foreign = Object.keys(DELETE_KEY.flags).find((flag) => given.flags.has(flag));
     if (foreign !== undefined) {
       throw new UsageError(`--${foreign} is for one key, and cannot be used with --prefix`);
     }
     if (words.length > 1) throw wordCountError({ name: "delete --prefix", words: "only a LEVEL" }, words);
     const level = levelOf(words[0], "; with --prefix there is no KEY");
-    return (call) => deletePrefix(call, { prefix, level, isAgreed: yes });
+    return (call) => confirmAndDelete(call, { prefix, level, isAgreed: yes });
   },
 });
 
 /** Unless `isAgreed`, counts the keys and asks first. */
-function deletePrefix(
+function confirmAndDelete(
   call: Call,
   { prefix, level, isAgreed }: {
     readonly prefix: string;
@@ -91,9 +97,7 @@ function deletePrefix(
         throw new UsageError("nothing was deleted");
       }
     }
-    const { deleted } = total === 0
-      ? { deleted: 0 }
-      : await job.write("delete", { ...part, replaces: true }, { entries: noEntries(), total });
+    const deleted = total === 0 ? 0 : await deleteKeys(job, part, total);
     job.report(
       { keyspace: part.keyspace.name, deleted },
       [],
@@ -107,15 +111,33 @@ function askedPart(job: Job, prefix: string | undefined, level: Level | undefine
   return partOf(keyspace, prefix, level ?? job.call.level ?? keyspace.defaultLevel);
 }
 
-async function countKeys(job: Job, part: Part): Promise<number> {
+async function countKeys(job: Job, part: Part, bounds: Range = {}): Promise<number> {
   const { keyspace: { name: keyspace }, prefix, level } = part;
   const show = job.progress.begin(job.phaseOf("count", part));
-  let count = 0;
-  for await (const entries of scanned(job.cluster, { keyspace, prefix, level, keys_only: true })) {
-    if (job.call.output.isUnread) break;
-    show(count += entries.length);
-  }
-  return count;
+  const range = { ...bounds, keyspace, prefix, level };
+  return orThrow(
+    await countRange((scan) => sendPatiently(job.cluster, scan), range, (count) => {
+      show(count);
+      return !job.call.output.isUnread;
+    }),
+  );
+}
+
+async function deleteKeys(
+  { cluster, progress }: Job,
+  part: Part,
+  total: number | undefined,
+): Promise<number> {
+  const { keyspace: { name: keyspace }, prefix, level } = part;
+  const client = cluster.client.keyspace(keyspace, { level: writeLevel(part) });
+  const { deleted, failure } = await deletePrefix({
+    send: (scan) => sendPatiently(cluster, scan),
+    delete: (key, { session }) =>
+      persist(cluster, () => (session ? client.session(session) : client).delete(key)),
+    onProgress: progress.begin({ title: `delete ${keyspace}`, unit: "keys", total }),
+  }, { keyspace, prefix, level });
+  if (failure !== undefined) throw new HalfDoneError(failure);
+  return deleted;
 }
 
 function partText(count: number, { keyspace, prefix }: Part): string {

@@ -1,17 +1,18 @@
 /** `keys` and `scan`: list keys page by page. @module */
-import type { Result } from "../../../base/failure.ts";
+import { fail, type Result } from "../../../base/failure.ts";
 import { unlessAborted } from "../../../client/abort.ts";
-import { pageLimit, scanPages } from "../../../client/pages.ts";
+import { pageLimit } from "../../../client/pages.ts";
+import { type RangePage, rangePage, type SendScan } from "../../../client/ranges.ts";
 import type { Failure } from "../../../protocol/failure.ts";
 import type { Level } from "../../../protocol/level.ts";
 import { SCAN_COUNT_MAX } from "../../../protocol/limits.ts";
-import type { Page, PageEntry, Reply } from "../../../protocol/reply.ts";
-import type { Request, WireKey } from "../../../protocol/request.ts";
+import type { PageEntry } from "../../../protocol/reply.ts";
+import type { WireKey } from "../../../protocol/request.ts";
 import { noteAdvice } from "../../cluster/advice.ts";
 import { quoteWord } from "../../console/words.ts";
 import { parseLimit } from "../../text/arguments.ts";
 import type { Output } from "../../text/output.ts";
-import { replyObject, reportFailure } from "../../text/receipt.ts";
+import { reportFailure } from "../../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../../text/stop_signal.ts";
 import { defineVerb, type FlagRules, OPTIONAL_WORD } from "../../text/syntax.ts";
 import { widthOf } from "../../text/table.ts";
@@ -21,10 +22,17 @@ import { SCAN_LEVEL_FLAG } from "./keys.ts";
 /** On a terminal, values are aligned in a column, except after keys longer than this. */
 const KEY_WIDTH_MAX = 40;
 
+/** The flags that `keys`, `scan` and `count` share. */
+export const RANGE_FLAGS = {
+  after: { value: "KEY", help: "only keys after this one" },
+  before: { value: "KEY", help: "only keys before this one" },
+  separator: { value: "TEXT", help: "one level: keys with TEXT after PREFIX appear once, as their folder" },
+  level: SCAN_LEVEL_FLAG,
+} satisfies FlagRules;
+
 const PAGE_FLAGS = {
   limit: { value: "COUNT", help: "list at most this many keys; default: all", parse: parseLimit },
-  after: { value: "KEY", help: "only keys after this one" },
-  level: SCAN_LEVEL_FLAG,
+  ...RANGE_FLAGS,
 } satisfies FlagRules;
 
 const ORDER_HELP =
@@ -45,12 +53,13 @@ export const KEYS: Verb = defineVerb({
 EXAMPLES
   quartet client keys --keyspace items
   quartet client keys user: --limit 20
-  quartet client keys --after 100 --level one
+  quartet client keys --after 100 --before 200 --level one
+  quartet client keys photos/ --separator / --keyspace items
   quartet client keys --json | jq -r '.entries[].key'`,
   operands: { prefix: OPTIONAL_WORD },
   flags: PAGE_FLAGS,
-  prepare: ({ prefix }, { after, level, limit = Infinity }) => (call) =>
-    list(call, { prefix, after, level, limit, isKeysOnly: true }),
+  prepare: ({ prefix }, { after, before, separator, level, limit = Infinity }) => (call) =>
+    list(call, { prefix, after, before, separator, level, limit, isKeysOnly: true }),
 });
 
 /** `scan [PREFIX]` */
@@ -68,14 +77,16 @@ EXAMPLES
   quartet client scan --json | jq '.entries[]'`,
   operands: { prefix: OPTIONAL_WORD },
   flags: PAGE_FLAGS,
-  prepare: ({ prefix }, { after, level, limit = Infinity }) => (call) =>
-    list(call, { prefix, after, level, limit, isKeysOnly: false }),
+  prepare: ({ prefix }, { after, before, separator, level, limit = Infinity }) => (call) =>
+    list(call, { prefix, after, before, separator, level, limit, isKeysOnly: false }),
 });
 
 /** The keys to list. */
 interface Range {
   readonly prefix: string | undefined;
   readonly after: string | undefined;
+  readonly before: string | undefined;
+  readonly separator: string | undefined;
   /** Maximum number of keys over all pages; `Infinity` without a limit. */
   readonly limit: number;
   readonly level: Level | undefined;
@@ -88,11 +99,11 @@ async function list(call: Call, range: Range & { readonly isKeysOnly: boolean })
   using signal = call.isStdinTaken === true ? undefined : new StopSignal(() => {});
   let count = 0;
   let after: WireKey | undefined = range.after;
-  const pages = scanPages(
-    (last) => unlessAborted(askPage(call, range, last, range.limit - count), signal?.stop.signal),
-    after,
-  );
-  for await (const page of pages) {
+  const stop = signal?.stop.signal;
+  for (;;) {
+    const asked = askPage(call, range, { after, limit: range.limit - count, stop });
+    const page: Result<RangePage, Failure> | undefined = await unlessAborted(asked, stop);
+    if (page === undefined) break;
     if (!page.ok) {
       const code = reportEnd(page.failure, { output, count, after });
       if (range.prefix === "*") output.note("PREFIX is not a pattern: omit it to list all keys");
@@ -117,26 +128,28 @@ async function list(call: Call, range: Range & { readonly isKeysOnly: boolean })
   return EXIT_STOPPED;
 }
 
-async function askPage(
+function askPage(
   { caller, keyspace, level: stateLevel }: Call,
-  { prefix, isKeysOnly, level = stateLevel }: Range & { readonly isKeysOnly: boolean },
-  after: WireKey | undefined,
-  limit: number,
-): Promise<Result<Reply, Failure>> {
-  const request: Request = {
-    op: "scan",
+  { prefix, before, separator, isKeysOnly, level = stateLevel }: Range & { readonly isKeysOnly: boolean },
+  { after, limit, stop }: { readonly after?: WireKey; readonly limit: number; readonly stop?: AbortSignal },
+): Promise<Result<RangePage, Failure>> {
+  const send: SendScan = async (scan) =>
+    stop?.aborted ? fail({ code: "timeout", message: "stopped" }) : (await caller.request(scan)).result;
+  const keys_only = isKeysOnly || undefined;
+  return rangePage(send, {
     keyspace,
     prefix,
     after,
+    before,
+    separator,
     limit: pageLimit(limit),
     level,
-    keys_only: isKeysOnly ? true : undefined,
-  };
-  return (await caller.request(request)).result;
+    keys_only,
+  });
 }
 
-function show(output: Output, page: Page): void {
-  if (output.isJson) output.json(replyObject({ kind: "page", page }));
+function show(output: Output, page: RangePage): void {
+  if (output.isJson) output.json({ ok: true, ...page });
   else if (page.entries.length > 0) {
     output.line(entryLines(page.entries, output).join("\n"));
   }

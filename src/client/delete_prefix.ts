@@ -1,0 +1,100 @@
+/** Deletes all keys with a prefix, one by one, for the library, HTTP and the command line. @module */
+import { counted } from "../base/counted.ts";
+import { fail, ok, type Result } from "../base/failure.ts";
+import { type Failure, isDefinite } from "../protocol/failure.ts";
+import { show, wrongField } from "../protocol/fields.ts";
+import { type Level, requiredCount } from "../protocol/level.ts";
+import type { Receipt } from "../protocol/reply.ts";
+import type { WireKey } from "../protocol/request.ts";
+import { encodeSession } from "../protocol/tokens.ts";
+import { orThrow, QuartetError } from "./library/quartet_error.ts";
+import { type Range, type RangePage, rangePage, type SendScan } from "./ranges.ts";
+
+export interface Deleter {
+  readonly send: SendScan;
+  /** Deletes a key with all its siblings. Throws `QuartetError`, as `send` may. */
+  delete(key: WireKey, options: { readonly level?: Level; readonly session?: string }): Promise<Receipt>;
+  /** How many deletes may be started together now. */
+  concurrency?(): number;
+  onProgress?(deleted: number): void;
+}
+
+/** How many keys are known to be deleted, and why the work has ended early. */
+export interface Deletion {
+  readonly deleted: number;
+  /** Definite if no key was deleted, and none will be. */
+  readonly failure?: Failure;
+}
+
+const CONCURRENCY = 256;
+
+/** Stops at the first failure. Without a level, takes that of the keyspace, but at least a majority. */
+export async function deletePrefix(
+  deleter: Deleter,
+  range: Pick<Range, "keyspace" | "prefix" | "level">,
+): Promise<Deletion> {
+  if (typeof range.prefix !== "string" || range.prefix === "") {
+    return { deleted: 0, failure: wrongField("prefix", range.prefix, "text that is not empty") };
+  }
+  let deleted = 0;
+  let mayHaveDeleted = false;
+  try {
+    for await (const { keys, level } of portions(deleter, { ...range, keys_only: true })) {
+      const results = await Promise.all(keys.map((key) => deleteKey(deleter, key, level)));
+      const failures = results.flatMap((failure) => failure ?? []);
+      deleted += keys.length - failures.length;
+      mayHaveDeleted = deleted > 0 || !failures.every(isDefinite);
+      deleter.onProgress?.(deleted);
+      if (failures.length > 0) throw new QuartetError(failures[0]!);
+    }
+    return { deleted };
+  } catch (error) {
+    if (!(error instanceof QuartetError)) throw error;
+    return { deleted, failure: { ...error.failure, definite: !mayHaveDeleted } };
+  }
+}
+
+/** The number of deleted keys, or a failure that says whether the work is half done. */
+export function deletedCount({ deleted, failure }: Deletion): Result<number, Failure> {
+  if (failure === undefined) return ok(deleted);
+  if (isDefinite(failure)) return fail(failure);
+  const message = `${failure.message}. The work is incomplete, with at least ${counted(deleted, "key")} ` +
+    "deleted; remove the cause, and delete the prefix again";
+  return fail({ code: failure.code, message, definite: false });
+}
+
+async function* portions(deleter: Deleter, range: Range): AsyncGenerator<{ keys: WireKey[]; level: Level }> {
+  let page = await firstPage(deleter.send, range);
+  const { level } = page;
+  for (;;) {
+    const keys = page.entries.map(({ key }) => key);
+    while (keys.length > 0) yield { keys: keys.splice(0, deleter.concurrency?.() ?? CONCURRENCY), level };
+    if (!page.more) return;
+    page = orThrow(await rangePage(deleter.send, { ...range, level, after: page.last }));
+  }
+}
+
+/** A page reveals the default level of its keyspace, and a refusal of `QUORUM` reveals a strong keyspace. */
+async function firstPage(send: SendScan, range: Range): Promise<RangePage> {
+  const page = orThrow(await rangePage(send, range));
+  const isLow = page.level === "ONE" ||
+    requiredCount(page.level, page.copies) < requiredCount("QUORUM", page.copies);
+  if (range.level !== undefined || !isLow) return page;
+  const quorum = await rangePage(send, { ...range, level: "QUORUM" });
+  const isStrong = !quorum.ok && quorum.failure.code === "malformed_request";
+  return orThrow(isStrong ? await rangePage(send, { ...range, level: "LINEARIZABLE" }) : quorum);
+}
+
+async function deleteKey(deleter: Deleter, key: WireKey, level: Level): Promise<Failure | undefined> {
+  try {
+    const { superseded_by: later } = await deleter.delete(key, { level });
+    // The key has a version from a clock that is ahead. A session that has seen it writes a later one.
+    if (later) {
+      await deleter.delete(key, { level, session: encodeSession({ stamp: later.stamp, vector: {} }) });
+    }
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof QuartetError)) throw error;
+    return { ...error.failure, message: `key ${show(key)}: ${error.message}` };
+  }
+}

@@ -1,0 +1,107 @@
+/** End keys, folders, counts and deletes by prefix. @module */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { utf8ByteString } from "../../src/base/bytes.ts";
+import { ok } from "../../src/base/failure.ts";
+import { deletedCount, deletePrefix } from "../../src/client/delete_prefix.ts";
+import { orThrow, QuartetError } from "../../src/client/library/quartet_error.ts";
+import { countRange, rangePage, type SendScan } from "../../src/client/ranges.ts";
+import type { Receipt } from "../../src/protocol/reply.ts";
+import type { WireKey } from "../../src/protocol/request.ts";
+import { SimCluster } from "../../src/sim/sim_cluster.ts";
+import { RECEIPT } from "./library/scripted_replica.ts";
+
+const WRITTEN = RECEIPT as unknown as Receipt;
+
+/** Answers scans from sorted keys. Deleted keys take up room in a page. */
+function scansOf(keys: string[], { deleted = [] as string[], read = [] as string[] } = {}): SendScan {
+  return ({ after = "", limit = 3 }) => {
+    const start = utf8ByteString(String(after));
+    const rest = keys.filter((key) => key > start);
+    const covered = rest.slice(0, limit);
+    read.push(...covered);
+    const entries = covered.filter((key) => !deleted.includes(key)).map((key) => ({
+      key,
+      version: WRITTEN.version!,
+    }));
+    const more = rest.length > limit;
+    const page = { ...WRITTEN, entries, more, last: more ? covered.at(-1) : undefined };
+    return Promise.resolve(ok({ kind: "page", page }));
+  };
+}
+
+Deno.test("A listing of folders reads as many keys of large folders as of small ones", async () => {
+  for (const size of [10, 300]) {
+    const keys = Array.from({ length: 10 * size }, (_, at) => `${at % 10}/${at}`).sort();
+    const read: string[] = [];
+    assertEquals(await countRange(scansOf(keys, { read }), { separator: "/" }), ok(10));
+    assertEquals(read.length, 22);
+  }
+});
+
+Deno.test("Pages name each folder once, whichever keys are deleted", async () => {
+  const keys = ["a", "a/1", "b", "c/", "c/1", "c/2", "d"];
+  for (let mask = 0; mask < 2 << keys.length; mask++) {
+    const deleted = keys.filter((_, at) => mask & 2 << at);
+    const listed: WireKey[] = [];
+    let after: WireKey | undefined;
+    do {
+      const range = { separator: "/", after, limit: 1 + mask % 2 };
+      const page = orThrow(await rangePage(scansOf(keys, { deleted }), range));
+      assert(page.entries.length <= range.limit);
+      listed.push(...page.entries.map(({ key }) => key));
+      after = page.last;
+    } while (after !== undefined);
+    assertEquals(listed, [
+      ...new Set(keys.filter((key) => !deleted.includes(key)).map((key) => key.slice(0, 2))),
+    ]);
+  }
+});
+
+Deno.test("A failed delete by prefix is definite only if it has deleted nothing", async () => {
+  const cases = [["a1", "unavailable", undefined], ["a1", "timeout", "0"], [
+    "a5",
+    "unavailable",
+    "4",
+  ]] as const;
+  for (const [from, code, count] of cases) {
+    const result = deletedCount(
+      await deletePrefix({
+        send: scansOf(["a1", "a2", "a3", "a4", "a5"]),
+        delete: (key) =>
+          key < from ? Promise.resolve(WRITTEN) : Promise.reject(new QuartetError({ code, message: "no" })),
+      }, { prefix: "a" }),
+    );
+    assert(!result.ok);
+    assertEquals(result.failure.definite, count === undefined);
+    assertEquals(/incomplete, with at least (\d)/.exec(result.failure.message)?.[1], count);
+  }
+});
+
+Deno.test("The library lists, counts and deletes ranges in each kind of keyspace", async () => {
+  const text = { keys: "text", default_level: "ONE" };
+  const keyspace = { ledger: { ...text, mode: "strong" }, items: text, carts: { ...text, siblings: true } };
+  await using cluster = await SimCluster.start({ replicas: 3, keyspace });
+  const greatest = `a/${"\u{10ffff}".repeat(255)}\u07ff`;
+  for (const name of Object.keys(keyspace)) {
+    const usual = await cluster.connect({ keyspace: name });
+    const kv = usual.keyspace(name, { level: name === "ledger" ? "LINEARIZABLE" : "ALL" });
+    for (const key of ["a", "a/", "a/1", "a/1", "a/b/1", greatest, "a0", "\uffff", "😀"]) {
+      await kv.put(key, "v");
+    }
+    assertEquals(await Array.fromAsync(kv.keys({ separator: "/", before: "😀" })), [
+      "a",
+      "a/",
+      "a0",
+      "\uffff",
+    ]);
+    assertEquals(await Array.fromAsync(kv.keys({ prefix: "a/", separator: "/", limit: 3 })), [
+      "a/",
+      "a/1",
+      "a/b/",
+    ]);
+    await assertRejects(() => kv.deletePrefix(""), QuartetError, "not empty");
+    await assertRejects(() => kv.deletePrefix("a", { before: "a0" } as object), QuartetError, "no option");
+    assertEquals(await usual.deletePrefix("a/"), 4);
+    assertEquals(await kv.count("a"), 2);
+  }
+});
