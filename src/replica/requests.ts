@@ -484,7 +484,8 @@ function isForLogs(request: Request): boolean {
 
 /** The level of a request that specifies no level. In strong keyspaces the default applies only to reads. */
 function defaultLevelOf({ config: { mode, defaultLevel } }: Keyspace, { op }: Request): Level {
-  return mode === "strong" && LOGGED.includes(op) ? "LINEARIZABLE" : defaultLevel;
+  const needsLeader = mode === "strong" && (LOGGED.includes(op) || FOR_LEADERS.includes(op));
+  return needsLeader ? "LINEARIZABLE" : defaultLevel;
 }
 
 function isForKey(request: StrongRequest): request is KeyRequest {
