@@ -35,7 +35,7 @@ export interface ExpiryChange {
 
 /**
  * Resolves to the answer to the put, or to the failure of the get. In a strong keyspace the put is a
- * compare-and-set, so no concurrent write is replaced. In an eventual keyspace the coordinator refuses the put
+ * compare-and-set, so no concurrent change is undone. In an eventual keyspace the coordinator refuses the put
  * if it knows a later write (`replica/eventual/renewal.ts`). Replicas of version 0.2.0 store it unchecked.
  */
 export async function changeExpiry(
@@ -45,6 +45,7 @@ export async function changeExpiry(
 ): Promise<Result<Reply, Failure>> {
   const common = { key, keyspace, session };
   let isStrong = mode !== "eventual";
+  let mayFitTwice = true;
   for (let tries = 1;; tries++) {
     // A get in an eventual keyspace uses a session. Why: the answer then has a context, which gives the put a
     // later version.
@@ -64,6 +65,9 @@ export async function changeExpiry(
         `for example ${howToResolve}`;
       return fail({ code: "conflict", message });
     }
+    // Concurrent renewals change the version but not the value, so they cannot fail a put that expects the value.
+    // The first put expects the version, which is shorter.
+    const expectsValue = isStrong && tries > 1 && mayFitTwice;
     const result = await ask({
       op: "put",
       ...common,
@@ -71,9 +75,13 @@ export async function changeExpiry(
       ...(ttlMs !== undefined && { ttl_ms: ttlMs }),
       level,
       ...(isStrong
-        ? { expect: { version: receipt.version?.stamp ?? 0 } }
+        ? { expect: expectsValue ? { value } : { version: receipt.version?.stamp ?? 0 } }
         : { context: receipt.context, renews: receipt.version }),
     });
+    if (expectsValue && !result.ok && result.failure.code === "too_large") {
+      mayFitTwice = false;
+      continue;
+    }
     const isRaced = !result.ok && result.failure.code === "conflict";
     if (!isRaced || tries >= TRIES_MAX) return result;
   }

@@ -76,6 +76,22 @@ Deno.test("Many calls of expire for one key all succeed", async () => {
   assertEquals(new Set(await Promise.all(calls)), new Set(["ok"]));
 });
 
+Deno.test("Concurrent calls of expire for one strong key succeed, and undo no put", async () => {
+  await using cluster = await start({ mode: "strong" });
+  await using kv = await cluster.connect();
+  // The long value cannot be its own condition within `value_bytes_max`.
+  for (const [value, count] of [["x".repeat(1000), 3], ["old", 30]] as const) {
+    await kv.put("k", value);
+    await Promise.all(Array.from({ length: count }, () => kv.expire("k", "1h")));
+  }
+  const rivals = ["first", "second"];
+  const result = await changeExpiry(async (request) => {
+    if (request.op === "put" && rivals.length > 0) await kv.put("k", rivals.shift()!);
+    return await cluster.request(request);
+  }, { ...CHANGE, mode: "strong", level: undefined });
+  assertEquals([result.ok, await kv.get("k")], [true, "second"]);
+});
+
 Deno.test("A replica that ignores `renews` sets the expiry time, and may undo a delete", async () => {
   await using cluster = await start();
   await cluster.put("k", "old", { level: "ALL" });
