@@ -17,9 +17,11 @@
  */
 import type { Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
+import { parseCursor } from "../protocol/cursor.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
-import type { Change, Reply } from "../protocol/reply.ts";
+import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
+import type { Change, Changes, Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
 import { unlessAborted } from "./abort.ts";
 import { type Answer, answerTo } from "./ask.ts";
@@ -65,6 +67,8 @@ export interface WatchPorts {
   /** Sends a request to a replica, and stays with that replica while the replica answers. Never rejects. */
   ask(request: Request): Promise<Result<Reply, Failure>>;
   pause(ms: number): Promise<void>;
+  /** A monotonic clock. With it, a watch pauses after a replica has ended it early to make room. */
+  nowMs?(): number;
   /** Sends the next request to another replica, because the current replica has failed. */
   turnAway?(): void;
   /** Called when the replica may lack changes that another one has. */
@@ -86,13 +90,19 @@ export async function* watchKeys(
   const watch = { op: "watch", keyspace, key, prefix } as const;
   let { after } = options;
   for (;;) {
+    const sentMs = ports.nowMs?.() ?? 0;
     const result = await asker.ask({ ...watch, after, wait_ms: waitMs });
     if (result === undefined) return undefined;
     if (result.ok) {
       const { changes, next, maybe_stale } = result.value.changes;
+      const waitedMs = (ports.nowMs?.() ?? Infinity) - sentMs;
+      const isDisplaced = waitedMs < (waitMs ?? WATCH_MS_DEFAULT) / 2 &&
+        !hasNews(result.value.changes, after);
       after = next;
       if (maybe_stale) ports.onStale?.();
       yield { changes, next, isReset: false, isStale: maybe_stale === true };
+      // Asking again at once would displace the next watch, and so on without end.
+      if (isDisplaced) await unlessAborted(ports.pause(PAUSE_MS_MAX), signal);
     } else if (result.failure.code !== "compacted") return result.failure;
     else {
       mark("watch: the current state read, because changes were missed");
@@ -102,6 +112,11 @@ export async function* watchKeys(
       after = end;
     }
   }
+}
+
+/** Whether an answer has a reason to come early: the first cursor, changes, or a change of `maybe_stale`. */
+function hasNews({ changes, maybe_stale }: Changes, after: string | undefined): boolean {
+  return after === undefined || changes.length > 0 || parseCursor(after)?.isStale !== (maybe_stale === true);
 }
 
 /**

@@ -218,7 +218,7 @@ export const SCAN_SNAPSHOT_IDLE_MS = 20_000;
  * watch that has waited for `WATCH_PLACE_MS`; otherwise the new watch gets `overloaded`. Watches from other
  * replicas in eventual keyspaces are exempt.
  */
-export const WATCHES_MAX = 4096;
+export const WATCHES_MAX = 32 * 1024;
 
 /**
  * A watch is sure of its place for this time. It is short because a replica does not learn that a client has ended

@@ -208,3 +208,24 @@ Deno.test("a watch outlasts a refusal that other replicas may not share, and end
   const { batches, end } = await run({}, [ofOne, changes("1.a", "k"), failed("unauthorized")]);
   assertEquals([batches.length, end?.message], [1, "unauthorized"]);
 });
+
+Deno.test("A watch pauses only after an early answer without news, with which a replica makes room", async () => {
+  const cursor = "1.00000000000000aa";
+  const steps = [
+    { name: "first cursor", ms: 0, answer: changes(cursor) },
+    { name: "change", ms: 0, answer: changes(cursor, "k") },
+    { name: "timeout", ms: 10_000, answer: changes(cursor) },
+    { name: "displaced", ms: 1000, answer: changes(cursor) },
+    { name: "stale", ms: 0, answer: stale(changes(`${cursor}~`)) },
+    { name: "fresh", ms: 0, answer: changes(cursor) },
+    { name: "end", ms: 0, answer: failed("unknown_keyspace") },
+  ];
+  const pausedAfter: string[] = [];
+  let count = 0;
+  await Array.fromAsync(watchKeys({
+    ask: () => Promise.resolve(steps[count++]!.answer),
+    nowMs: () => steps.slice(0, count).reduce((sum, { ms }) => sum + ms, 0),
+    pause: () => Promise.resolve(void pausedAfter.push(steps[count - 1]!.name)),
+  }, {}));
+  assertEquals(pausedAfter, ["displaced"]);
+});

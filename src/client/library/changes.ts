@@ -77,6 +77,7 @@ export function watchPorts(calls: Calls): WatchPorts {
   return {
     ask: (request) => calls.send(request, calls.begin({})),
     onStale: () => calls.turnAway(),
+    nowMs: () => calls.clock.nowMs(),
     pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
   };
 }

@@ -45,6 +45,9 @@ import { Waiting, type Wanted, wants } from "./waiting.ts";
  */
 const IDLE_MS = 2 * WATCH_MS_MAX;
 
+/** With many watches, not every tick looks for those that have timed out: each 100 watches add a millisecond. */
+const WATCHES_SWEPT_PER_MS = 100;
+
 interface Watch extends Wanted {
   readonly id: RequestId;
   readonly keyspace: Keyspace;
@@ -86,6 +89,7 @@ export class Watches {
   readonly #stored = new Map<string, StoredChanges>();
   readonly #open = new Set<Watch>();
   #due: Watch[] = [];
+  #sweptMs = -Infinity;
   #isLeaving = false;
 
   constructor(core: Core, groups: WatchedGroups, memory: HistoryMemory) {
@@ -170,11 +174,14 @@ export class Watches {
   tick(): void {
     if (this.#watched.size === 0) return;
     const { monotonicMs: nowMs } = this.#core.queue.now;
+    const isSweepDue = nowMs - this.#sweptMs >= Math.floor(this.#open.size / WATCHES_SWEPT_PER_MS);
+    if (isSweepDue) this.#sweptMs = nowMs;
     for (const watched of this.#watched.values()) {
       const { source, waiting } = watched;
       const isStale = source.isStale(nowMs);
       const hasTurned = isStale !== watched.wasStale;
       watched.wasStale = isStale;
+      if (!isSweepDue && !hasTurned) continue;
       for (const watch of waiting.all()) {
         if (nowMs >= watch.endMs || hasTurned) this.#makeDue(watch, source.history.revision);
       }

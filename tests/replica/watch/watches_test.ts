@@ -189,3 +189,13 @@ Deno.test("Empty keyspaces take no memory from the history of a busy one", async
   const next = await cluster.request({ op: "watch", after: first.value.changes.next });
   assert(next.ok, next.ok ? "" : next.failure.message);
 });
+
+Deno.test("5000 quiet watches all wait until their time is over", () => {
+  const stage = ReplicaStage.whole(TEXT);
+  const { next: after } = changesOf(stage, watch(stage));
+  const ids = Array.from({ length: 5000 }, () => watch(stage, { after, wait_ms: 200 }));
+  for (const outcome of ["waiting", "changes"]) {
+    stage.tick(150);
+    assertEquals(new Set(ids.map((id) => stage.outcome(id))), new Set([outcome]));
+  }
+});
