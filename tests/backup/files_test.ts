@@ -337,3 +337,50 @@ Deno.test("Progress has a rate, and the time that is left if the total is known"
   );
   assertEquals(progressText({ title: "read", unit: "bytes" }, 3e6, 2000), "read: 3.0 MB, 1.5 MB/s");
 });
+
+Deno.test("Without a header, tabs separate cells that have lists of numbers", async () => {
+  const options = { hasNoHeader: true, keyColumn: "1", valueColumn: "2" } as const;
+  assertEquals(await imported("plum\t3,1,2\nfig\t5\n", options), [["plum", "3,1,2"], ["fig", "5"]]);
+  await assertRejects(() => imported("plum;3,1,2\n1;2\n", options), InputError, "--delimiter");
+});
+
+Deno.test("Spaces around the names of a header are removed from all cells, with a warning", async () => {
+  const warnings: string[] = [];
+  const rows = await imported('key , value\na , 1\nb, " 2"\n', { warn: (text) => warnings.push(text) });
+  assertEquals(rows, [["a", "1"], ["b", " 2"]]);
+  assertStringIncludes(warnings.join(), "--spaces keep");
+});
+
+Deno.test("Values that all look like base64 are stored as they are, with a warning", async () => {
+  for (const [values, count] of [[[btoa("db:5432"), ""], 1], [[btoa("db:5432"), "blue"], 0]] as const) {
+    const warnings: string[] = [];
+    const file = JSON.stringify(values.map((value, at) => ({ key: `k${at}`, value })));
+    assertEquals((await imported(file, { warn: (text) => warnings.push(text) }))[0], ["k0", values[0]]);
+    assertEquals(warnings.length, count);
+  }
+});
+
+Deno.test("Rows outside the prefix are not checked", async () => {
+  const etcd = (key: string, value: string): object => ({
+    key: btoa(key),
+    value: btoa(value),
+    create_revision: 1,
+    mod_revision: 1,
+  });
+  const files = [
+    "key,value\na/1,x\nb ,y\ntotal\nc,1,2\n",
+    '{"a/1":"x","b":null}',
+    '[{"key":"a/1","value":"x"},{"key":"b"},{"key":"c","value":"y","other":1}]',
+    '[{"key":"a/1","flags":0,"value":"eA=="},{"key":"b","flags":0,"value":"/w=="}]',
+    JSON.stringify({ kvs: [etcd("a/1", "x"), etcd("b", "\xff"), etcd("\xff", "y")] }),
+  ];
+  for (const file of files) {
+    assertEquals(
+      (await imported(file, { prefix: "a/" })).filter((row) => row.length > 1),
+      [["a/1", "x"]],
+      file,
+    );
+  }
+  await assertRejects(() => imported("key,value\n a/1,x\n", { prefix: "a/" }), InputError, "--spaces");
+  await assertRejects(() => imported("value,key\n1,5,a/1\n", { prefix: "a/" }), InputError, "3 cells");
+});

@@ -7,7 +7,7 @@
  */
 import { LINE_BYTES_CEILING } from "../../protocol/limits.ts";
 import type { Entry } from "../entry.ts";
-import { HEAD_CHARS, namesText, type Row, type RowOptions } from "./rows.ts";
+import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, type InputError, lineError, peek, tooLong } from "./text.ts";
 
 const MARK = " (escaped by quartet)";
@@ -41,6 +41,14 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
   if (declared !== undefined) lines[0] = "";
   const delimiter = options.delimiter ?? declared ?? findDelimiter(lines, options);
   const quotes = options.quotes ?? (delimiter === "\t" && hasBareQuote(head.join("")) ? "none" : undefined);
+  if (
+    options.spaces === undefined && !options.hasNoHeader && isPadded(lines.find(hasText) ?? "", delimiter)
+  ) {
+    options.warn?.(
+      "the header has spaces around its names, so they are removed around all cells; --spaces keep keeps them",
+    );
+    options = { ...options, spaces: "trim" };
+  }
   let table: Table | undefined;
   for await (const records of recordsOf(whole, { ...options, delimiter, quotes }, declared !== undefined)) {
     const rows: Row[] = [];
@@ -51,6 +59,16 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
     }
     yield rows;
   }
+}
+
+function hasText(line: string): boolean {
+  return /[^\s,;|"]/.test(line);
+}
+
+function isPadded(line: string, delimiter: string): boolean {
+  return line.replaceAll(/"[^"]*("|$)/g, "x").split(delimiter).some((cell) =>
+    ![cell, ""].includes(cell.trim())
+  );
 }
 
 /** Whether the first quote of text with tabs is inside a cell, which shows that its writer does not quote cells. */
@@ -150,10 +168,14 @@ async function* recordsOf(
 
 /** The delimiter of the first line. If it has several, the one that gives the wanted columns. */
 function findDelimiter(lines: readonly string[], options: RowOptions): string {
-  const at = lines.findIndex((line) => /[^\s,;|"]/.test(line));
+  const at = lines.findIndex(hasText);
   const first = lines[at] ?? "";
   const bare = first.replaceAll(/"[^"]*"/g, "");
   const present = DELIMITERS.filter((each) => bare.includes(each));
+  // Text has commas much more often than tabs. The last line may be cut off.
+  const hasTabs = present.includes("\t") &&
+    lines.slice(0, -1).filter(hasText).every((line) => line.includes("\t"));
+  if (options.hasNoHeader && hasTabs) return "\t";
   const fitting = present.length > 1 ? present.filter((each) => isHeader(first, each, options)) : present;
   if (present.length === 0 || fitting.length === 1) return fitting[0] ?? ",";
   const line = options.skipped + at + 1;
@@ -167,12 +189,16 @@ function findDelimiter(lines: readonly string[], options: RowOptions): string {
 /** Whether a line has the column of the key, and others. */
 function isHeader(line: string, delimiter: string, { keyColumn = "key" }: RowOptions): boolean {
   const names = line.split(delimiter).map((cell) => plainName(cell.trim().replace(/^"(.*)"$/, "$1")));
-  return names.length > 1 && names.includes(plainName(keyColumn));
+  const places = /^\d+$/.test(keyColumn) && Number(keyColumn) <= names.length
+    ? [names[Number(keyColumn) - 1]]
+    : names;
+  return names.length > 1 && places.includes(plainName(keyColumn));
 }
 
 /** Advice if the header seems to be further down than `line`. */
 function titleAdvice(lines: readonly string[], line: number, options: RowOptions): string | undefined {
-  const { skipped, delimiter } = options;
+  const { skipped, delimiter, hasNoHeader } = options;
+  if (hasNoHeader) return undefined;
   const at = lines.findIndex((text, index) =>
     skipped + index >= line &&
     (delimiter ? [delimiter] : DELIMITERS).some((each) => isHeader(text, each, options))
@@ -235,12 +261,17 @@ class Table {
           "or keep them with --row-as-json",
       );
     }
-    if (!hasNoHeader) { for (const cell of cells) this.#checkSpaces(cell, first.line); }
   }
 
   rowOf({ cells, line }: CsvRecord): Row {
     const names = this.#names;
     const { valueColumn, hasNoHeader, padsRows } = this.#options;
+    // In a row of the wrong length, any cell may be meant as the key.
+    const keys = cells.length === names.length || this.#key === 0 ? [cells[this.#key]!] : cells;
+    const forms = (cell: string): string[] => [cell, cell.trim(), unescaped(cell)];
+    if (this.#options.prefix && keys.flatMap(forms).every((key) => isOutside(key, this.#options))) {
+      return { key: keys[0]!, values: [], line };
+    }
     const isLost = (cell: string, at: number): boolean =>
       (at >= names.length || names[at] === "" && valueColumn === undefined && at !== this.#key) &&
       cell.trim() !== "";

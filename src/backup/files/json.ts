@@ -5,7 +5,7 @@ import { type Fields, isFields } from "../../protocol/fields.ts";
 import { parseValues } from "../entry.ts";
 import { isListing, Listings } from "./listings.ts";
 import { firstObject, type Item, Nesting, objectsOf } from "./objects.ts";
-import { HEAD_CHARS, namesText, type Row, type RowOptions } from "./rows.ts";
+import { HEAD_CHARS, isOutside, namesText, type Row, type RowOptions } from "./rows.ts";
 import { breaksIn, lineError, linesOf, peek, tooLong } from "./text.ts";
 
 /** The fields of an entry, as `export` and `backup` write them. */
@@ -56,7 +56,7 @@ export async function* jsonRows(pieces: AsyncIterable<string>, options: RowOptio
         );
       }
       const [[key, value]] = Object.entries(parsed(`{${text}}`, line) as Fields) as [[string, unknown]];
-      return { key, values: [{ value: valueText(value, line) }], line };
+      return { key, values: isOutside(key, options) ? [] : [{ value: valueText(value, line) }], line };
     });
   }
   items.end();
@@ -99,6 +99,7 @@ class Records {
       throw lineError(line, `"${keyColumn}" is neither text nor a number`);
     }
     const key = valueText(given, line);
+    if (isOutside(key, this.#options)) return { key, values: [], line };
     if (isRowValue) return { key, values: [{ value: JSON.stringify(fields) }], line };
     const advice = "choose one with --value-column NAME, or take the whole object with --row-as-json";
     const value = valueColumn === undefined && fields.siblings !== undefined && fields.value === undefined

@@ -4,7 +4,7 @@ import { bytesOfBase64 } from "../../base/bytes.ts";
 import { type Fields, isFields } from "../../protocol/fields.ts";
 import { keyText } from "../entry.ts";
 import { firstObject } from "./objects.ts";
-import type { RowOptions } from "./rows.ts";
+import { isOutside, type RowOptions } from "./rows.ts";
 import { InputError, lineError } from "./text.ts";
 
 /** Whether a file begins with an object in which etcd or `scan` has wrapped its entries. */
@@ -26,6 +26,8 @@ export class Listings {
   #hasMore = false;
   /** Undefined until there is an entry of etcd. */
   #hasEtcdValue: boolean | undefined;
+  /** Whether all other values so far look like text in base64. Undefined until there is one. */
+  #seemsEncoded: boolean | undefined;
 
   constructor(options: RowOptions) {
     this.#options = options;
@@ -52,6 +54,11 @@ export class Listings {
         "no key of this listing has a value; list them without --keys-only, or add --value-column value if all are empty",
       );
     }
+    if (this.#seemsEncoded) {
+      this.#options.warn?.(
+        'all values look like base64, and are stored so; if this is a file for Consul, add "flags": 0 to each entry to have them decoded',
+      );
+    }
     if (!this.#hasMore) return;
     const problem = "the listing is incomplete: it says that more keys follow";
     if (this.#options.replaces) throw new InputError(`${problem}; list all of them, or leave out --replace`);
@@ -62,6 +69,7 @@ export class Listings {
     const { keyColumn = "key", valueColumn, isRowValue, warn } = this.#options;
     if (keyColumn !== "key") return fields;
     if ("create_revision" in fields && "mod_revision" in fields) return this.#ofEtcd(fields, line);
+    if (typeof fields.key === "string" && isOutside(fields.key, this.#options)) return fields;
     if (isRowValue || (valueColumn ?? "value") !== "value") return fields;
     if ("flags" in fields && typeof fields.value === "string" && /^\d+$/.test(JSON.stringify(fields.flags))) {
       const { flags, ...rest } = fields;
@@ -71,6 +79,11 @@ export class Listings {
       return { ...rest, value: this.#valueOf(String(fields.key), fields.value, line) };
     }
     if (!isFields(fields.version) || !("stamp" in fields.version && "origin" in fields.version)) {
+      if (fields.value !== "" && valueColumn === undefined && this.#seemsEncoded !== false) {
+        this.#seemsEncoded = /^(?:\P{C}|\s)+$/u.test(
+          textOfBase64(fields.value)?.slice(0, 200).toWellFormed() ?? "",
+        );
+      }
       return fields;
     }
     const { version: _, value, siblings, ...rest } = fields;
@@ -101,6 +114,12 @@ export class Listings {
     } = fields;
     const key = textOfBase64(fields.key);
     const hasColumns = isRowValue || valueColumn !== undefined;
+    const shown = key ??
+      (hasColumns ? String(fields.key) : Buffer.from(String(fields.key), "base64").toString());
+    if (isOutside(shown, this.#options)) {
+      this.#hasEtcdValue ||= value !== "" || hasColumns;
+      return { key: shown };
+    }
     if (key === undefined) {
       const problem = "is not UTF-8 text in base64";
       if (!hasColumns) {

@@ -21,12 +21,18 @@ export interface RowOptions {
   readonly quotes?: "csv" | "none" | undefined;
   /** Whether cells that are missing at the end of a row count as empty. */
   readonly padsRows?: true | undefined;
+  /** A row whose key lacks it is not checked, and may come without values. */
+  readonly prefix?: string | undefined;
   /** Whether keys that the file lacks will be deleted. */
   readonly replaces?: boolean | undefined;
   /** May be called many times with the same text. */
   readonly warn?: (text: string) => void;
   /** The number of lines that were skipped before the text. */
   readonly skipped: number;
+}
+
+export function isOutside(key: string, { prefix = "" }: RowOptions): boolean {
+  return !key.startsWith(prefix);
 }
 
 /** The layout of a file is judged by this much of its text. */

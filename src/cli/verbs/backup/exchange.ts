@@ -286,7 +286,13 @@ async function spool(
   }
   const warnings = new Set<string>();
   let skipped = 0;
-  for await (const rows of rowsOf(chunks(), { ...options, warn: (text) => warnings.add(text) })) {
+  for await (
+    const rows of rowsOf(chunks(), {
+      ...options,
+      prefix: part.prefix,
+      warn: (text) => warnings.add(text),
+    })
+  ) {
     for (const row of rows) {
       if (String(row.key).startsWith(part.prefix ?? "")) sorted.add(checked(job, part, row));
       else skipped++;
