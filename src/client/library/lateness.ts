@@ -2,6 +2,9 @@
 
 /** Nothing sooner is late. Pauses of a healthy process, such as for garbage collection, are shorter. */
 export const LATE_MS_MIN = 30;
+/** A client that makes many calls causes longer pauses itself, such as for compaction, and would cause them anywhere. */
+const BUSY_LATE_MS_MIN = 200;
+const BUSY_CALLS_PER_SECOND = 500;
 /** A request is late when it has taken this many times as long as usual. */
 const LATE_FACTOR = 4;
 /** The weight of one answer in what is usual. */
@@ -30,6 +33,18 @@ export class Lateness {
   readonly #leaders = new Map<string, string>();
   #forLate = SAVED_MAX;
   #forUsual = 0;
+  #callsPerSecond = 0;
+  #sentMs = -Infinity;
+
+  /** Nothing sooner is late. */
+  get leastMs(): number {
+    return this.#callsPerSecond > BUSY_CALLS_PER_SECOND ? BUSY_LATE_MS_MIN : LATE_MS_MIN;
+  }
+
+  onSent(nowMs: number, callCount: number): void {
+    this.#callsPerSecond = callCount + this.#callsPerSecond * Math.max(0, 1 - (nowMs - this.#sentMs) / 1000);
+    this.#sentMs = nowMs;
+  }
 
   onAnswer(op: string, tookMs: number): void {
     const usualMs = this.#usualMs.get(op) ?? tookMs;
@@ -45,17 +60,17 @@ export class Lateness {
   }
 
   isLate(op: string, waitedMs: number): boolean {
-    return waitedMs >= this.#lateMs(this.#usualMs.get(op) ?? 0);
+    return waitedMs >= this.#lateMs(this.#usualMs.get(op) ?? LATE_MS_MIN);
   }
 
   /**
    * Whether a request that has waited this long gets a second one, which is then paid for. What is usual may be slow
-   * too, so now and then a request gets one that is not late. Requires: it has waited `LATE_MS_MIN`.
+   * too, so now and then a request gets one that is not late. Requires: it has waited `leastMs`.
    */
   takeSecond(op: string, waitedMs: number): boolean {
     if (this.#forLate >= 1 && this.isLate(op, waitedMs)) this.#forLate--;
     // An older one would be answered before the second request could win.
-    else if (this.#forUsual >= 1 && waitedMs < 2 * LATE_MS_MIN) this.#forUsual--;
+    else if (this.#forUsual >= 1 && waitedMs < this.leastMs + LATE_MS_MIN) this.#forUsual--;
     else return false;
     return true;
   }

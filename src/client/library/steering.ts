@@ -112,6 +112,7 @@ export class Steering {
       asked: NONE,
       isStranded: false,
     };
+    this.#lateness.onSent(nowMs, callsIn(request));
     this.#admit(nowMs, flight);
     this.#tickLater(nowMs);
   }
@@ -245,7 +246,7 @@ export class Steering {
       const { request, asked, isStranded, sentMs } = flight;
       if (isStranded || asked[0] !== coordinator) continue;
       const waitedMs = Math.min(silentMs, nowMs - sentMs);
-      if (waitedMs < LATE_MS_MIN || !(mayLeave ??= this.#mayLeave(nowMs))) return;
+      if (waitedMs < this.#lateness.leastMs || !(mayLeave ??= this.#mayLeave(nowMs))) return;
       // A write must not overtake an earlier one of its key.
       const keys = "once" in request ? keysOf(request) : NONE;
       const isBehind = keys.some((key) => written.has(key));
@@ -342,6 +343,15 @@ export class Steering {
       else hasEarlierWrite ||= isWrite;
     }
   }
+}
+
+function callsIn(request: Request): number {
+  if (request.op === "put_many") return request.entries.length;
+  return request.op === "get_many"
+    ? request.keys.length
+    : request.op === "txn"
+    ? request.then.length || 1
+    : 1;
 }
 
 function isRepeatable({ isWrite, request }: Flight): boolean {

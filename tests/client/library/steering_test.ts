@@ -182,6 +182,7 @@ Deno.test("A client does not turn to a replica that was cut off before its write
     await using cluster = await SimCluster.start(LAYOUTS.eventual);
     const kv = await cluster.connect();
     const { coordinator } = await kv.put("k", "old", { level: "ALL" });
+    await kv.get("k");
     cluster.partition([THREE.filter((id) => id !== coordinator)[index]!]);
     await kv.put("k", "new");
     await cluster.advance(13_000);
@@ -217,4 +218,16 @@ Deno.test("The clients of a dead replica spread over the others", async () => {
   cluster.fault({ kind: "kill", replicas: ["r1"] });
   const receipts = await Promise.all(moved.map((kv) => kv.put("k", "v")));
   assertEquals(new Set(receipts.map(({ coordinator }) => coordinator)), new Set(["r2", "r3"]));
+});
+
+Deno.test("A busy client stays through a short pause of its coordinator, and leaves in a long one", async () => {
+  await using cluster = await SimCluster.start(LAYOUTS.eventual);
+  const kv = await cluster.connect();
+  const { coordinator } = await kv.put("k", "v");
+  for (const forMs of [120, 600]) {
+    for (let round = 0; round < 12; round++) await Promise.all(Array.from({ length: 64 }, () => kv.get("k")));
+    cluster.fault({ kind: "pause", replicas: [coordinator], forMs });
+    await kv.get("k");
+    assertEquals((await kv.put("k", "v")).coordinator === coordinator, forMs === 120);
+  }
 });
