@@ -349,6 +349,7 @@ Deno.test("Spaces around the names of a header are removed from all cells, with 
   const rows = await imported('key , value\na , 1\nb, " 2"\n', { warn: (text) => warnings.push(text) });
   assertEquals(rows, [["a", "1"], ["b", " 2"]]);
   assertStringIncludes(warnings.join(), "--spaces keep");
+  await assertRejects(() => imported("key, value\na ,1\n", { replaces: true }), InputError, "--spaces");
 });
 
 Deno.test("Values that all look like base64 are stored as they are, with a warning", async () => {
@@ -368,7 +369,7 @@ Deno.test("Rows outside the prefix are not checked", async () => {
     mod_revision: 1,
   });
   const files = [
-    "key,value\na/1,x\nb ,y\ntotal\nc,1,2\n",
+    "key,value\na/1,x\nb ,y\nc,1,2\n",
     '{"a/1":"x","b":null}',
     '[{"key":"a/1","value":"x"},{"key":"b"},{"key":"c","value":"y","other":1}]',
     '[{"key":"a/1","flags":0,"value":"eA=="},{"key":"b","flags":0,"value":"/w=="}]',
@@ -383,4 +384,5 @@ Deno.test("Rows outside the prefix are not checked", async () => {
   }
   await assertRejects(() => imported("key,value\n a/1,x\n", { prefix: "a/" }), InputError, "--spaces");
   await assertRejects(() => imported("value,key\n1,5,a/1\n", { prefix: "a/" }), InputError, "3 cells");
+  await assertRejects(() => imported("key,value\na/1,one\ntwo\n", { prefix: "a/" }), InputError, "1 cells");
 });

@@ -44,6 +44,13 @@ export async function* csvRows(pieces: AsyncIterable<string>, options: RowOption
   if (
     options.spaces === undefined && !options.hasNoHeader && isPadded(lines.find(hasText) ?? "", delimiter)
   ) {
+    // Keys that have spaces of their own would be deleted.
+    if (options.replaces) {
+      throw lineError(
+        options.skipped + lines.findIndex(hasText) + 1,
+        "the header has spaces around its names; with --replace, add --spaces trim or --spaces keep",
+      );
+    }
     options.warn?.(
       "the header has spaces around its names, so they are removed around all cells; --spaces keep keeps them",
     );
@@ -175,7 +182,12 @@ function findDelimiter(lines: readonly string[], options: RowOptions): string {
   // Text has commas much more often than tabs. The last line may be cut off.
   const hasTabs = present.includes("\t") &&
     lines.slice(0, -1).filter(hasText).every((line) => line.includes("\t"));
-  if (options.hasNoHeader && hasTabs) return "\t";
+  if (options.hasNoHeader && hasTabs) {
+    if (present.length > 1) {
+      options.warn?.("the rows are split at their tabs; --delimiter names the separator");
+    }
+    return "\t";
+  }
   const fitting = present.length > 1 ? present.filter((each) => isHeader(first, each, options)) : present;
   if (present.length === 0 || fitting.length === 1) return fitting[0] ?? ",";
   const line = options.skipped + at + 1;
@@ -266,10 +278,13 @@ class Table {
   rowOf({ cells, line }: CsvRecord): Row {
     const names = this.#names;
     const { valueColumn, hasNoHeader, padsRows } = this.#options;
-    // In a row of the wrong length, any cell may be meant as the key.
+    // In a long row, any cell may be meant as the key. A short one may be the rest of the row before.
     const keys = cells.length === names.length || this.#key === 0 ? [cells[this.#key]!] : cells;
     const forms = (cell: string): string[] => [cell, cell.trim(), unescaped(cell)];
-    if (this.#options.prefix && keys.flatMap(forms).every((key) => isOutside(key, this.#options))) {
+    if (
+      this.#options.prefix && (cells.length >= names.length || padsRows) &&
+      keys.flatMap(forms).every((key) => isOutside(key, this.#options))
+    ) {
       return { key: keys[0]!, values: [], line };
     }
     const isLost = (cell: string, at: number): boolean =>
