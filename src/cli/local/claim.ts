@@ -21,7 +21,7 @@ import {
   replicaDirectories,
   SUPERVISOR_LOCK,
 } from "./data_directory.ts";
-import { ignoreMissing, listProcesses } from "./os_process.ts";
+import { ignoreMissing, isListingCostly, listProcesses } from "./os_process.ts";
 import { whyTaken } from "./port_owner.ts";
 import { placesOf, type Reservation, reservePorts } from "./ports.ts";
 import { shortPath, typedPath } from "./program.ts";
@@ -115,6 +115,11 @@ async function claimPorts(setup: ClusterSetup): Promise<Reservation & { readonly
   if (!file.ok) throw new Error(file.failure[0]!.message);
   const wanted = placesOf(file.value.members);
   const reservation = await reservePorts(wanted, lastOffset(setup.configFile));
+  if (reservation.offset !== 0 && isListingCostly()) {
+    // The ports may be taken by replicas of this cluster, whose locks were removed with their directory.
+    const cluster = findCluster(setup.dataDirectory, { isThorough: true });
+    if (cluster.replicas.length > 0) refuse(leftoverText(cluster, setup));
+  }
   refuse(secondClusterProblem(setup));
   writeRecord(setup, wanted, reservation.offset);
   return { ...reservation, wanted };

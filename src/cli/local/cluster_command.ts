@@ -88,7 +88,7 @@ async function control(
   startFlags: readonly string[],
 ): Promise<void> {
   const { dataDirectory, configFile, config, clusterCommand } = setup;
-  const cluster = findCluster(dataDirectory);
+  const cluster = findCluster(dataDirectory, { isThorough: verb === "stop" });
   const { file, supervisor, replicas } = cluster;
   if (file && supervisor) {
     if (setup.isPrivate && config.secret === undefined) {

@@ -12,7 +12,7 @@ import { makeDirectory } from "../../host/deno_disk.ts";
 import { codeOf } from "../../host/disk_error.ts";
 import { LOCK_FILE } from "../../storage/identity.ts";
 import { attempt } from "../../base/attempt.ts";
-import { endProcess, ignoreMissing, isRunning, type OsProcess } from "./os_process.ts";
+import { endProcess, ignoreMissing, isListingCostly, isRunning, type OsProcess } from "./os_process.ts";
 import { type Program, shortPath } from "./program.ts";
 import { findReplicas, type Launch, STOP_WITHIN_MS } from "./replica_process.ts";
 
@@ -88,12 +88,36 @@ export function readClusterFile(dataDirectory: string): ClusterFile | undefined 
 /**
  * Finds the running processes that `cluster.json` lists. If the file is missing or invalid, finds the
  * processes whose command lines refer to this directory.
+ *
+ * Where listing processes is costly, the locks answer if they can. They do not show replicas whose directory was
+ * removed; `isThorough` looks for those too.
  */
-export function findCluster(dataDirectory: string): FoundCluster {
-  const file = readClusterFile(dataDirectory);
-  if (!file || isCopy(file, dataDirectory)) return findReplicas(dataDirectory);
+export function findCluster(dataDirectory: string, { isThorough = false } = {}): FoundCluster {
+  const stored = readClusterFile(dataDirectory);
+  const file = stored && !isCopy(stored, dataDirectory) ? stored : undefined;
+  if (isListingCostly()) {
+    const isSupervised = file?.machine === Deno.hostname() && isLocked(join(dataDirectory, SUPERVISOR_LOCK));
+    if (isSupervised) return { file, supervisor: file.supervisor, replicas: file.replicas };
+    if (!isThorough && !hasLockedReplica(dataDirectory)) return { file, replicas: [] };
+  }
+  if (!file) return findReplicas(dataDirectory);
   const supervisor = isRunning(file.supervisor) ? file.supervisor : undefined;
   return { file, supervisor, replicas: file.replicas.filter(isRunning) };
+}
+
+function hasLockedReplica(dataDirectory: string): boolean {
+  const entries = attempt(() => [...Deno.readDirSync(dataDirectory)]) ?? [];
+  return entries.some(({ name }) => isLocked(join(dataDirectory, name, LOCK_FILE)));
+}
+
+/** Tries a shared lock, so that two commands that ask at once do not take each other for the owner. */
+function isLocked(path: string): boolean {
+  using file = attempt(() => Deno.openSync(path));
+  const isExclusive = false;
+  const isFree = attempt(() => file?.tryLockSync(isExclusive));
+  // Windows may take its time to release the lock of a closed file.
+  if (isFree) file?.unlockSync();
+  return isFree === false;
 }
 
 /** Whether the file came with a copy of the directory. It then leads to the processes of the original. */

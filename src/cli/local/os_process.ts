@@ -1,6 +1,8 @@
 /**
  * Lists, inspects and terminates processes on this machine. The operating system reuses pids, so a process is
  * identified by its pid and start time.
+ *
+ * The list of processes comes from /proc on Linux, from PowerShell on Windows, and from `ps` elsewhere.
  * @module
  */
 import { attempt } from "../../base/attempt.ts";
@@ -10,7 +12,7 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 /** Identifies one process. */
 export interface OsProcess {
   readonly pid: number;
-  /** The start time from the operating system; empty if unknown. */
+  /** The start time from the operating system, or `BEFORE` and a time just after it; empty if unknown. */
   readonly startMark: string;
 }
 
@@ -35,8 +37,20 @@ export interface ProcessUsage {
 const TICK_US = 10_000;
 /** A PowerShell pipeline stage that prints processes in the same format as `ps`. */
 const POWERSHELL_ROWS =
-  "ForEach-Object { '{0} {1} 0 S {2:ddd MMM d HH:mm:ss yyyy} {3}' -f $_.ProcessId, $_.ParentProcessId, $_.CreationDate, $_.CommandLine }";
+  "Where-Object CreationDate | ForEach-Object { '{0} {1} 0 S {2} {3}' -f $_.ProcessId, $_.ParentProcessId, " +
+  "$_.CreationDate.ToUniversalTime().ToString('ddd MMM d HH:mm:ss.fff yyyy', [cultureinfo]::InvariantCulture), $_.CommandLine }";
 const PS_ROW = /^ *(\d+) +(\d+) +(\d+) +(\S+) +(\S+ +\S+ +\S+ +\S+ +\S+) +(.*)$/gm;
+
+const BEFORE = "before ";
+/** The clock of JavaScript can be a few timer ticks behind that of Windows. */
+const CLOCK_LAG_MS = 100;
+/** A process that is older than its mark by more is a stranger: the mark is from another machine or clock. */
+const START_MS_MAX = 60_000;
+
+/** Whether to avoid `listProcesses`: PowerShell is slow to start, may open a window, and may be forbidden. */
+export function isListingCostly(): boolean {
+  return Deno.build.os === "windows";
+}
 
 /** All running processes, or only the process with this pid. */
 export function listProcesses(pid?: number): ListedProcess[] {
@@ -60,14 +74,35 @@ export function usageOf(pid: number): ProcessUsage {
   };
 }
 
-/** The pid and the start time of the process with this pid. */
+/** Identifies a process that has just started. */
 export function identify(pid: number): OsProcess {
+  // The present time is enough, because a process that reuses the pid will start later.
+  if (isListingCostly()) return { pid, startMark: BEFORE + (Date.now() + CLOCK_LAG_MS) };
   return { pid, startMark: findProcess(pid)?.startMark ?? "" };
 }
 
 /** Whether the given process is still running. False if another process has reused its pid. */
-export function isRunning({ pid, startMark }: OsProcess): boolean {
-  return findProcess(pid)?.startMark === startMark;
+export function isRunning(process: OsProcess): boolean {
+  return listProcesses(process.pid).some((listed) => isSameProcess(listed, process));
+}
+
+export function isSameProcess(listed: ListedProcess, { pid, startMark }: OsProcess): boolean {
+  if (listed.pid !== pid) return false;
+  if (listed.startMark === startMark) return true;
+  if (Deno.build.os === "linux") return false;
+  const startMs = Date.parse(listed.startMark);
+  if (startMark.startsWith(BEFORE)) {
+    const ageMs = Number(startMark.slice(BEFORE.length)) - startMs;
+    return ageMs >= 0 && ageMs <= START_MS_MAX;
+  }
+  // Earlier releases recorded the local time, in whole seconds.
+  return Date.parse(startMark) === startMs - startMs % 1000;
+}
+
+/** On Windows an orphan keeps the pid of its dead parent, which may now belong to a younger process. */
+export function isChildOf(child: ListedProcess, parent: ListedProcess): boolean {
+  if (child.parent !== parent.pid) return false;
+  return Deno.build.os !== "windows" || Date.parse(child.startMark) >= Date.parse(parent.startMark);
 }
 
 /**
@@ -136,7 +171,7 @@ function readPs(pid?: number): ListedProcess[] {
       ...pid === undefined ? ["-ax"] : ["-p", String(pid)],
       ...["-ww", "-o", "pid=,ppid=,pgid=,state=,lstart=,command="],
     ],
-    env: { LC_ALL: "C" },
+    env: { LC_ALL: "C", TZ: "UTC0" },
     stderr: "null",
   }).outputSync();
   return [...new TextDecoder().decode(stdout).matchAll(PS_ROW)].map(
@@ -145,17 +180,21 @@ function readPs(pid?: number): ListedProcess[] {
       parent: Number(parent),
       group: Number(group),
       state,
-      startMark,
+      startMark: `${startMark} UTC`,
       // On Windows, the command line includes the quotes around arguments that contain spaces.
       command: Deno.build.os === "windows" ? command.replaceAll('"', "") : command,
     }),
   );
 }
 
-function readWindows(pid?: number): Deno.CommandOutput {
+/** The output is empty if PowerShell cannot be run. */
+function readWindows(pid?: number): { readonly stdout: Uint8Array } {
   const filter = pid === undefined ? "" : ` -Filter ProcessId=${pid}`;
   const script = "[Console]::OutputEncoding = [Text.Encoding]::UTF8; " +
     `Get-CimInstance Win32_Process${filter} | ${POWERSHELL_ROWS}`;
-  return new Deno.Command("powershell", { args: ["-NoProfile", "-Command", script], stderr: "null" })
-    .outputSync();
+  const command = new Deno.Command("powershell", {
+    args: ["-NoProfile", "-Command", script],
+    stderr: "null",
+  });
+  return attempt(() => command.outputSync()) ?? { stdout: new Uint8Array() };
 }

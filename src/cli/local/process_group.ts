@@ -2,7 +2,15 @@
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { attempt } from "../../base/attempt.ts";
-import { findProcess, type ListedProcess, listProcesses } from "./os_process.ts";
+import {
+  findProcess,
+  identify,
+  isChildOf,
+  isSameProcess,
+  type ListedProcess,
+  listProcesses,
+  type OsProcess,
+} from "./os_process.ts";
 
 const POLLING = { clock: REAL_CLOCK, everyMs: 50 };
 
@@ -11,22 +19,25 @@ const POLLING = { clock: REAL_CLOCK, everyMs: 50 };
  * So on a terminal the command stays in the group of this process, and `env` tells its orphans from other members.
  */
 export class ProcessGroup implements AsyncDisposable {
-  readonly isDetached: boolean = Deno.build.os !== "windows" && !hasTerminal();
+  readonly #hasGroups = Deno.build.os !== "windows";
+  readonly isDetached: boolean = this.#hasGroups && !hasTerminal();
   readonly status: Promise<Deno.CommandStatus>;
+  readonly #child: Deno.ChildProcess;
   readonly #group: number | undefined;
   readonly #marks: readonly string[];
   readonly #guard: Deno.ChildProcess | undefined;
-  #known: readonly ListedProcess[];
+  #known: readonly OsProcess[];
 
   /** Starts the command. `env` must be unique to it. Throws if it cannot be started. */
   constructor([program, ...args]: readonly string[], env: Record<string, string>) {
     const streams = { stdin: "inherit", stdout: "inherit", stderr: "inherit" } as const;
     const child = new Deno.Command(program!, { args, env, ...streams, detached: this.isDetached }).spawn();
     this.status = child.status;
-    this.#group = this.isDetached ? child.pid : findProcess(Deno.pid)?.group;
+    this.#child = child;
+    if (this.#hasGroups) this.#group = this.isDetached ? child.pid : findProcess(Deno.pid)?.group;
     this.#marks = Object.entries(env).map((pair) => pair.join("="));
     this.#guard = this.isDetached ? attempt(() => guardOf(child.pid)) : undefined;
-    this.#known = listProcesses(child.pid);
+    this.#known = [identify(child.pid)];
   }
 
   /** Leaves alone what the command has left running. */
@@ -43,6 +54,8 @@ export class ProcessGroup implements AsyncDisposable {
     this.#signal("SIGCONT");
     await until({ ...POLLING, withinMs: graceMs }, () => this.#members().length === 0);
     await until({ ...POLLING, withinMs: Infinity }, () => this.#signal("SIGKILL") === 0);
+    // The command itself must end even if processes cannot be listed.
+    attempt(() => this.#child.kill("SIGKILL"));
   }
 
   /** Returns the number of members. Those of another user get no signal, and are waited for. */
@@ -54,12 +67,13 @@ export class ProcessGroup implements AsyncDisposable {
   #members(): readonly ListedProcess[] {
     const all = listProcesses();
     const members = new Set(all.filter((each) => this.#has(each)));
-    for (const { pid } of members) all.forEach((each) => each.parent === pid && members.add(each));
+    for (const member of members) all.forEach((each) => isChildOf(each, member) && members.add(each));
     return this.#known = [...members];
   }
 
-  #has({ pid, startMark, group }: ListedProcess): boolean {
-    if (this.#known.some((known) => known.pid === pid && known.startMark === startMark)) return true;
+  #has(process: ListedProcess): boolean {
+    const { pid, group } = process;
+    if (this.#known.some((known) => isSameProcess(process, known))) return true;
     if (group !== this.#group) return false;
     if (this.isDetached) return true;
     const variables = attempt(() => Deno.readTextFileSync(`/proc/${pid}/environ`).split("\0")) ?? [];

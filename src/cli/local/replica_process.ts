@@ -9,7 +9,7 @@ import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { formatLogLine } from "../../host/log.ts";
 import { lastLines, sizeOf } from "./log_file.ts";
 import { attempt } from "../../base/attempt.ts";
-import { findProcess, identify, listProcesses, type OsProcess } from "./os_process.ts";
+import { findProcess, identify, isChildOf, listProcesses, type OsProcess } from "./os_process.ts";
 import type { Program } from "./program.ts";
 
 /** The files and the program needed to start replicas. All paths are absolute. */
@@ -209,12 +209,13 @@ export function findReplicas(
   dataDirectory: string,
 ): { replicas: ({ id: string } & OsProcess)[]; supervisor?: OsProcess } {
   const processes = listProcesses();
-  const found = processes.flatMap(({ command, ...process }) => {
-    const [, id, data] = / replica --config .+ --id (\S+) --data (.+) --log /.exec(command) ?? [];
+  const found = processes.flatMap((process) => {
+    const [, id, data] = / replica --config .+ --id (\S+) --data (.+) --log /.exec(process.command) ?? [];
     return id !== undefined && data === join(dataDirectory, id) ? [{ id, ...process }] : [];
   });
-  const supervisor = processes.find(({ pid, command }) =>
-    /\bcluster\.ts\b| replica .*--local\b/.test(command) && found.some(({ parent }) => parent === pid)
+  const supervisor = processes.find((process) =>
+    /\bcluster\.ts\b| replica .*--local\b/.test(process.command) &&
+    found.some((replica) => isChildOf(replica, process))
   );
   return { supervisor, replicas: found.sort((a, b) => a.id < b.id ? -1 : 1) };
 }

@@ -134,6 +134,7 @@ class Supervisor {
   readonly finished = Promise.withResolvers<ControlReply>();
   readonly setup: ClusterSetup;
   readonly #replicas: readonly ReplicaProcess[];
+  readonly #process = identify(Deno.pid);
   readonly #token = crypto.getRandomValues(new Uint8Array(16)).toHex();
   readonly server = serveControl(this.#token, (verb, ids) => this.run(verb, ids));
   #stopped: Promise<ControlReply> | undefined;
@@ -307,7 +308,7 @@ class Supervisor {
   #save(): void {
     if (this.#stopped) return;
     const content: ClusterFile = {
-      supervisor: identify(Deno.pid),
+      supervisor: this.#process,
       controlPort: this.server.addr.port,
       token: this.#token,
       configFile: this.setup.configFile,
