@@ -3,6 +3,7 @@
  * @module
  */
 import type { ClusterConfig } from "../config/cluster.ts";
+import { isOpenToOthers, modeText } from "../config/file/secret.ts";
 import { type ConfigurationStart, startKeysProblem } from "../replica/configuration/stored.ts";
 import type { Engine } from "../storage/engine.ts";
 import { DirectoryError } from "../storage/identity.ts";
@@ -30,13 +31,11 @@ export async function openLockedDisk(directory: string): Promise<DenoDisk> {
 
 /** Warns if the mode of the directory gives other users access. */
 export async function warnOfLooseMode(directory: string, log: Log): Promise<void> {
-  const { mode } = await Deno.stat(directory);
-  // Windows reports no mode.
-  if (mode === null || (mode & 0o077) === 0) return;
-  const shown = (mode & 0o7777).toString(8).padStart(4, "0");
+  const found = await Deno.stat(directory);
+  if (!isOpenToOthers(found)) return;
   log.write("warn", "other users have access to the data directory; run chmod 700 on it", {
     data: directory,
-    mode: shown,
+    mode: modeText(found),
   });
 }
 

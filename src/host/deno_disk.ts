@@ -322,7 +322,11 @@ class DenoDiskFile implements DiskFile {
  */
 export async function makeDirectory(directory: string, sync = syncDirectory): Promise<void> {
   const missing: string[] = [];
-  for (let path = directory; !await isDirectory(path); path = dirname(path)) missing.push(path);
+  for (let path = directory; !await isDirectory(path); path = dirname(path)) {
+    // On Windows even the root may be missing: it is a drive or a share.
+    if (dirname(path) === path) throw Object.assign(new Error(`${path} does not exist`), { code: "ENODEV" });
+    missing.push(path);
+  }
   if (missing.length === 0) return;
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   for (const made of missing.reverse()) await sync(dirname(made));

@@ -85,10 +85,14 @@ export function secretProblem(
   return isInsecure ? undefined : { text, mend };
 }
 
+/** Windows has access lists instead, and reports mode 0666 for every writable file. */
+function hasModes(): boolean {
+  return Deno.build.os !== "windows";
+}
+
 /** Whether users other than the owner have any access to a file or directory. */
 export function isOpenToOthers({ mode }: Deno.FileInfo): boolean {
-  // Windows has no Unix permission bits.
-  return mode !== null && (mode & 0o077) !== 0;
+  return hasModes() && mode !== null && (mode & 0o077) !== 0;
 }
 
 /** The mode of a file as text, such as `0644`. */
@@ -135,10 +139,11 @@ async function readSecret(
     const shown = mayBeSecret(given) ? "the file" : path;
     if (cause instanceof Deno.errors.NotFound) {
       const hint = mayBeSecret(given) ? ", and give its path, not the secret" : "";
+      const mode = hasModes() ? " and mode 600" : "";
       return fail(
         advised(
           `${by}: ${shown} does not exist`,
-          `create it with the secret on one line and mode 600${hint}`,
+          `create it with the secret on one line${mode}${hint}`,
         ),
       );
     }

@@ -1,0 +1,30 @@
+/** Tests of secret files and data directories with the answers that Windows gives. @module */
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { isOpenToOthers } from "../../src/config/file/secret.ts";
+import { warnOfLooseMode } from "../../src/host/data_directory.ts";
+import { DenoDisk } from "../../src/host/deno_disk.ts";
+import { DiskError } from "../../src/host/disk_error.ts";
+import { imitate } from "../harness/other_system.ts";
+
+Deno.test("Mode 0666 is open to others except on Windows, where every writable file has it", async () => {
+  const file = { ...Deno.statSync("."), mode: 0o666 };
+  for (const [os, isOpen] of [["linux", true], ["darwin", true], ["windows", false]] as const) {
+    using _system = imitate(os, { stat: () => Promise.resolve(file) });
+    let hasWarned = false;
+    await warnOfLooseMode("data", { write: () => void (hasWarned = true) });
+    assertEquals([isOpenToOthers(file), hasWarned], [isOpen, isOpen], os);
+  }
+});
+
+Deno.test("A data directory on a missing drive is refused with advice", async () => {
+  const asked = new Set<string | URL>();
+  using _system = imitate("windows", {
+    stat(path): Promise<never> {
+      assert(!asked.has(path), "the search for an existing parent does not end");
+      asked.add(path);
+      return Promise.reject(new Deno.errors.NotFound());
+    },
+  });
+  const { message } = await assertRejects(() => DenoDisk.open("Q:/data/r1"), DiskError);
+  assertMatch(message, /does not exist; connect the drive, or choose another directory/);
+});
