@@ -1,10 +1,8 @@
 /** Defines tests that need chromium: the one in PATH, or the program that `CHROMIUM` names. @module */
-import { requiredInCi } from "../harness/abilities.ts";
-import { runCommand } from "../harness/processes.ts";
+import { findProgram, requiredInCi } from "../harness/abilities.ts";
 import type { Browser } from "playwright-core";
 
-const PATH = Deno.env.get("CHROMIUM") ??
-  (await runCommand("sh", ["-c", "command -v chromium"])).stdout.trim();
+const PATH = Deno.env.get("CHROMIUM") ?? await findProgram("chromium") ?? "";
 
 /** Closing the browser leaves timers and pipes of the library behind. */
 export function browserTest(name: string, fn: () => Promise<void>): void {

@@ -4,6 +4,7 @@ import { join } from "@std/path";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
 import { PATIENT } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, clusterTest, LocalCluster, runCommand, runQuartet } from "../harness/processes.ts";
+import { unless, whyNoProgram } from "../harness/abilities.ts";
 
 Deno.test("an invalid command line exits with 2 and a message with the fix, before any connection is opened", async () => {
   const cases: [string[], string][] = [
@@ -319,7 +320,7 @@ function swapIds(text: string): string {
 }
 
 clusterTest(
-  "top and status --watch end without an error when their reader closes the pipe",
+  unless(await whyNoProgram("bash"), "top and status --watch end without an error when their reader closes the pipe"),
   { inProcess: true, replicas: 1 },
   async (cluster) => {
     for (const verb of [["top"], ["status", "--watch"]]) {

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { quartetCommand } from "../../src/testing/quartet_command.ts";
-import { hasProgram, unless } from "../harness/abilities.ts";
+import { unless, whyNoProgram } from "../harness/abilities.ts";
 import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { binaryUnderTest, runCommand, runQuartet } from "../harness/processes.ts";
 import { KEYS, Terminal } from "../harness/terminal.ts";
@@ -40,11 +40,9 @@ async function shellTest(
   others: readonly string[],
   body: (home: Home) => Promise<void>,
 ): Promise<void> {
-  const missing: string[] = [];
-  for (const program of [shell, ...others]) if (!await hasProgram(program)) missing.push(program);
   const name = `${shell} completes verbs, levels, flags, keyspaces, replicas and files`;
   Deno.test({
-    ...unless(missing.length === 0 ? undefined : `there is no ${missing.join(" and no ")} here`, name),
+    ...unless(await whyNoProgram(shell, ...others), name),
     fn: async () => {
       await using home = new Home();
       await body(home);

@@ -1,4 +1,5 @@
 /** Checks whether this machine and user can run the tests with special requirements. @module */
+import { join } from "@std/path";
 import { runCommand } from "./processes.ts";
 import { SmallDisk } from "./small_disk.ts";
 
@@ -23,15 +24,40 @@ export function requiredInCi(why: string | undefined, name: string): ReturnType<
 /** The reason why a test that needs Linux cannot run here; undefined if it can. */
 export const WHY_NOT_LINUX: string | undefined = Deno.build.os === "linux" ? undefined : "it needs Linux";
 
+/** On Windows, only administrators and developers may create symbolic links. */
+export const WHY_NO_LINKS: string | undefined = Deno.build.os === "windows"
+  ? "it needs symbolic links"
+  : undefined;
+
+/** macOS has programs with these names, but `script -c` and `nc -N` mean something else there. */
+const OF_LINUX = ["script", "nc"];
+
+/** On Windows these come with WSL or Git, and have paths and pipes of their own. */
+const OF_UNIX = ["sh", "bash"];
+
 /** The reason why a test that runs these programs cannot run here; undefined if it can. */
 export async function whyNoProgram(...names: readonly string[]): Promise<string | undefined> {
-  for (const name of names) if (!await hasProgram(name)) return `there is no ${name} here`;
+  for (const name of names) {
+    if (OF_LINUX.includes(name) && Deno.build.os !== "linux") return `it needs the ${name} of Linux`;
+    if (OF_UNIX.includes(name) && Deno.build.os === "windows") return `it needs the ${name} of Unix`;
+    if (await findProgram(name) === undefined) return `there is no ${name} here`;
+  }
   return undefined;
 }
 
 /** Whether a program is installed. */
 export async function hasProgram(name: string): Promise<boolean> {
-  return (await runCommand("sh", ["-c", `command -v ${name}`])).code === 0;
+  return await whyNoProgram(name) === undefined;
+}
+
+/** The path of a program in `PATH`. */
+export async function findProgram(name: string): Promise<string | undefined> {
+  const [separator, suffix] = Deno.build.os === "windows" ? [";", ".exe"] : [":", ""];
+  for (const directory of (Deno.env.get("PATH") ?? "").split(separator)) {
+    const path = join(directory, name + suffix);
+    if (await Deno.stat(path).then(({ isFile }) => isFile, () => false)) return path;
+  }
+  return undefined;
 }
 
 /** The reason why `strace` cannot attach to another process here; undefined if it can. */

@@ -10,7 +10,7 @@ import { quartetProgram } from "../../src/testing/quartet_command.ts";
 import type { LoneMachine, RunningCommand } from "./lone_machine.ts";
 import { binaryUnderTest } from "./processes.ts";
 
-export const UNIT = join(ROOT, "scripts/lab/quartet@.service");
+export const UNIT = join(ROOT, "src/manual/files/quartet@.service");
 
 export function commandOf(unit: string): string {
   return unit.match(/^ExecStart=(.*)$/m)![1]!.replaceAll("$$", "$").replaceAll("%%", "%");

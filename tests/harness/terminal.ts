@@ -26,7 +26,7 @@ export interface TerminalOptions {
   readonly columns?: number;
 }
 
-/** One command in a terminal. Requires: `script` is installed. */
+/** One command in a terminal. Requires: the `script` of Linux is installed. */
 export class Terminal implements AsyncDisposable {
   readonly #child: Deno.ChildProcess;
   readonly #keys: WritableStreamDefaultWriter<Uint8Array>;

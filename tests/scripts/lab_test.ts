@@ -8,7 +8,7 @@ import { join } from "@std/path";
 import { existsSync } from "node:fs";
 import { ROOT } from "../../scripts/repository.ts";
 import { parseConfigText } from "../../src/config/file/config_file.ts";
-import { unless, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
+import { unless, WHY_NO_LINKS, WHY_NOT_LINUX, whyNoProgram } from "../harness/abilities.ts";
 import { writeClusterToml } from "../../src/testing/cluster_toml.ts";
 import { type CommandResult, runCommand, runQuartet } from "../harness/processes.ts";
 
@@ -184,17 +184,23 @@ Deno.test({
   },
 });
 
-Deno.test("quartet help prints the ssh script and the unit as they are", async () => {
-  for (const name of ["start_over_ssh", "quartet@.service"]) {
-    const stdout = await Deno.readTextFile(join(LAB, name));
-    assertEquals(await runQuartet(["help", name]), { code: 0, stdout, stderr: "" });
-  }
+Deno.test({
+  ...unless(WHY_NO_LINKS, "quartet help prints the ssh script and the unit as they are"),
+  fn: async () => {
+    for (const name of ["start_over_ssh", "quartet@.service"]) {
+      const stdout = await Deno.readTextFile(join(LAB, name));
+      assertEquals(await runQuartet(["help", name]), { code: 0, stdout, stderr: "" });
+    }
+  },
 });
 
 Deno.test({
-  ...unless(await whyNoProgram("shellcheck"), "shellcheck has no warning about the ssh script"),
+  ...unless(
+    WHY_NO_LINKS ?? await whyNoProgram("shellcheck"),
+    "shellcheck has no warning about the scripts for ssh and Wine",
+  ),
   async fn(): Promise<void> {
-    const { code, stdout } = await runCommand("shellcheck", [SCRIPT]);
+    const { code, stdout } = await runCommand("shellcheck", [SCRIPT, "scripts/under_wine"]);
     assertEquals([code, stdout], [0, ""]);
   },
 });

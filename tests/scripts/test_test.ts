@@ -6,6 +6,7 @@ import { describeFailures, summaryLines, timeLines } from "../../scripts/test/ou
 import { pickTests, readList, readTestFiles, SHIPPED_LIST, SLOW_LIST } from "../../scripts/test/selection.ts";
 import { testsOfUnchangedTools } from "../../scripts/test/tools.ts";
 import { UsageError } from "../../src/cli/text/arguments.ts";
+import { unless, whyNoProgram } from "../harness/abilities.ts";
 
 const FILES = ["tests/base/bytes_test.ts", "tests/storage/engine_test.ts", "tests/storage/memtable_test.ts"];
 const TEXTS = new Map(FILES.map((path, index) => [path, index === 1 ? "it keeps acknowledged writes" : ""]));
@@ -73,42 +74,48 @@ Deno.test("A filter that matches no path is a part of a test's name, and is refu
   assertThrows(() => pickTests(["keeps nothing"], TEXTS), UsageError, 'no test file has "keeps nothing"');
 });
 
-Deno.test("The tests of a tool are left out only if it is unchanged since a whole report that passed", () => {
-  const root = Deno.makeTempDirSync({ prefix: "quartet-tools-" });
-  const sh = (line: string): string => {
-    const env = { PATH: Deno.env.get("PATH")! };
-    const { success, stdout } = new Deno.Command("sh", {
-      args: ["-ec", line],
-      cwd: root,
-      env,
-      clearEnv: true,
-    }).outputSync();
-    assert(success, line);
-    return new TextDecoder().decode(stdout).trim();
-  };
-  const commit = (): string =>
-    sh("git add .; git -c user.name=a -c user.email=a@b commit -qm a --allow-empty; git rev-parse HEAD");
-  const [bench, report] = ["tests/scripts/engine_bench_test.ts", "tests/scripts/report_task_test.ts"];
-  const leftOut = (tested: string, verdict = "**Passed:**"): string[] => {
-    Deno.writeTextFileSync(`${root}/tests/REPORT.md`, `${verdict}\n| commit | \`${tested}\` |\n`);
-    return testsOfUnchangedTools([bench, report, "tests/scripts/lab_test.ts"], root);
-  };
-  try {
-    sh("git init -q; mkdir -p tests scripts/report");
-    const first = commit();
-    assertEquals(leftOut(first), [bench, report]);
-    for (const unknown of [`${first}+`, "0123abcd"]) assertEquals(leftOut(unknown), []);
-    for (const verdict of ["**Failed:**", "**Passed:** only tests that match"]) {
-      assertEquals(leftOut(first, verdict), []);
+Deno.test({
+  ...unless(
+    await whyNoProgram("sh", "git"),
+    "The tests of a tool are left out only if it is unchanged since a whole report that passed",
+  ),
+  fn: () => {
+    const root = Deno.makeTempDirSync({ prefix: "quartet-tools-" });
+    const sh = (line: string): string => {
+      const env = { PATH: Deno.env.get("PATH")! };
+      const { success, stdout } = new Deno.Command("sh", {
+        args: ["-ec", line],
+        cwd: root,
+        env,
+        clearEnv: true,
+      }).outputSync();
+      assert(success, line);
+      return new TextDecoder().decode(stdout).trim();
+    };
+    const commit = (): string =>
+      sh("git add .; git -c user.name=a -c user.email=a@b commit -qm a --allow-empty; git rev-parse HEAD");
+    const [bench, report] = ["tests/scripts/engine_bench_test.ts", "tests/scripts/report_task_test.ts"];
+    const leftOut = (tested: string, verdict = "**Passed:**"): string[] => {
+      Deno.writeTextFileSync(`${root}/tests/REPORT.md`, `${verdict}\n| commit | \`${tested}\` |\n`);
+      return testsOfUnchangedTools([bench, report, "tests/scripts/lab_test.ts"], root);
+    };
+    try {
+      sh("git init -q; mkdir -p tests scripts/report");
+      const first = commit();
+      assertEquals(leftOut(first), [bench, report]);
+      for (const unknown of [`${first}+`, "0123abcd"]) assertEquals(leftOut(unknown), []);
+      for (const verdict of ["**Failed:**", "**Passed:** only tests that match"]) {
+        assertEquals(leftOut(first, verdict), []);
+      }
+      sh("touch scripts/report/new.ts");
+      assertEquals(leftOut(first), [bench]);
+      commit();
+      commit();
+      assertEquals(leftOut(first), [bench]);
+    } finally {
+      Deno.removeSync(root, { recursive: true });
     }
-    sh("touch scripts/report/new.ts");
-    assertEquals(leftOut(first), [bench]);
-    commit();
-    commit();
-    assertEquals(leftOut(first), [bench]);
-  } finally {
-    Deno.removeSync(root, { recursive: true });
-  }
+  },
 });
 
 const SAMPLES = "tests/scripts/testdata/samples";

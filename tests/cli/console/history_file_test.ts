@@ -9,8 +9,8 @@ function pathIn(variables: Record<string, string>): string | undefined {
 }
 
 Deno.test("the history file is that of QUARTET_HISTORY, else in the state directory, else in the home directory", () => {
-  assertEquals(pathIn({ HOME: "/home/x" }), "/home/x/.quartet_history");
-  assertEquals(pathIn({ HOME: "/home/x", XDG_STATE_HOME: "/state" }), "/state/quartet/history");
+  assertEquals(pathIn({ HOME: "/home/x" }), join("/home/x/.quartet_history"));
+  assertEquals(pathIn({ HOME: "/home/x", XDG_STATE_HOME: "/state" }), join("/state/quartet/history"));
   assertEquals(pathIn({ HOME: "/home/x", QUARTET_HISTORY: "/else" }), "/else");
   assertEquals(pathIn({ HOME: "/home/x", QUARTET_HISTORY: "" }), undefined);
   assertEquals(pathIn({}), undefined);

@@ -202,33 +202,42 @@ Deno.test("dump prints as many entries as --limit allows, and refuses flags that
   }
 });
 
-Deno.test("dump reads directories of format 1", async () => {
-  await using directory = await StoredDirectory.empty();
-  const archive = fromFileUrl(new URL("../../cluster/testdata/data-v1.tar.gz", import.meta.url));
-  assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
-  const data = join(directory.path, "data-v1", "r1");
-  const overview = await runQuartet(["replica", "dump", "--data", data]);
-  assertEquals(overview.code, 0);
-  assertMatch(overview.stdout, /\ncheckpoint-4 +\d+ kB +all entries \(format 1\)\n/);
-  const entries = await runQuartet(["replica", "dump", "--data", data, "--keyspace", "ledger"]);
-  assertMatch(entries.stdout, /^value +ledger \S+ +".*\n/);
-  assertMatch(entries.stdout, /\nraft +ledger log \d+ +entry \d+, term \d+: put /);
+Deno.test({
+  ...unless(await whyNoProgram("tar"), "dump reads directories of format 1"),
+  fn: async () => {
+    await using directory = await StoredDirectory.empty();
+    const archive = fromFileUrl(new URL("../../cluster/testdata/data-v1.tar.gz", import.meta.url));
+    assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
+    const data = join(directory.path, "data-v1", "r1");
+    const overview = await runQuartet(["replica", "dump", "--data", data]);
+    assertEquals(overview.code, 0);
+    assertMatch(overview.stdout, /\ncheckpoint-4 +\d+ kB +all entries \(format 1\)\n/);
+    const entries = await runQuartet(["replica", "dump", "--data", data, "--keyspace", "ledger"]);
+    assertMatch(entries.stdout, /^value +ledger \S+ +".*\n/);
+    assertMatch(entries.stdout, /\nraft +ledger log \d+ +entry \d+, term \d+: put /);
+  },
 });
 
-Deno.test("dump ends without an error when its reader closes the pipe", async () => {
-  // Much more than a pipe holds.
-  const starts = Array.from({ length: 3 }, (_, start) =>
-    Array.from({ length: 5 }, (_, index) => ({
-      key: dataKey("items", key(`k${start}${index}`)),
-      value: record("\n".repeat(10_000)),
-    })));
-  await using directory = await StoredDirectory.write(starts, MERGE);
-  const words = ["replica", "dump", "--data", directory.path, "--entries"];
-  const [command, args] = quartetCommand(binaryUnderTest(), words);
-  const line = [command, ...args].map((word) => `'${word}'`).join(" ");
-  const { stdout, stderr } = await runCommand("bash", ["-c", `${line} | head -n 1; echo \${PIPESTATUS[0]}`]);
-  assertMatch(stdout, /^value .*\n0\n$/);
-  assertEquals(stderr, "");
+Deno.test({
+  ...unless(await whyNoProgram("bash"), "dump ends without an error when its reader closes the pipe"),
+  fn: async () => {
+    // Much more than a pipe holds.
+    const starts = Array.from({ length: 3 }, (_, start) =>
+      Array.from({ length: 5 }, (_, index) => ({
+        key: dataKey("items", key(`k${start}${index}`)),
+        value: record("\n".repeat(10_000)),
+      })));
+    await using directory = await StoredDirectory.write(starts, MERGE);
+    const words = ["replica", "dump", "--data", directory.path, "--entries"];
+    const [command, args] = quartetCommand(binaryUnderTest(), words);
+    const line = [command, ...args].map((word) => `'${word}'`).join(" ");
+    const { stdout, stderr } = await runCommand("bash", [
+      "-c",
+      `${line} | head -n 1; echo \${PIPESTATUS[0]}`,
+    ]);
+    assertMatch(stdout, /^value .*\n0\n$/);
+    assertEquals(stderr, "");
+  },
 });
 
 Deno.test({

@@ -15,7 +15,7 @@ import type { StoreWrite } from "../../../src/ports.ts";
 import { CorruptionError } from "../../../src/storage/corruption.ts";
 import { readManifest, writeManifest } from "../../../src/storage/manifest.ts";
 import { DenoDisk } from "../../../src/host/deno_disk.ts";
-import { unless, whyNoProgram } from "../../harness/abilities.ts";
+import { unless, WHY_NO_LINKS, whyNoProgram } from "../../harness/abilities.ts";
 import { binaryUnderTest, type CommandResult, runCommand, runQuartet } from "../../harness/processes.ts";
 import { Terminal } from "../../harness/terminal.ts";
 import { StoredDirectory } from "./stored_directory.ts";
@@ -160,6 +160,7 @@ Deno.test("verify refuses directories that no replica has written, and tells why
   );
   assertStringIncludes(await said(other.file("nothing")), "DIR does not exist");
   assertStringIncludes(await said(other.file("LOCK")), "DIR is not a directory");
+  if (WHY_NO_LINKS !== undefined) return;
   await Deno.symlink(loop, loop);
   assertMatch(await said(loop), /DIR cannot be read: .*os error/);
 });
@@ -196,21 +197,27 @@ Deno.test("verify needs the directory, and says how to name it", async () => {
   );
 });
 
-Deno.test("verify reads directories of format 1", async () => {
-  await using directory = await StoredDirectory.empty();
-  const archive = fromFileUrl(new URL("../../cluster/testdata/data-v1.tar.gz", import.meta.url));
-  assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
-  const path = join(directory.path, "data-v1", "r3");
-  const { code, stdout } = await runInspection(path);
-  assertEquals(code, 0, stdout);
-  assertStringIncludes(stdout, "ok    manifest  format 1 with checkpoint-4\nok    store     checkpoint-4: ");
-  const checkpoint = join(path, "checkpoint-4");
-  const bytes = await Deno.readFile(checkpoint);
-  bytes[5000]! ^= 1;
-  await Deno.writeFile(checkpoint, bytes);
-  const damaged = await runInspection(path);
-  assertEquals(damaged.code, DAMAGED);
-  assertMatch(damaged.stdout, /FAIL {2}store {5}checkpoint-4 is damaged at byte \d+: /);
+Deno.test({
+  ...unless(await whyNoProgram("tar"), "verify reads directories of format 1"),
+  fn: async () => {
+    await using directory = await StoredDirectory.empty();
+    const archive = fromFileUrl(new URL("../../cluster/testdata/data-v1.tar.gz", import.meta.url));
+    assertEquals((await runCommand("tar", ["xzf", archive, "-C", directory.path])).code, 0);
+    const path = join(directory.path, "data-v1", "r3");
+    const { code, stdout } = await runInspection(path);
+    assertEquals(code, 0, stdout);
+    assertStringIncludes(
+      stdout,
+      "ok    manifest  format 1 with checkpoint-4\nok    store     checkpoint-4: ",
+    );
+    const checkpoint = join(path, "checkpoint-4");
+    const bytes = await Deno.readFile(checkpoint);
+    bytes[5000]! ^= 1;
+    await Deno.writeFile(checkpoint, bytes);
+    const damaged = await runInspection(path);
+    assertEquals(damaged.code, DAMAGED);
+    assertMatch(damaged.stdout, /FAIL {2}store {5}checkpoint-4 is damaged at byte \d+: /);
+  },
 });
 
 Deno.test({
