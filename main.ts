@@ -1,4 +1,7 @@
 /** The entry point of the `quartet` command. @module */
+import { checkDeno } from "./src/cli/deno_version.ts";
+
+checkDeno({ runsReplicas: Deno.args[0] === "replica" });
 
 // The listener is added before the import. Why: log rotation sends SIGHUP, which would kill a replica that is
 // starting.

@@ -1,5 +1,6 @@
 /** `deno task cluster`: `quartet replica --local` under the name, and with the exit codes, of a task. @module */
 import { join } from "@std/path";
+import { checkDeno } from "../src/cli/deno_version.ts";
 import { ClusterFileError, localCommand } from "../src/cli/local/local_command.ts";
 import { LOCAL_FLAGS } from "../src/cli/local/help.ts";
 import { typedDeno } from "../src/cli/local/program.ts";
@@ -9,6 +10,7 @@ import { quartetProgram } from "../src/testing/quartet_command.ts";
 import { ROOT } from "./repository.ts";
 
 if (import.meta.main) {
+  checkDeno({ runsReplicas: true });
   try {
     await localCommand(parseArguments(Deno.args, LOCAL_FLAGS), {
       typed: `${typedDeno()} task cluster`,

@@ -233,6 +233,7 @@ export class Connection {
         if (!greeting.ok) throw new ConnectError("rejected", greeting.failure);
         const hello = await shakeHands(greeting.value, address, options);
         if (attempt.signal.aborted) throw ended(attempt.signal, address, options.timeoutMs);
+        if (greeting.value.authority === undefined) options.onPlain?.(address);
         return new Connection(address, hello, { ...greeting.value, socket });
       } catch (error) {
         channel.close("the handshake failed");

@@ -148,7 +148,23 @@ export interface Credentials {
   /** Certificates of the operator's authorities, as PEM. */
   readonly authority?: string | undefined;
   readonly requiresTls?: boolean | undefined;
+  /** Called for each connection of a client that stays in the clear. */
+  readonly onPlain?: (address: string) => void;
   readonly local?: LocalCluster | undefined;
+}
+
+/** For a client whose user has named an authority, and so expects TLS. It warns once if there is none. */
+export function withAuthority(authority: string, warn: (text: string) => void): Credentials {
+  let hasWarned = false;
+  const onPlain = (address: string): void => {
+    if (!hasWarned) {
+      warn(
+        `an authority was given, but the connection to ${address} is not encrypted; require TLS to refuse that`,
+      );
+    }
+    hasWarned = true;
+  };
+  return { authority, onPlain };
 }
 
 export function credentialsOf({ secret, oldSecret, authority, settings, local }: ClusterConfig): Credentials {

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { Caller } from "../../src/client/caller.ts";
 import { ConnectError, Connection } from "../../src/client/connection.ts";
 import { TcpLink } from "../../src/client/tcp_link.ts";
+import { withAuthority } from "../../src/config/cluster.ts";
 import { isDefinite } from "../../src/protocol/failure.ts";
 import type { Request } from "../../src/protocol/request.ts";
 import { configOf, FakeReplica, freePorts } from "../transport/fake_replica.ts";
@@ -299,4 +300,12 @@ Deno.test("A replica of an earlier release gets the puts of a batch with a TTL o
   const connection = await open(server.port);
   const result = await connection.request({ op: "put_many", entries: [[1, "v", 9], [2, "v"]] }, ONE_MINUTE);
   assertMatch(JSON.stringify(result), /"answers".*put 1.*put 2/);
+});
+
+Deno.test("A client with an authority warns once if it talks in the clear", async () => {
+  await using server = scripted(HELLO);
+  const warnings: string[] = [];
+  const credentials = withAuthority("", (text) => warnings.push(text));
+  for (const _ of [1, 2]) (await open(server.port, credentials)).close();
+  assertEquals(warnings.map((text) => text.includes("is not encrypted")), [true]);
 });

@@ -14,6 +14,7 @@ import { parseCertificate } from "../../src/transport/tls/certificate.ts";
 import { authorityCertificate, replicaCertificate } from "../../src/transport/tls/issue.ts";
 import { AcceptedSocket } from "../../src/transport/tls/sockets.ts";
 import { TlsStream } from "../../src/transport/tls/stream.ts";
+import { denoProblem } from "../../src/cli/deno_version.ts";
 import { derOf, Impostor } from "../harness/impostor.ts";
 
 const [OURS, THEIRS] = [generateSecret(), generateSecret()];
@@ -176,4 +177,9 @@ Deno.test("tls: a runtime that trusts any authority is refused", () => {
     undefined,
     undefined,
   ]);
+});
+
+Deno.test("A Deno that is too old is told which one is needed", () => {
+  assertStringIncludes(denoProblem("2.7.11")!, "Deno 2.8 or later");
+  assertEquals(["2.8.0", "2.10.0", "3.0.0"].flatMap((version) => denoProblem(version) ?? []), []);
 });

@@ -8,6 +8,7 @@ import {
   type LocalCluster,
   type Place,
   placeText,
+  withAuthority,
 } from "../../config/cluster.ts";
 import { runningExecutable, typedProgram } from "../local/program.ts";
 import { type Arguments, parseAddress, UsageError } from "../text/arguments.ts";
@@ -275,7 +276,7 @@ async function credentialsIn(
   return {
     ...(config === undefined ? { secret: await secretOfEnvironment() } : credentialsOf(config)),
     ...(secret !== undefined && { secret, oldSecret: undefined }),
-    ...(authority !== undefined && { authority }),
+    ...(authority !== undefined && withAuthority(authority, (text) => writeNote(`warning: ${text}`))),
     ...(flags.has("tls") && { requiresTls: true }),
   };
 }

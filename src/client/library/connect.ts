@@ -7,8 +7,9 @@
  * ```
  * @module
  */
+import { emitWarning } from "node:process";
 import { isAddress, splitAddress } from "../../base/address.ts";
-import { type Credentials, credentialsOf } from "../../config/cluster.ts";
+import { type Credentials, credentialsOf, withAuthority } from "../../config/cluster.ts";
 import { readConfigFile } from "../../config/file/config_file.ts";
 import { realFile } from "../../config/file/local_record.ts";
 import type { Level } from "../../protocol/level.ts";
@@ -110,7 +111,8 @@ function credentialsIn(
     ...file,
     ...(secret !== undefined && secretsIn(String(secret))),
     ...(token !== undefined && { secret: token.trim(), oldSecret: undefined }),
-    ...(authority !== undefined && { authority: String(authority) }),
+    ...(authority !== undefined &&
+      withAuthority(String(authority), (text) => emitWarning(text, "QuartetWarning"))),
     ...(tls !== undefined && { requiresTls: true }),
   };
 }

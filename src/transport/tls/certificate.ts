@@ -141,6 +141,26 @@ export function isIssuedBy(certificate: Certificate, issuer: Certificate): boole
   }
 }
 
+/** The same certificate as PEM, with another key, and so with a wrong signature. Throws if its own key is malformed. */
+export function withOtherKey({ der, publicKey }: Certificate, other: Buffer): string {
+  const [own] = elementsOf(publicKey);
+  const tags = [own!, ...partsOf(own)].map(({ tag }) => tag).join();
+  if (tags !== [TAG.sequence, TAG.sequence, TAG.bits].join() || partsOf(own)[1]!.content[0] !== 0) {
+    throw new RangeError("the key is malformed");
+  }
+  const [body, ...rest] = partsOf(elementsOf(Buffer.from(der))[0]);
+  const fields = partsOf(body).map(({ whole }) => whole.equals(publicKey) ? other : whole);
+  return decode(encode(TAG.sequence, [encode(body!.tag, fields), ...rest.map(({ whole }) => whole)])).pem;
+}
+
+/** Requires: the parts have at least 128 bytes. */
+function encode(tag: number, parts: readonly Buffer[]): Buffer {
+  const content = Buffer.concat(parts);
+  const length = Buffer.alloc(content.length < 256 ? 1 : 2);
+  length.writeUIntBE(content.length, 0, length.length);
+  return Buffer.concat([Buffer.of(tag, 0x80 + length.length), length, content]);
+}
+
 function decode(der: Buffer): Certificate {
   const [outer, ...trailing] = elementsOf(der);
   const [body, algorithm, signature, ...more] = partsOf(outer);

@@ -30,6 +30,12 @@ export function secure(
   const token = parseToken(credentials.secret ?? "");
   const unfit = runtimeProblem();
   const { trust, knowsAny } = trustIn(unfit === undefined ? offer : undefined, credentials);
+  if (trust !== undefined && "Bun" in globalThis) {
+    return fail({
+      code: "unauthorized",
+      ...advised(`${id} uses TLS, which quartet cannot check on Bun`, "use Node or Deno"),
+    });
+  }
   if (trust !== undefined) {
     const secured = new SecureSocket(socket, { ...trust, host });
     return ok({

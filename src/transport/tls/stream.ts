@@ -5,10 +5,14 @@
  * must never be paused, because it then reads without limit. So flow control stays with the owner of the real socket.
  * @module
  */
+import { attempt } from "../../base/attempt.ts";
 import { advised, ProblemError } from "../../base/problem.ts";
+import { generateKeyPairSync } from "node:crypto";
 import { nextTick } from "node:process";
 import { Duplex } from "node:stream";
-import { checkServerIdentity, connect, type SecureContext, TLSSocket } from "node:tls";
+import { checkServerIdentity, connect, createSecureContext, type SecureContext, TLSSocket } from "node:tls";
+import { REPLICA_NAME } from "./authority.ts";
+import { type Certificate, withOtherKey } from "./certificate.ts";
 import { forPlatform, type Trust, type Verified, verifyChain } from "./chain.ts";
 
 export type { SecureContext };
@@ -122,7 +126,16 @@ export class TlsStream {
         this.#end(error);
       }
     });
-    return tls.once("secureConnect", () => {
+    return tls.once("secureConnect", async () => {
+      // The certificates of a derived authority are written by quartet, in a form that Deno reads.
+      const needsTrial = "Deno" in globalThis && verified!.name !== REPLICA_NAME;
+      if (needsTrial && !await isReadable(verified!.path[0]!, trust)) {
+        const problem = advised(
+          "has a part that Deno cannot read, so its key cannot be checked",
+          "issue it again",
+        );
+        return this.#end(new CertificateError(problem));
+      }
       this.verified = verified;
       this.#ports.onSecure();
     });
@@ -134,6 +147,43 @@ export class TlsStream {
     clearTimeout(this.#ending);
     this.#ports.onEnd(error);
   }
+}
+
+/** The results of `isReadable`. Only certificates of a trusted authority get here, so they are few. */
+const TRIED = new Map<string, Promise<boolean>>();
+
+/**
+ * Whether Deno can read a certificate. If not, it does not ask a server to prove that it has the key.
+ *
+ * Imitating its parser would miss cases, so the parser is asked: a server of Deno uses it to compare its certificate
+ * with its key. It must serve this certificate once the keys match, and refuse while they do not.
+ */
+function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
+  const ask = async (): Promise<boolean> => {
+    const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+    const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
+    const matching = withOtherKey(certificate, publicKey.export({ type: "spki", format: "der" }));
+    return await isServed(matching, key, trust) && !await isServed(certificate.pem, key, trust);
+  };
+  if (!TRIED.has(certificate.pem)) TRIED.set(certificate.pem, ask().catch(() => false));
+  return TRIED.get(certificate.pem)!;
+}
+
+/** Whether a server in memory begins a handshake. */
+async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
+  const context = attempt(() => createSecureContext({ cert, key }));
+  if (context === undefined) return false;
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve(false) };
+  const server = new TlsStream({ context }, {
+    ...ports,
+    send: ([first]) => Promise.resolve(resolve(first === HANDSHAKE_BYTE)),
+  });
+  const client = new TlsStream(trust, {
+    ...ports,
+    send: (bytes) => Promise.resolve(server.feed(bytes.slice())),
+  });
+  return await promise.finally(() => [client, server].forEach((stream) => stream.destroy()));
 }
 
 /** The certificates of the server, its own first. */
