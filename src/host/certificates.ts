@@ -75,7 +75,7 @@ export class Certificates {
   get warning(): string | undefined {
     if (this.#config.settings.tls === "off") return undefined;
     if (this.#isUnsigned) {
-      return "the secret is not from quartet client secret, so tokens and saved certificates end with old_secret";
+      return "the secret is not from quartet client secret on this cluster, so tokens and saved certificates end with old_secret";
     }
     const { untilMs = Infinity } = this;
     if (this.problem !== undefined || untilMs - Date.now() >= WARN_MS) return this.problem?.message;
@@ -104,7 +104,7 @@ export class Certificates {
     if (secret === undefined || tlsFiles === undefined && !isGenerated(secret)) {
       throw new ProblemError(advised(
         "TLS needs a generated secret, because a certificate would let anybody test guesses of another one",
-        "quartet client secret makes one. With tls_certificate, any secret will do",
+        "quartet client secret makes one; add --first for a new cluster. With tls_certificate, any secret will do",
       ));
     }
     const papers = tlsFiles

@@ -1,4 +1,4 @@
-/** `secret` makes a new secret for a running cluster, and `certificate` prints its authority. @module */
+/** `secret` makes the first or the next secret of a cluster, and `certificate` prints its authority. @module */
 import { X509Certificate } from "node:crypto";
 import { silenceMs } from "../../client/ask.ts";
 import { ConnectError, Connection } from "../../client/connection.ts";
@@ -11,6 +11,7 @@ import { authorityCertificate } from "../../transport/tls/issue.ts";
 import { changeQuietly } from "../cluster/change.ts";
 import { wholeConfiguration } from "../cluster/newest.ts";
 import { UsageError, wordCountError } from "../text/arguments.ts";
+import type { Output } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { defineVerb } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
@@ -21,7 +22,7 @@ const UNUSED_MAX = 4;
 export const SECRET: Verb = defineVerb({
   name: "secret",
   words: "",
-  summary: "generates the next secret of the cluster",
+  summary: "generates the first or the next secret of a cluster",
   details:
     `Prints a new secret, once. Nothing changes until you give it to the replicas, but the present authority has signed the new
 one, so that tokens and saved certificates stay valid. To change the secret without an outage:
@@ -31,15 +32,22 @@ one, so that tokens and saved certificates stay valid. To change the secret with
   2. Give the new secret to the clients. status shows who uses the old one.
   3. Remove old_secret, and restart one replica after the other.
 
-quartet help security has more.
+That needs the running cluster. For a cluster that does not exist yet, add --first. Do not replace a secret with one from
+--first: nothing has signed it, so tokens and saved certificates would stop working. quartet help security has more.
 
 EXAMPLES
+  export QUARTET_SECRET=$(quartet client secret --first)
   (umask 077; quartet client secret > secret.new)`,
   countError: ({ name }, words) => wordCountError({ name, words: "no arguments" }, words),
   operands: {},
-  flags: {},
+  flags: { first: { help: "make the secret of a new cluster, without asking any replica" } },
   isOfShell: true,
   prepare: () => newSecret,
+  runAlone({ words, flags }, output): Promise<number> | undefined {
+    if (!flags.has("first") || words.length > 0) return undefined;
+    printSecret(generateSecret(), output);
+    return Promise.resolve(0);
+  },
 });
 
 export const CERTIFICATE: Verb = defineVerb({
@@ -98,12 +106,16 @@ async function newSecret(call: Call): Promise<number> {
     const changed = await changeQuietly(call, base.value, { content: base.value.content, certificates });
     if (!changed.ok) return reportFailure(changed.failure, output);
   }
-  if (output.isJson) output.json({ ok: true, secret });
-  else output.line(secret);
+  printSecret(secret, output);
   output.note(
     `${output.paintErr.green("ok")}  nothing uses this secret yet; quartet client help secret has the steps`,
   );
   return 0;
+}
+
+function printSecret(secret: string, output: Output): void {
+  if (output.isJson) output.json({ ok: true, secret });
+  else output.line(secret);
 }
 
 /** The authority of the cluster as PEM: the one that a replica has proven, else the one that it would have with TLS. */
