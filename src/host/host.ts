@@ -352,6 +352,7 @@ export class Host {
       limitedTo: (bearer) => this.#gate.backendFor(bearer, this.#backend()),
       onOldSecret: (host) => this.#oldSecretUsers.add(host, performance.now()),
       status: () => this.status,
+      wasDialledBy: (peer) => this.#transport.wasDialledBy(peer),
       metrics: () => ({
         ...this.#replica.metrics(),
         httpConnections: this.#http?.connectionCount ?? 0,

@@ -126,7 +126,7 @@ export class Access {
   }
 }
 
-const PROBES = ["/healthz", "/readyz", "/readyz/majority"];
+const PROBES = ["/healthz", "/readyz", "/readyz/majority", "/readyz/reachable"];
 
 /** Wildcard addresses. A client that connects to such an address reaches its own machine. */
 const ANY_ADDRESS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]"]);

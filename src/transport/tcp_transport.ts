@@ -66,6 +66,8 @@ export class TcpTransport {
   readonly #links = new Map<ReplicaId, PeerLink>();
   /** The latest connection from each peer. */
   readonly #inboundPeers = new Map<ReplicaId, InboundConnection>();
+  /** The members that have connected since the start. */
+  readonly #dialledBy = new Set<ReplicaId>();
   readonly #claims: Claims;
   readonly #context: InboundContext & LinkContext;
   /** Invariant: connections are in the order of arrival. */
@@ -123,6 +125,7 @@ export class TcpTransport {
       if (members.some((member) => member.id === id && placeText(member) === link.address)) continue;
       link.stop();
       this.#links.delete(id);
+      this.#dialledBy.delete(id);
       this.#options.onLink(id, "down");
       this.#options.warnings?.clear(`unreachable:${id}`);
     }
@@ -131,6 +134,8 @@ export class TcpTransport {
       if (member.id === selfId || this.#links.has(member.id)) continue;
       const link = new PeerLink(member, this.#context);
       this.#links.set(member.id, link);
+      // A new member may connect before this replica learns of it.
+      if (this.#inboundPeers.has(member.id)) this.#dialledBy.add(member.id);
       link.encryptFrom(this.#encryptionMs(member.id));
       this.#track(link.run());
     }
@@ -191,6 +196,11 @@ export class TcpTransport {
   /** Number of characters queued on the link to each peer. */
   queued(): Record<ReplicaId, number> {
     return Object.fromEntries([...this.#links].map(([id, link]) => [id, link.queuedChars]));
+  }
+
+  /** Whether a member has connected since the start, even if that connection has ended. */
+  wasDialledBy(id: ReplicaId): boolean {
+    return this.#dialledBy.has(id);
   }
 
   /** The port of the listener. */
@@ -466,6 +476,7 @@ export class TcpTransport {
   #onPeer(id: ReplicaId, connection: InboundConnection): void {
     this.#inboundPeers.get(id)?.close("replaced by a newer connection");
     this.#inboundPeers.set(id, connection);
+    if (this.#links.has(id)) this.#dialledBy.add(id);
     // A replica that is no member here counts like a client.
     if (this.#links.has(id)) this.#beyond.delete(connection);
     this.#links.get(id)?.nudge();

@@ -347,6 +347,19 @@ Deno.test("Health, readiness and peers show the state of the cluster", async () 
   assertEquals([json.id, json.ready, json.peers.length], ["r1", true, 2]);
 });
 
+Deno.test("Only /readyz/reachable waits until every live peer has dialled the replica", async () => {
+  const http = new StagedApi({ memberCount: 3 });
+  const paths = ["/readyz", "/readyz/majority", "/readyz/reachable"];
+  const codes = () => Promise.all(paths.map(async (path) => (await http.ask("GET", path)).status));
+  assertEquals(await codes(), [200, 200, 503]);
+  http.dialledBy.add("r2");
+  assertEquals(await codes(), [200, 200, 503]);
+  http.stage.lose("r3");
+  assertEquals(await codes(), [200, 200, 200]);
+  http.stage.lose("r2");
+  assertEquals(await codes(), [200, 503, 503]);
+});
+
 Deno.test("Random requests are always answered and cause no exception", async () => {
   const http = new StagedApi({ secret: "correct horse battery" });
   const paths = http.api.routes.map(({ path }) => path);

@@ -30,6 +30,8 @@ const encoder = new TextEncoder();
 
 /** An API under test. */
 export class StagedApi {
+  /** The peers that have connected to the replica. */
+  readonly dialledBy = new Set<string>();
   readonly stage: ReplicaStage;
   readonly api: HttpApi;
   /** The requests that reached the replica, in order. */
@@ -87,6 +89,7 @@ export class StagedApi {
           ? ask(request)
           : Promise.resolve(options.answerOf?.(member, request) ?? silence),
       status: () => this.stage.status(),
+      wasDialledBy: (peer) => this.dialledBy.has(peer),
       metrics: () => ({
         ...this.stage.metrics(),
         httpConnections: 1,

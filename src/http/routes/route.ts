@@ -53,6 +53,8 @@ export interface Backend {
   askMember(member: string, request: Request, timeoutMs: number): Promise<Result<Reply, Failure>>;
   /** Returns the current status of the replica without waiting. */
   status(): Status;
+  /** Whether a peer has connected to this replica since its start. */
+  wasDialledBy(peer: string): boolean;
   metrics(): ReplicaMetrics & HostMetrics;
   /** The same replica with only the rights of a token. Without this function, tokens are refused. */
   readonly limitedTo?: (bearer: Bearer) => Backend;

@@ -64,12 +64,19 @@ export function statusRoutes(backend: Backend): Route[] {
           503: "the replica is not ready, or forms no majority with the members that it reaches",
         }),
       },
-      answer: () => {
-        const own = status();
-        const reached = 1 + own.peers.filter(({ alive }) => alive).length;
-        if (2 * reached > 1 + own.peers.length) return readiness(own);
-        return jsonResponse(503, { ready: false, reason: "the replica reaches no majority of the members" });
+      answer: () => majorityReadiness(status()),
+    },
+    {
+      method: "GET",
+      path: "/readyz/reachable",
+      isOpen: true,
+      described: {
+        summary: "Check that the replica is ready, and that the others have found it since its start",
+        responses: responsesOf({ 200: "Readiness", 503: "Readiness" }, {
+          503: "the replica is not ready, reaches no majority, or has not been dialled by every live peer",
+        }),
       },
+      answer: () => reachableReadiness(backend),
     },
     {
       method: "GET",
@@ -121,6 +128,23 @@ function readiness({ ready, recovering, disk_full }: Status): HttpResponse {
     : undefined;
   if (reason !== undefined) return jsonResponse(503, { ready: false, reason });
   return jsonResponse(200, { ready: true, disk_full: disk_full || undefined });
+}
+
+function majorityReadiness(status: Status): HttpResponse {
+  const reached = 1 + status.peers.filter(({ alive }) => alive).length;
+  if (2 * reached > 1 + status.peers.length) return readiness(status);
+  return jsonResponse(503, { ready: false, reason: "the replica reaches no majority of the members" });
+}
+
+/**
+ * Every live peer must have dialled, because a rolling restart may stop any of them next. Once is enough: otherwise
+ * one peer that loses its name service would make all the others unready.
+ */
+function reachableReadiness({ status, wasDialledBy }: Backend): HttpResponse {
+  const own = status();
+  if (own.peers.every(({ id, alive }) => !alive || wasDialledBy(id))) return majorityReadiness(own);
+  const reason = "a live peer has not connected to this replica yet; it may still have an old address";
+  return jsonResponse(503, { ready: false, reason });
 }
 
 function peersOf({ config, selfId, status }: Backend): Peer[] {
