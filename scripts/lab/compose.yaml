@@ -1,6 +1,6 @@
 # Three replicas of the image that the Containerfile makes. Keep the secret: every later start needs it.
 #
-#   export QUARTET_SECRET=$(quartet client secret)
+#   export QUARTET_SECRET=$(quartet client secret --first)
 #   docker compose -f scripts/lab/compose.yaml up --wait
 #   quartet client --connect 127.0.0.1:7411 put greeting hello
 name: quartet
@@ -11,7 +11,9 @@ x-replica: &replica
   restart: unless-stopped
   environment: { QUARTET_LISTEN: 0.0.0.0, QUARTET_SECRET_FILE: /run/secrets/secret }
   configs: [{ source: cluster, target: /etc/quartet/cluster.toml }]
-  secrets: [{ source: secret, uid: "0", gid: "7411", mode: 0440 }]
+  # The replica reads the secret through group 0, because Docker 20.10 fails if a secret has a uid or gid.
+  user: "7411:0"
+  secrets: [{ source: secret, mode: 0440 }]
   healthcheck:
     test: [CMD, quartet, client, --connect, "127.0.0.1:7411", status]
     interval: 10s

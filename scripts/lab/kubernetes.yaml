@@ -1,6 +1,6 @@
 # Three replicas. Push the image that the Containerfile makes to your registry, and name it below.
 #
-#   kubectl create secret generic quartet --from-literal=secret=$(quartet client secret)
+#   kubectl create secret generic quartet --from-literal=secret=$(quartet client secret --first)
 #   kubectl apply -f scripts/lab/kubernetes.yaml
 #   kubectl exec quartet-0 -- quartet client status
 #
@@ -61,7 +61,8 @@ spec:
             - { name: QUARTET_SECRET_FILE, value: /run/quartet/secret }
           startupProbe: { httpGet: { path: /healthz, port: 8411 }, periodSeconds: 2, failureThreshold: 300 }
           livenessProbe: { httpGet: { path: /healthz, port: 8411 }, timeoutSeconds: 5 }
-          readinessProbe: { httpGet: { path: /readyz/majority, port: 8411 } }
+          # A new pod has a new address. A rolling restart must wait until DNS has given it to the other pods.
+          readinessProbe: { httpGet: { path: /readyz/reachable, port: 8411 } }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/quartet }

@@ -35,8 +35,8 @@ export async function shell(machine: LoneMachine, script: string): Promise<strin
 }
 
 export interface Container {
-  /** Writes a file that belongs to root and to the group of the container. */
-  mount(path: string, text: string, mode?: number): void;
+  /** Writes a file that belongs to root, and by default to the group of the container. */
+  mount(path: string, text: string, mode?: number, gid?: number): void;
   /** Empty if the file does not exist. */
   read(path: string): string;
   start(command: readonly string[]): Promise<RunningCommand>;
@@ -71,8 +71,8 @@ export class Containers implements AsyncDisposable {
     return new Containers(host);
   }
 
-  /** `env` has words such as `K=2`. */
-  async add(number: number, env: readonly string[]): Promise<Container> {
+  /** `env` has words such as `K=2`. `runAs` is `UID` or `UID:GID`. */
+  async add(number: number, env: readonly string[], runAs = instruction("USER")): Promise<Container> {
     const machine = await LoneMachine.make();
     this.#machines.push(machine);
     const [root, namespace] = [machine.folder("root"), machine.namespace];
@@ -86,7 +86,7 @@ export class Containers implements AsyncDisposable {
       machine,
       `ip address add 10.0.${number}.2/24 dev eth0; ip link set eth0 up; ip route add default via 10.0.${number}.1`,
     );
-    const user = instruction("USER");
+    const [user, group = user] = runAs.split(":") as [string, string?];
     const inside = [
       ...[
         "unshare",
@@ -112,14 +112,14 @@ export class Containers implements AsyncDisposable {
         "--setuid",
         user,
         "--setgid",
-        user,
+        group,
       ],
     ];
     return {
-      mount(path, text, mode = 0o444): void {
+      mount(path, text, mode = 0o444, gid = Number(group)): void {
         Deno.mkdirSync(dirname(root + path), { recursive: true });
         Deno.writeTextFileSync(root + path, text, { mode });
-        Deno.chownSync(root + path, 0, Number(user));
+        Deno.chownSync(root + path, 0, gid);
       },
       read: (path) => existsSync(root + path) ? Deno.readTextFileSync(root + path) : "",
       start: (command) => machine.startCommand(root, [...inside, ...command], "ready "),

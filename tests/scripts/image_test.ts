@@ -6,7 +6,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { parseAll } from "@std/yaml";
 import { join } from "@std/path";
-import { generateSecret } from "../../src/transport/secret_proof.ts";
 import { hasProgram, unless, whyNoProgram } from "../harness/abilities.ts";
 import { collect, type Container, Containers, instruction, LAB, shell } from "../harness/containers.ts";
 import { eventually } from "../../src/testing/eventually.ts";
@@ -18,7 +17,12 @@ const WHY_NOT = binaryUnderTest() === undefined ? "it needs QUARTET_BINARY" : aw
 
 const WHY_NO_NAT = WHY_NOT ?? await whyNoProgram("nft");
 const ENTRYPOINT = JSON.parse(instruction("ENTRYPOINT")) as string[];
-const SECRET = generateSecret();
+
+/** Makes a secret as the instructions at the top of a file do. */
+async function firstSecret(container: Container, file: string): Promise<string> {
+  const [, line] = /^#.*\$\(quartet client (.*)\)/m.exec(Deno.readTextFileSync(join(LAB, file)))!;
+  return (await client(container, line!)).trim();
+}
 
 /** Runs `quartet client` in a container, where it must succeed. */
 async function client(container: Container, line: string): Promise<string> {
@@ -132,16 +136,22 @@ Deno.test({
   async fn(): Promise<void> {
     await using containers = await Containers.make("script");
     const [{ services, configs }] = documents("compose.yaml");
+    const laptop = await containers.add(4, []);
+    const secret = await firstSecret(laptop, "compose.yaml");
+    const next = await laptop.exec(["quartet", "client", "secret"]);
+    assertEquals([next.code === 0, next.stdout], [false, ""], "the next secret needs a cluster");
     const running = await Promise.all(
       Object.values<Yaml>(services).map(async (service, at) => {
         const container = await containers.add(
           at,
           Object.entries(service.environment).map((pair) => pair.join("=")),
+          service.user,
         );
         container.mount("/etc/hosts", hostsFile(Object.keys(services)));
         for (const { source, target } of service.configs) container.mount(target, configs[source].content);
-        for (const { source, mode } of service.secrets) {
-          container.mount(`/run/secrets/${source}`, SECRET, mode);
+        for (const { source, mode, uid, gid } of service.secrets) {
+          assertEquals(uid ?? gid, undefined, "Docker 20.10 cannot set the owner of a secret");
+          container.mount(`/run/secrets/${source}`, secret, mode, 0);
         }
         const replica = await container.start([...ENTRYPOINT, ...service.command]);
         const probe = await container.exec(service.healthcheck.test.slice(1));
@@ -150,7 +160,7 @@ Deno.test({
       }),
     );
     // This client knows none of the names.
-    const outside = await containers.add(3, [`QUARTET_SECRET=${SECRET}`]);
+    const outside = await containers.add(3, [`QUARTET_SECRET=${secret}`]);
     const ask = (line: string): Promise<string> => client(outside, `--connect 10.0.1.2:7411 ${line}`);
     await ask("wait up");
     await ask("--keyspace ledger put greeting hello");
@@ -164,7 +174,7 @@ Deno.test({
 Deno.test({
   ...unless(
     WHY_NOT,
-    "The pods of the StatefulSet pass their probes, and one that is left alone is not ready",
+    "The pods of the StatefulSet pass their probes, and one with a stale name or without peers is not ready",
   ),
   async fn(): Promise<void> {
     await using containers = await Containers.make("script");
@@ -172,6 +182,8 @@ Deno.test({
     const { metadata, spec } = all.find(({ kind }) => kind === "StatefulSet");
     const { containers: [pod], volumes } = spec.template.spec;
     const names = Array.from({ length: spec.replicas }, (_, at) => `${metadata.name}-${at}`);
+    const hosts = hostsFile(names.map((name) => `${name}.${spec.serviceName}`));
+    const secrets = { secret: await firstSecret(await containers.add(3, []), "kubernetes.yaml") };
     const running = await Promise.all(names.map(async (own, at) => {
       const container = await containers.add(
         at,
@@ -179,13 +191,13 @@ Deno.test({
       );
       for (const { name, secret } of volumes) {
         const { mountPath } = pod.volumeMounts.find((each: Yaml) => each.name === name);
-        const files = secret ? { secret: SECRET } : all.find(({ kind }) => kind === "ConfigMap").data;
+        const files = secret ? secrets : all.find(({ kind }) => kind === "ConfigMap").data;
         for (const file in files) container.mount(`${mountPath}/${file}`, files[file], secret?.defaultMode);
       }
       const replica = await container.start(pod.command.map((word: string) => word.replace("$(POD)", own)));
-      // The names of pods come late.
-      container.mount("/etc/hosts", hostsFile(names.map((name) => `${name}.${spec.serviceName}`)));
-      return replica;
+      // The names of pods come late, and the last pod gets an address at which the first does not listen.
+      container.mount("/etc/hosts", at === 2 ? hosts.replace("10.0.0.2", "10.0.3.2") : hosts);
+      return { container, replica };
     }));
     const answers = ({ httpGet: { port, path } }: Yaml, code: string): Promise<unknown> =>
       eventually(
@@ -196,8 +208,12 @@ Deno.test({
           ) === code,
         { withinMs: 30_000, what: `${path} gives ${code}` },
       );
-    for (const probe of [pod.startupProbe, pod.readinessProbe]) await answers(probe, "200");
-    for (const replica of running.slice(1)) await replica.end("SIGKILL");
+    await answers(pod.startupProbe, "200");
+    await answers({ httpGet: { port: 8411, path: "/readyz/majority" } }, "200");
+    await answers(pod.readinessProbe, "503");
+    running[2]!.container.mount("/etc/hosts", hosts);
+    await answers(pod.readinessProbe, "200");
+    for (const { replica } of running.slice(1)) await replica.end("SIGKILL");
     await answers(pod.readinessProbe, "503");
     await answers(pod.livenessProbe, "200");
   },
