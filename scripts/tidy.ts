@@ -125,7 +125,13 @@ const IMPORTS: ImportTable = {
     "client",
   ],
   backup: ["base", "protocol", "config", "client/library", "client/pages.ts"],
-  "backup/files": ["backup", "transport/codec", "host/deno_disk.ts", "host/disk_error.ts"],
+  "backup/files": [
+    "backup",
+    "transport/codec",
+    "host/busy_file.ts",
+    "host/deno_disk.ts",
+    "host/disk_error.ts",
+  ],
   manual: [],
   view: ["base", "versions", "protocol", "config", "placement", "replica/core"],
   http: [

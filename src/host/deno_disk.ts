@@ -8,6 +8,7 @@ import { dirname, join } from "@std/path";
 import { assert } from "../base/assert.ts";
 import { type Disk, type DiskFile, DiskFullError } from "../ports.ts";
 import { CorruptionError } from "../storage/corruption.ts";
+import { retryIfBusy } from "./busy_file.ts";
 import { codeOf, DiskError, isDiskFull, reasonOf } from "./disk_error.ts";
 import { diskRoom } from "./machine_gauge.ts";
 import { Recent } from "../base/recent.ts";
@@ -15,11 +16,14 @@ import { SyncPace } from "./sync_pace.ts";
 
 const FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/;
 
-const OPEN_ATTEMPTS_MAX = 500;
+const LONG_WAIT_ATTEMPTS = 500;
 const OPEN_PAUSE_MS = 20;
 
 /** Steps of background work follow each other for this long before the sockets are sure to be read. */
 const BURST_MS = 2;
+
+/** Called every 10 s while no file descriptor is free. */
+type OnShortage = (cause: unknown) => void;
 
 /** The data directory was removed or replaced, or a file is missing: no write may be acknowledged. */
 export class DirectoryLostError extends Error {
@@ -32,6 +36,8 @@ export class DenoDisk implements Disk {
   readonly pace = new SyncPace();
   /** The durations of the syncs of files. */
   readonly syncsMs = new Recent();
+  /** If set, calls wait for a free file descriptor without a time limit. */
+  onShortage: OnShortage | undefined;
   /** The locked file, which stays open. Why: closing the file would release the lock. */
   #lock: { readonly name: string; readonly file: Deno.FsFile; readonly inode: string } | undefined;
   /** The inode of the directory at the time of locking. */
@@ -57,14 +63,14 @@ export class DenoDisk implements Disk {
   open(name: string): Promise<DiskFile> {
     return this.#run(async () => {
       const options = { read: true, write: true, create: true, mode: 0o600 };
-      const file = await withDescriptor(() => Deno.open(this.#path(name), options));
+      const file = await withDescriptor(() => Deno.open(this.#path(name), options), this.onShortage);
       this.#names.add(name);
       return new DenoDiskFile(file, name, this);
     });
   }
 
   list(): Promise<string[]> {
-    return this.#run(() => this.#list());
+    return this.#run(() => withDescriptor(() => this.#list(), this.onShortage));
   }
 
   remove(name: string): Promise<void> {
@@ -80,7 +86,9 @@ export class DenoDisk implements Disk {
   }
 
   syncDirectory(): Promise<void> {
-    return this.#run(() => syncDirectory(this.directory).catch((cause) => this.failSync(cause)));
+    return this.#run(() =>
+      syncDirectory(this.directory, this.onShortage).catch((cause) => this.failSync(cause))
+    );
   }
 
   freeBytes(): number {
@@ -127,6 +135,7 @@ export class DenoDisk implements Disk {
     try {
       const found = await inodeAt(join(this.directory, name));
       if (found !== inode) return this.#lose(await this.#describeLoss(name));
+      // A stop waits for this check, so the check must not wait for a file descriptor.
       const present = new Set(await this.#list());
       // Files that seem to be missing are checked again. Why: files may have been created or renamed while
       // the list was read.
@@ -194,7 +203,7 @@ export class DenoDisk implements Disk {
   async #takeAway(name: string, action: (path: string) => Promise<void>): Promise<void> {
     const wasKnown = this.#names.delete(name);
     try {
-      await action(this.#path(name));
+      await retryIfBusy(() => action(this.#path(name)));
     } catch (cause) {
       if (wasKnown) this.#names.add(name);
       throw cause;
@@ -202,7 +211,7 @@ export class DenoDisk implements Disk {
   }
 
   async #list(): Promise<string[]> {
-    const entries = await withDescriptor(() => Array.fromAsync(Deno.readDir(this.directory)));
+    const entries = await Array.fromAsync(Deno.readDir(this.directory));
     return entries.filter(({ isFile }) => isFile).map(({ name }) => name);
   }
 
@@ -342,23 +351,28 @@ async function isDirectory(path: string): Promise<boolean> {
 }
 
 /** Makes renames and new files in a directory durable. */
-export async function syncDirectory(directory: string): Promise<void> {
+export async function syncDirectory(directory: string, onShortage?: OnShortage): Promise<void> {
   // Windows cannot sync a directory.
   if (Deno.build.os === "windows") return;
-  using handle = await withDescriptor(() => Deno.open(directory, { read: true }));
+  using handle = await withDescriptor(() => Deno.open(directory, { read: true }), onShortage);
   await handle.sync();
 }
 
 /**
  * Opens something, and waits for a free file descriptor if necessary. Why: the HTTP listener accepts all waiting
  * connections before it can close those beyond its limit, so a flood takes all descriptors for a moment.
+ * Without `onShortage`, a long wait fails.
  */
-async function withDescriptor<T>(open: () => Promise<T>): Promise<T> {
+async function withDescriptor<T>(open: () => Promise<T>, onShortage?: OnShortage): Promise<T> {
   for (let attempt = 1;; attempt++) {
     try {
       return await open();
     } catch (cause) {
-      if (codeOf(cause) !== "EMFILE" || attempt === OPEN_ATTEMPTS_MAX) throw cause;
+      if (codeOf(cause) !== "EMFILE" && codeOf(cause) !== "ENFILE") throw cause;
+      if (attempt % LONG_WAIT_ATTEMPTS === 0) {
+        if (onShortage === undefined) throw cause;
+        onShortage(cause);
+      }
       await new Promise((resolve) => setTimeout(resolve, OPEN_PAUSE_MS));
     }
   }

@@ -1,8 +1,8 @@
 /** Errors of the file system, with advice for the operator. @module */
 
 /** The numbers of errors for which Deno has no code. */
-const LINUX_CODES = { 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
-const BSD_CODES = { 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
+const LINUX_CODES = { 23: "ENFILE", 37: "ENOLCK", 116: "ESTALE", 122: "EDQUOT" };
+const BSD_CODES = { 23: "ENFILE", 69: "EDQUOT", 70: "ESTALE", 77: "ENOLCK" };
 const CODES: Readonly<Record<string, string>> = Deno.build.os === "windows"
   ? { 1295: "EDQUOT" }
   : ["linux", "android"].includes(Deno.build.os)

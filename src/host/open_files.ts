@@ -1,4 +1,5 @@
 /** Derives the connection limits from the operating system's limit on open files. @module */
+import { attempt } from "../base/attempt.ts";
 import {
   CONNECTIONS_BEYOND_MAX,
   CONNECTIONS_MAX,
@@ -14,7 +15,7 @@ const SOCKETS_MAX = 4 * CONNECTIONS_MAX;
 
 /**
  * If open files are limited, about `1 / STORE_SHARE` of the limit or more is reserved for the store. Why: the
- * store has up to about 150 tables, and the replica halts if the store cannot open a file.
+ * store has up to about 150 tables, and writes stall while the store cannot open a file.
  */
 const STORE_SHARE = 5;
 
@@ -41,10 +42,7 @@ export class TooFewFilesError extends Error {
   override readonly name = "TooFewFilesError";
 }
 
-/**
- * The connection limits of this process. Throws `TooFewFilesError`. If /proc is not readable, the limit on
- * open files counts as infinite.
- */
+/** The connection limits of this process. Throws `TooFewFilesError`. */
 export function pickPlaces(need: FilesNeed): Places {
   const filesMax = readFilesMax();
   const places = placesWithin(filesMax, need);
@@ -85,14 +83,21 @@ function beyondMax(places: number): number {
   return Math.min(CONNECTIONS_BEYOND_MAX, places);
 }
 
-/** The limit on open files on Linux; infinite on other systems, where Deno raises it to the maximum. */
+/**
+ * The limit on open files; infinite if it is unknown. `deno` raises the limit to the maximum, but a compiled binary
+ * keeps that of its shell, which is 256 on macOS.
+ */
 function readFilesMax(): number {
-  try {
-    return Number(
-      /^Max open files\s+(\d+)/m.exec(Deno.readTextFileSync("/proc/self/limits"))?.[1] ?? Infinity,
-    );
-  } catch {
-    // The system has no /proc, or /proc is not readable.
-    return Infinity;
-  }
+  if (Deno.build.os === "windows") return Infinity;
+  return Number(attempt(limitInProc) ?? attempt(limitOfShell)) || Infinity;
+}
+
+function limitInProc(): string | undefined {
+  return /^Max open files\s+(\S+)/m.exec(Deno.readTextFileSync("/proc/self/limits"))?.[1];
+}
+
+/** A child inherits the limit of this process. */
+function limitOfShell(): string {
+  const { stdout } = new Deno.Command("/bin/sh", { args: ["-c", "ulimit -n"], stderr: "null" }).outputSync();
+  return new TextDecoder().decode(stdout);
 }

@@ -7,6 +7,7 @@ import { openIdentity } from "../storage/identity.ts";
 import { openLockedDisk, warnOfLooseMode } from "./data_directory.ts";
 import { DenoEntropy } from "./deno_clock.ts";
 import type { DenoDisk } from "./deno_disk.ts";
+import { reasonOf } from "./disk_error.ts";
 import type { HostOptions } from "./host_options.ts";
 import { storeMemoryBytes } from "./memory_limits.ts";
 
@@ -66,6 +67,11 @@ export class OpenStore {
         entropy,
         halt: options.halt,
       });
+      // Only from now on: during a start there are no connections whose end would free a descriptor.
+      disk.onShortage = (cause) =>
+        log.write("warn", "the store is waiting to open a file; raise the limit on open files (ulimit -n)", {
+          reason: reasonOf(cause),
+        });
       return new OpenStore({ disk, engine, leaves, epoch, formerEpochs });
     } catch (cause) {
       disk.close();

@@ -1,5 +1,6 @@
 /** Moves the content of a data directory out of the way, so that its replica starts empty. @module */
 import { join } from "@std/path";
+import { retryIfBusy } from "../host/busy_file.ts";
 import { codeOf } from "../host/disk_error.ts";
 import { LOCK_FILE } from "../storage/identity.ts";
 
@@ -30,9 +31,11 @@ export async function emptyOut(directory: string, kept: readonly string[] = []):
   const names = (await Array.fromAsync(Deno.readDir(directory))).map(({ name }) => name)
     .filter((name) => ![...kept, LOCK_FILE, "lost+found"].includes(name) && !name.startsWith(OLD));
   await Deno.mkdir(incomplete, { recursive: true });
-  for (const name of names) await Deno.rename(join(directory, name), join(incomplete, name));
+  for (const name of names) {
+    await retryIfBusy(() => Deno.rename(join(directory, name), join(incomplete, name)));
+  }
   const old = join(directory, OLD + timeText());
-  await Deno.rename(incomplete, old);
+  await retryIfBusy(() => Deno.rename(incomplete, old));
   return old;
 }
 

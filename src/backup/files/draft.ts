@@ -1,5 +1,6 @@
 /** A file that nobody sees before it is complete. @module */
 import { dirname } from "@std/path";
+import { retryIfBusySync } from "../../host/busy_file.ts";
 import { syncDirectory } from "../../host/deno_disk.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import { InputError } from "./text.ts";
@@ -82,7 +83,7 @@ export class Draft implements Disposable {
       Deno.linkSync(this.target, path);
     } catch {
       // Some file systems have no hard links. There the target is missing until `publish`.
-      attempt(path, () => Deno.renameSync(this.target, path));
+      attempt(path, () => retryIfBusySync(() => Deno.renameSync(this.target, path)));
     }
     await syncDirectory(dirname(path)).catch((cause) => fail(path, cause));
   }
@@ -92,7 +93,7 @@ export class Draft implements Disposable {
     const { target } = this;
     attempt(target, () => {
       this.file.syncSync();
-      Deno.renameSync(this.#name, target);
+      retryIfBusySync(() => Deno.renameSync(this.#name, target));
     });
     this.#path = undefined;
     await syncDirectory(dirname(target)).catch((cause) => fail(target, cause));
@@ -104,7 +105,8 @@ export class Draft implements Disposable {
   }
 
   #remove(): void {
-    if (this.#path !== undefined && statOf(this.#path) !== undefined) Deno.removeSync(this.#path);
+    const path = this.#path;
+    if (path !== undefined && statOf(path) !== undefined) retryIfBusySync(() => Deno.removeSync(path));
     this.#path = undefined;
   }
 }

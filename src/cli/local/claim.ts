@@ -6,6 +6,7 @@ import { type Place, placeText } from "../../config/cluster.ts";
 import { parseConfigFile, readConfigFile } from "../../config/file/config_file.ts";
 import { findRecord, isOnLoopback, ownAccount, realFile } from "../../config/file/local_record.ts";
 import { openAddressProblem } from "../../config/file/secret.ts";
+import { retryIfBusySync } from "../../host/busy_file.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import { readStored } from "../../start/find_cluster.ts";
 import { siteAt } from "../../start/site.ts";
@@ -87,7 +88,7 @@ async function claimDirectory(setup: ClusterSetup, report: (line: string) => voi
     );
   }
   if (file) report(`removed ${shortPath(path)} of supervisor ${file.supervisor.pid}, which has exited`);
-  ignoreMissing(() => Deno.removeSync(path));
+  ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(path)));
   return lock;
 }
 

@@ -8,6 +8,7 @@ import { printable } from "../../base/printable.ts";
 import { until } from "../../client/clock.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { retryIfBusy, retryIfBusySync } from "../../host/busy_file.ts";
 import { makeDirectory } from "../../host/deno_disk.ts";
 import { codeOf } from "../../host/disk_error.ts";
 import { LOCK_FILE } from "../../storage/identity.ts";
@@ -149,7 +150,7 @@ export async function endLeftovers(dataDirectory: string, cluster: FoundCluster)
     const how = hasStopped ? "stopped" : `was killed after failing to stop within ${STOP_WITHIN_MS / 1000} s`;
     return `${replica.id} ${how} (process ${replica.pid})`;
   }));
-  ignoreMissing(() => Deno.removeSync(clusterFilePath(dataDirectory)));
+  ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(clusterFilePath(dataDirectory))));
   return lines.join("\n");
 }
 
@@ -224,8 +225,10 @@ export async function clean(
   const paths = names.filter((name) => isAll ? isOurs(name) : named.includes(name)).map((name) =>
     join(dataDirectory, name)
   );
-  for (const path of paths) await Deno.remove(path, { recursive: true });
-  if (paths.length === names.length) ignoreMissing(() => Deno.removeSync(dataDirectory));
+  for (const path of paths) await retryIfBusy(() => Deno.remove(path, { recursive: true }));
+  if (paths.length === names.length) {
+    ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(dataDirectory)));
+  }
   return paths.map((path) => `removed ${shortPath(path)}`).join("\n") ||
     `nothing to remove in ${shortPath(dataDirectory)}`;
 }

@@ -12,6 +12,7 @@ import {
   recordDirectories,
   SECRET_FILE,
 } from "../../config/file/local_record.ts";
+import { retryIfBusySync } from "../../host/busy_file.ts";
 import { isWriteRefused, reasonOf } from "../../host/disk_error.ts";
 import { type ClusterSetup, isNewCluster } from "./data_directory.ts";
 import { shortPath } from "./program.ts";
@@ -84,5 +85,5 @@ function replaceFile(path: string, text: string, mode: number): void {
     Deno.writeTextFileSync(draft, text);
     file.syncDataSync();
   }
-  Deno.renameSync(draft, path);
+  retryIfBusySync(() => Deno.renameSync(draft, path));
 }

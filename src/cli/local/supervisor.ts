@@ -11,6 +11,7 @@ import { pause, until } from "../../client/clock.ts";
 import { Connection } from "../../client/connection.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { credentialsOf, type Member, placeText } from "../../config/cluster.ts";
+import { retryIfBusySync } from "../../host/busy_file.ts";
 import { reasonOf } from "../../host/disk_error.ts";
 import type { Status } from "../../protocol/status.ts";
 import { writeAll } from "../text/output.ts";
@@ -57,7 +58,7 @@ export async function supervise(setup: ClusterSetup, { isDetached }: { isDetache
   };
   const report = (line: string): void => show(`cluster | ${line}`);
   const claimed = await claim(setup, (line) => tell(`cluster | ${line}`));
-  if (isDetached) ignoreMissing(() => Deno.removeSync(logFile));
+  if (isDetached) ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(logFile)));
   const supervisor = new Supervisor(claimed, report);
   let isInterrupted = false;
   const stop = (why: string): void => {
@@ -187,7 +188,7 @@ class Supervisor {
 
   async #stopAll(): Promise<ControlReply> {
     const reply = await this.#each("stop");
-    ignoreMissing(() => Deno.removeSync(clusterFilePath(this.setup.dataDirectory)));
+    ignoreMissing(() => retryIfBusySync(() => Deno.removeSync(clusterFilePath(this.setup.dataDirectory))));
     await this.claim.release();
     this.finished.resolve(reply);
     return reply;
@@ -321,7 +322,7 @@ class Supervisor {
       // A reader must not see an incomplete file. If the directory no longer exists, no file is written.
       ignoreMissing(() => {
         Deno.writeTextFileSync(`${path}.new`, JSON.stringify(content, undefined, 2) + "\n", { mode: 0o600 });
-        Deno.renameSync(`${path}.new`, path);
+        retryIfBusySync(() => Deno.renameSync(`${path}.new`, path));
       });
     } catch (cause) {
       this.report(`${shortPath(path)} cannot be written: ${reasonOf(cause)}`);

@@ -5,6 +5,7 @@
  */
 import { dirname, join } from "@std/path";
 import type { ClusterConfig } from "../../config/cluster.ts";
+import { retryIfBusy } from "../../host/busy_file.ts";
 import { DenoDisk } from "../../host/deno_disk.ts";
 import { codeOf, isDiskFull, isWriteRefused, reasonOf, writeRefusedMend } from "../../host/disk_error.ts";
 import { diskRoom } from "../../host/machine_gauge.ts";
@@ -108,7 +109,7 @@ export async function writeFinding(topic: Topic, directory: string): Promise<Fin
       await file.syncData();
     } finally {
       file.close();
-      await Deno.remove(path);
+      await retryIfBusy(() => Deno.remove(path));
     }
     const durationMs = (performance.now() - begin).toFixed(1);
     return fine(topic, `${directory} can be written and synced (${durationMs} ms)`);
