@@ -234,16 +234,22 @@ Deno.test({
   },
 });
 
-Deno.test("A part that the disk cannot read is damage of that file", async () => {
-  await using directory = await StoredDirectory.empty();
-  await Deno.mkdir(directory.file("table-1"));
-  const file = await new ReadOnlyDisk(directory.path).open("table-1");
-  const cause = assertThrows(() => file.read(new Uint8Array(8), 16), CorruptionError);
-  assertStringIncludes(
-    cause.message,
-    "table-1 is damaged at byte 16: expected 8 readable bytes, found Is a directory",
-  );
-  file.close();
+Deno.test({
+  ...unless(
+    Deno.build.os === "windows" ? "it reads a directory as a file" : undefined,
+    "A part that the disk cannot read is damage of that file",
+  ),
+  fn: async () => {
+    await using directory = await StoredDirectory.empty();
+    await Deno.mkdir(directory.file("table-1"));
+    const file = await new ReadOnlyDisk(directory.path).open("table-1");
+    const cause = assertThrows(() => file.read(new Uint8Array(8), 16), CorruptionError);
+    assertStringIncludes(
+      cause.message,
+      "table-1 is damaged at byte 16: expected 8 readable bytes, found Is a directory",
+    );
+    file.close();
+  },
 });
 
 Deno.test("The process with a lock is found by device and inode", () => {
