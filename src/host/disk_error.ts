@@ -73,7 +73,6 @@ export function writeRefusedMend(cause: unknown): string {
 
 function remedyFor(code: string | undefined): string {
   if (code !== undefined && code in NETWORK_FIXES) return `${NETWORK_FIXES[code]}, and start again`;
-  if (code === "ENODEV") return "connect the drive, or choose another directory with --data DIR";
   if (code === "EROFS") {
     return "a file system becomes read-only when its disk fails: check the system log (dmesg), repair the file " +
       "system or mount it read-write, and start again";

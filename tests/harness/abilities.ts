@@ -32,8 +32,8 @@ export const WHY_NO_LINKS: string | undefined = Deno.build.os === "windows"
 /** macOS has programs with these names, but `script -c` and `nc -N` mean something else there. */
 const OF_LINUX = ["script", "nc"];
 
-/** On Windows these come with WSL or Git, and have paths and pipes of their own. */
-const OF_UNIX = ["sh", "bash"];
+/** On Windows these may come with WSL or Git, and have paths and pipes of their own. */
+const OF_UNIX = ["sh", "bash", "tar"];
 
 /** The reason why a test that runs these programs cannot run here; undefined if it can. */
 export async function whyNoProgram(...names: readonly string[]): Promise<string | undefined> {

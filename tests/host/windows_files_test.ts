@@ -1,5 +1,5 @@
 /** Tests of secret files and data directories with the answers that Windows gives. @module */
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { isOpenToOthers } from "../../src/config/file/secret.ts";
 import { warnOfLooseMode } from "../../src/host/data_directory.ts";
 import { DenoDisk } from "../../src/host/deno_disk.ts";
@@ -16,7 +16,7 @@ Deno.test("Mode 0666 is open to others except on Windows, where every writable f
   }
 });
 
-Deno.test("A data directory on a missing drive is refused with advice", async () => {
+Deno.test("A data directory on a missing drive is refused", async () => {
   const asked = new Set<string | URL>();
   using _system = imitate("windows", {
     stat(path): Promise<never> {
@@ -25,6 +25,5 @@ Deno.test("A data directory on a missing drive is refused with advice", async ()
       return Promise.reject(new Deno.errors.NotFound());
     },
   });
-  const { message } = await assertRejects(() => DenoDisk.open("Q:/data/r1"), DiskError);
-  assertMatch(message, /does not exist; connect the drive, or choose another directory/);
+  await assertRejects(() => DenoDisk.open("Q:/data/r1"), DiskError, "does not exist");
 });

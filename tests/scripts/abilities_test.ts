@@ -6,14 +6,14 @@ import { imitate } from "../harness/other_system.ts";
 
 Deno.test("Programs are found without a shell, and only Linux has the script that the tests mean", async () => {
   const file = { ...Deno.statSync("."), isFile: true, mode: 0o755 };
-  const paths = ["script", "tar", "git.exe", "bash.exe"].map((name) => join("second", name));
+  const paths = ["script", "jq", "git.exe", "bash.exe"].map((name) => join("second", name));
   const cases = [
     ["linux", "script", undefined],
     ["linux", "git", "there is no git here"],
-    ["darwin", "tar", undefined],
+    ["darwin", "jq", undefined],
     ["darwin", "script", "it needs the script of Linux"],
     ["windows", "git", undefined],
-    ["windows", "tar", "there is no tar here"],
+    ["windows", "jq", "there is no jq here"],
     ["windows", "bash", "it needs the bash of Unix"],
   ] as const;
   for (const [os, name, why] of cases) {

@@ -46,6 +46,8 @@ export class StoppedDirectory implements Disposable {
   /** Throws `InspectionRefusedError` if the directory is in use, unreadable, or not a data directory. */
   static async open(path: string): Promise<StoppedDirectory> {
     try {
+      // Systems differ in the error for listing a file.
+      if (!(await Deno.stat(path)).isDirectory) throw new Deno.errors.NotADirectory();
       const names = await new ReadOnlyDisk(path).list();
       requireStore(path, names);
       return new StoppedDirectory(path, names, await lock(path, names));
