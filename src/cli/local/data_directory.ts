@@ -116,8 +116,8 @@ function isLocked(path: string): boolean {
   using file = attempt(() => Deno.openSync(path));
   const isExclusive = false;
   const isFree = attempt(() => file?.tryLockSync(isExclusive));
-  // Windows may take its time to release the lock of a closed file.
-  if (isFree) file?.unlockSync();
+  // Windows may take its time to release the lock of a closed file. Under Wine, unlocking throws.
+  if (isFree) attempt(() => file?.unlockSync());
   return isFree === false;
 }
 
