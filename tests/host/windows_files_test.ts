@@ -4,7 +4,7 @@ import { isOpenToOthers } from "../../src/config/file/secret.ts";
 import { warnOfLooseMode } from "../../src/host/data_directory.ts";
 import { DenoDisk } from "../../src/host/deno_disk.ts";
 import { DiskError } from "../../src/host/disk_error.ts";
-import { imitate } from "../harness/other_system.ts";
+import { imitate } from "../harness/imitated_system.ts";
 
 Deno.test("Mode 0666 is open to others except on Windows, where every writable file has it", async () => {
   const file = { ...Deno.statSync("."), mode: 0o666 };
@@ -17,9 +17,9 @@ Deno.test("Mode 0666 is open to others except on Windows, where every writable f
 });
 
 Deno.test("A data directory on a missing drive is refused", async () => {
-  const asked = new Set<string | URL>();
+  const asked = new Set<string>();
   using _system = imitate("windows", {
-    stat(path): Promise<never> {
+    stat(path: string): Promise<never> {
       assert(!asked.has(path), "the search for an existing parent does not end");
       asked.add(path);
       return Promise.reject(new Deno.errors.NotFound());

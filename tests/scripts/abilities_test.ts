@@ -2,7 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { join } from "@std/path";
 import { whyNoProgram } from "../harness/abilities.ts";
-import { imitate } from "../harness/other_system.ts";
+import { imitate } from "../harness/imitated_system.ts";
 
 Deno.test("Programs are found without a shell, and only Linux has the script that the tests mean", async () => {
   const file = { ...Deno.statSync("."), isFile: true, mode: 0o755 };
@@ -19,7 +19,7 @@ Deno.test("Programs are found without a shell, and only Linux has the script tha
   for (const [os, name, why] of cases) {
     using _system = imitate(os, {
       env: { ...Deno.env, get: () => os === "windows" ? "first;second" : "first:second" },
-      stat: (path) => paths.includes(String(path)) ? Promise.resolve(file) : Promise.reject(new Error()),
+      stat: (path: string) => paths.includes(path) ? Promise.resolve(file) : Promise.reject(new Error()),
     });
     assertEquals(await whyNoProgram(name), why, `${name} on ${os}`);
   }
