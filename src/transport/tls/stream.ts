@@ -173,17 +173,18 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
 async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
   const context = attempt(() => createSecureContext({ cert, key }));
   if (context === undefined) return false;
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve(false) };
+  const { promise, resolve } = Promise.withResolvers<number | void>();
+  const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve() };
   const server = new TlsStream({ context }, {
     ...ports,
-    send: ([first]) => Promise.resolve(resolve(first === HANDSHAKE_BYTE)),
+    send: ([first]) => Promise.resolve(resolve(first)),
   });
   const client = new TlsStream(trust, {
     ...ports,
     send: (bytes) => Promise.resolve(server.feed(bytes.slice())),
   });
-  return await promise.finally(() => [client, server].forEach((stream) => stream.destroy()));
+  return await promise.finally(() => [client, server].forEach((stream) => stream.destroy())) ===
+    HANDSHAKE_BYTE;
 }
 
 /** The certificates of the server, its own first. */
