@@ -1,8 +1,11 @@
 # Three replicas of the image that the Containerfile makes. Keep the secret: every later start needs it.
 #
 #   export QUARTET_SECRET=$(quartet client secret --first)
+#   (umask 077; set -C; echo "$QUARTET_SECRET" >~/quartet.secret)
 #   docker compose -f scripts/lab/compose.yaml up --wait
 #   quartet client --connect 127.0.0.1:7411 put greeting hello
+#
+# In a later terminal, this replaces the first two lines: export QUARTET_SECRET=$(cat ~/quartet.secret)
 name: quartet
 
 x-replica: &replica

@@ -34,7 +34,7 @@ browserTest("The page of the API shows every operation, can send requests, and l
     const api = await (await fetch(`${base}/openapi.json`)).json();
     const operations = Object.values<Record<string, unknown>>(api.paths).flatMap((methods) => Object.keys(methods));
     assertEquals(await page.locator("details").count(), operations.length);
-    assertEquals(await page.locator("#about code").textContent(), "definite");
+    assertEquals(await page.locator("#about code").first().textContent(), "definite");
 
     const put = await open(page, "put", "/items/{key}");
     await put.locator('[name="path:key"]').fill("a/b <i>");

@@ -11,6 +11,7 @@ import {
   elsewhereText,
   endLeftovers,
   findCluster,
+  hasLockedReplica,
   leftoverText,
 } from "./data_directory.ts";
 import { followLogs, mergedLines } from "./log_file.ts";
@@ -111,8 +112,13 @@ async function control(
     await superviseInBackground(setup);
   } else {
     const stale = file ? ` (the last supervisor, process ${file.supervisor.pid}, has exited)` : "";
+    const unlisted = file && hasLockedReplica(dataDirectory)
+      ? `replicas still use ${
+        shortPath(dataDirectory)
+      }${stale}, but their processes were not found; end them by hand`
+      : undefined;
     throw new Error(
-      await elsewhereText(cluster, setup) ??
+      await elsewhereText(cluster, setup) ?? unlisted ??
         `no cluster is running in ${shortPath(dataDirectory)}${stale}; start one: ${clusterCommand} -d`,
     );
   }

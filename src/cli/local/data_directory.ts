@@ -106,7 +106,7 @@ export function findCluster(dataDirectory: string, { isThorough = false } = {}):
   return { file, supervisor, replicas: file.replicas.filter(isRunning) };
 }
 
-function hasLockedReplica(dataDirectory: string): boolean {
+export function hasLockedReplica(dataDirectory: string): boolean {
   const entries = attempt(() => [...Deno.readDirSync(dataDirectory)]) ?? [];
   return entries.some(({ name }) => isLocked(join(dataDirectory, name, LOCK_FILE)));
 }

@@ -27,12 +27,14 @@ export class ProcessGroup implements AsyncDisposable {
   readonly #marks: readonly string[];
   readonly #guard: Deno.ChildProcess | undefined;
   #known: readonly OsProcess[];
+  #hasExited = false;
 
   /** Starts the command. `env` must be unique to it. Throws if it cannot be started. */
   constructor([program, ...args]: readonly string[], env: Record<string, string>) {
     const streams = { stdin: "inherit", stdout: "inherit", stderr: "inherit" } as const;
     const child = new Deno.Command(program!, { args, env, ...streams, detached: this.isDetached }).spawn();
     this.status = child.status;
+    this.status.then(() => this.#hasExited = true);
     this.#child = child;
     if (this.#hasGroups) this.#group = this.isDetached ? child.pid : findProcess(Deno.pid)?.group;
     this.#marks = Object.entries(env).map((pair) => pair.join("="));
@@ -49,7 +51,12 @@ export class ProcessGroup implements AsyncDisposable {
 
   /** Sends SIGTERM, and after `graceMs` SIGKILL, also to processes that began meanwhile. Resolves when all have ended. */
   async end(graceMs: number): Promise<void> {
-    this.#signal("SIGTERM");
+    // Without PowerShell nothing can be listed. The id is the command's own only while it runs.
+    if (this.#signal("SIGTERM") === 0 && !this.#hasGroups && !this.#hasExited) {
+      attempt(() =>
+        new Deno.Command("taskkill", { args: ["/T", "/F", "/PID", `${this.#child.pid}`] }).outputSync()
+      );
+    }
     // A stopped process handles SIGTERM only after being resumed.
     this.#signal("SIGCONT");
     await until({ ...POLLING, withinMs: graceMs }, () => this.#members().length === 0);

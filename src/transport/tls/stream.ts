@@ -31,6 +31,7 @@ type Socket = ConstructorParameters<typeof TLSSocket>[0];
 export interface StreamPorts {
   /** Writes all bytes to the real socket. */
   send(bytes: Uint8Array): Promise<void>;
+  /** The bytes must not be trusted before `onSecure`. */
   onData(bytes: Uint8Array): void;
   /** Called once, with an error unless the other side has only ended its output. */
   onEnd(error?: unknown): void;
@@ -136,6 +137,7 @@ export class TlsStream {
         );
         return this.#end(new CertificateError(problem));
       }
+      if (this.#isEnded) return;
       this.verified = verified;
       this.#ports.onSecure();
     });
@@ -165,7 +167,9 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
     const matching = withOtherKey(certificate, publicKey.export({ type: "spki", format: "der" }));
     return await isServed(matching, key, trust) && !await isServed(certificate.pem, key, trust);
   };
-  if (!TRIED.has(certificate.pem)) TRIED.set(certificate.pem, ask().catch(() => false));
+  if (!TRIED.has(certificate.pem)) {
+    TRIED.set(certificate.pem, ask().catch(() => (TRIED.delete(certificate.pem), false)));
+  }
   return TRIED.get(certificate.pem)!;
 }
 
