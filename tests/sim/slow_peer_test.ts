@@ -130,20 +130,18 @@ for (const ids of [THREE, FIVE]) {
   }
 }
 
-for (const coordination of ["asked", "spread"]) {
-  for (const name of coordination === "asked" ? ["hung", "link"] as const : ["frozen", "stutter"] as const) {
-    Deno.test(`Requests on a ring avoid a slow holder: ${coordination}, ${name}`, async () => {
-      const keyspace = {
-        main: { keys: "text", partitioner: "consistent-hash", replication: 3, coordination },
-      };
-      const cluster = await SimCluster.start({ seed: SEED, replicas: 5, keyspace });
-      const { all, troubled } = await suffer(cluster, name, { ids: FIVE, sick: ["r2"], through: "r1" });
-      assertEquals(troubled, []);
-      assertEquals(all.filter(({ isGet, ms }) => isGet && ms > 250), []);
-      assert(all.filter(({ isOk }) => !isOk).length <= 5);
-      await cluster.stop();
-    });
-  }
+for (const name of ["hung", "link", "frozen", "stutter"] as const) {
+  Deno.test(`Requests on a ring avoid a slow holder: ${name}`, async () => {
+    const keyspace = {
+      main: { keys: "text", partitioner: "consistent-hash", replication: 3 },
+    };
+    const cluster = await SimCluster.start({ seed: SEED, replicas: 5, keyspace });
+    const { all, troubled } = await suffer(cluster, name, { ids: FIVE, sick: ["r2"], through: "r1" });
+    assertEquals(troubled, []);
+    assertEquals(all.filter(({ isGet, ms }) => isGet && ms > 250), []);
+    assert(all.filter(({ isOk }) => !isOk).length <= 5);
+    await cluster.stop();
+  });
 }
 
 for (const [name, word] of [["disk", "disk"], ["link", "network"], ["stutter", "stood still"]] as const) {

@@ -150,7 +150,9 @@ export class Forwards {
     if (!isSpread && isAble && !isShort) return selfId;
     const live = counted(replicas).filter((id) => id !== selfId || !isShort);
     const heard = live.filter((id) => id === selfId || !this.#core.peers.isSilent(id));
-    if (heard.length > 0) return this.#nextOf(keyspace, replicas, this.#promptOf(heard));
+    if (heard.length > 0) {
+      return this.#nextOf(keyspace, replicas, keepsTurns(keyspace) ? heard : this.#promptOf(heard));
+    }
     mark("forwards: all replicas of the key are silent");
     return isBound && !isAble ? live[0] : selfId;
   }
@@ -239,7 +241,8 @@ export class Forwards {
       this.#owedMs.set(id, Math.max(this.#owedMs.get(id) ?? 0, nowMs - askedMs));
     }
     for (const pending of this.#pending) {
-      const { asked, askedMs, forward: { request, replicas, trace } } = pending;
+      const { asked, askedMs, forward: { keyspace, request, replicas, trace } } = pending;
+      if (keepsTurns(keyspace)) continue;
       const waitedMs = nowMs - askedMs;
       if (request.op !== "get" || request.level === "ALL" || asked.length > 1 || waitedMs < LATE_GET_MS) {
         continue;
@@ -494,4 +497,9 @@ function betterAnswer(before: ForwardedAnswer | undefined, answer: ForwardedAnsw
   if (!found) return before;
   if (!found.maybe_stale || !held.version) return answer;
   return found.version && compareVersions(found.version, held.version) >= 0 ? answer : before;
+}
+
+/** `spread` promises equal shares, also on a busy machine, so a slow coordinator keeps its turn. */
+function keepsTurns({ config }: Keyspace): boolean {
+  return config.coordination === "spread";
 }

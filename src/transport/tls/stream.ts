@@ -177,7 +177,9 @@ function isReadable(certificate: Certificate, trust: Trust): Promise<boolean> {
 async function isServed(cert: string, key: string, trust: Trust): Promise<boolean> {
   const context = attempt(() => createSecureContext({ cert, key }));
   if (context === undefined) return false;
-  const { promise, resolve } = Promise.withResolvers<number | void>();
+  // The package must use nothing that Node 20 lacks.
+  let resolve: (firstByte?: number) => void;
+  const promise = new Promise<number | undefined>((settle) => resolve = settle);
   const ports = { onData(): void {}, onSecure(): void {}, onEnd: (): void => resolve() };
   const server = new TlsStream({ context }, {
     ...ports,

@@ -67,7 +67,7 @@ Deno.test("On Windows a command ends with its children, but not with the orphan 
     [12, row(12, 8, nowMs + 1)],
   ]);
   using _system = imitate("windows", {
-    Command: commandThat(() => [...rows.values()].join(""), { pid: 8 }),
+    Command: commandThat(() => [...rows.values()].join(""), { pid: 8, status: new Promise(() => {}) }),
     kill: (pid: number) => rows.delete(pid),
   });
   await new ProcessGroup(["job"], { JOB: "1" }).end(0);
@@ -76,14 +76,16 @@ Deno.test("On Windows a command ends with its children, but not with the orphan 
 
 Deno.test("On Windows a command is ended even if PowerShell is forbidden", async () => {
   let isKilled = false;
-  const refuse = (): never => {
+  const tried: string[] = [];
+  const refuse = ({ args = [] }: Deno.CommandOptions): never => {
+    tried.push(args.join(" "));
     throw new Deno.errors.PermissionDenied();
   };
   using _system = imitate("windows", {
-    Command: commandThat(refuse, { pid: 8, kill: () => isKilled = true }),
+    Command: commandThat(refuse, { pid: 8, status: new Promise(() => {}), kill: () => isKilled = true }),
   });
   await new ProcessGroup(["job"], { JOB: "1" }).end(0);
-  assert(isKilled);
+  assert(isKilled && tried.includes("/T /F /PID 8"));
 });
 
 Deno.test("On macOS a process is recognized after a change of time zone", () => {
