@@ -320,7 +320,10 @@ function swapIds(text: string): string {
 }
 
 clusterTest(
-  unless(await whyNoProgram("bash"), "top and status --watch end without an error when their reader closes the pipe"),
+  unless(
+    await whyNoProgram("bash"),
+    "top and status --watch end without an error when their reader closes the pipe",
+  ),
   { inProcess: true, replicas: 1 },
   async (cluster) => {
     for (const verb of [["top"], ["status", "--watch"]]) {
