@@ -5,6 +5,15 @@ import { isMajority } from "./quorum.ts";
 /** A candidate repeats an unanswered request after one fifth of the election timeout. */
 const AGAIN_PARTS = 5;
 
+/** A member's part in elections, for pictures. */
+export interface ElectionView {
+  /** The rest of the election timer, as a part of its longest wait; undefined if it cannot start an election. */
+  readonly timerPart: number | undefined;
+  readonly vote: MemberName | undefined;
+  /** During a campaign, the answer of each voter; undefined where it is missing. */
+  readonly answers: readonly (boolean | undefined)[];
+}
+
 /** The votes for one candidate. */
 export class Ballot {
   readonly #candidate: MemberName;
@@ -27,6 +36,10 @@ export class Ballot {
     if (nowMs - this.#askedMs < this.#againMs) return [];
     this.#askedMs = nowMs;
     return voters.filter((voter) => !this.#votes.has(voter));
+  }
+
+  answersOf({ voters }: Membership): (boolean | undefined)[] {
+    return voters.map((voter) => this.#votes.get(voter));
   }
 
   onVote(from: MemberName, granted: boolean): void {

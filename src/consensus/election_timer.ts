@@ -46,6 +46,11 @@ export class ElectionTimer {
     return this.#expiresMs === Infinity ? 0 : this.#expiresMs;
   }
 
+  /** The time that is left, as a part of the longest wait. */
+  partLeft(nowMs: number): number {
+    return Math.max(0, this.expiresMs - nowMs) / (2 * this.#timeoutMs);
+  }
+
   /** Whether to start an election now. Starts the timer if not already running. */
   isExpired(nowMs: number): boolean {
     if (this.#expiresMs === Infinity) this.restart(nowMs);

@@ -36,7 +36,7 @@
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { mark } from "../base/mark.ts";
-import { Ballot } from "./ballot.ts";
+import { Ballot, type ElectionView } from "./ballot.ts";
 import { contradictionIn } from "./contradiction.ts";
 import type { RaftEffect } from "./effect.ts";
 import { Following } from "./following.ts";
@@ -147,6 +147,15 @@ export class Raft<C> {
   get deadlineMs(): number {
     if (this.#leading !== undefined) return this.#leading.deadlineMs;
     return this.#role === "follower" ? this.#timer.expiresMs : 0;
+  }
+
+  election(nowMs: number): ElectionView {
+    const isCampaigning = this.#role === "pre_candidate" || this.#role === "candidate";
+    return {
+      timerPart: this.#role !== "leader" && this.#mayCampaign ? this.#timer.partLeft(nowMs) : undefined,
+      vote: this.#vote,
+      answers: isCampaigning ? this.#ballot!.answersOf(this.#log.membership) : [],
+    };
   }
 
   tick(nowMs: number): void {

@@ -2,6 +2,7 @@
 import { compareVersions, type Operation } from "../checker/history/history.ts";
 import type { Kind } from "./plan.ts";
 import type { Asked, Run } from "./run.ts";
+import { carries } from "./traffic.ts";
 
 export interface Challenge {
   readonly kind: Kind;
@@ -11,6 +12,8 @@ export interface Challenge {
   /** A page of the manual, and a heading in it. */
   readonly manual: readonly [page: string, heading: string];
   isMet(run: Run): boolean;
+  /** What an attempt lacks; undefined before any attempt. Requires: the challenge is not met. */
+  nearMiss(run: Run): string | undefined;
 }
 
 export const CHALLENGES: Readonly<Record<string, Challenge>> = {
@@ -21,7 +24,21 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     why:
       "A get at ONE trusts a single copy, which may have missed a write. When puts and gets both use QUORUM, they always have a replica in common.",
     manual: ["guarantees", "levels"],
-    isMet: (run) => inOrder(succeeded(run, "put", "delete"), succeeded(run, "get"), isOlder),
+    isMet: (run) =>
+      succeeded(run, "get").some(({ operation: get }) =>
+        run.verdicts.operationsOn(get.key).some((write) =>
+          write.op !== "get" && write.outcome === "ok" && write.endedMs < get.invokedMs &&
+          isOlder(get, write, run)
+        )
+      ),
+    nearMiss(run): string | undefined {
+      const get = lastGet(run);
+      if (get === undefined) return undefined;
+      if (get.operation.outcome !== "ok") {
+        return "The get failed, so it read nothing. Which level needs no other replica?";
+      }
+      return "That answer was not stale. Ask a replica that has missed an acknowledged write.";
+    },
   },
   back: {
     kind: "bare",
@@ -32,7 +49,14 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     manual: ["guarantees", "levels"],
     isMet(run): boolean {
       const gets = succeeded(run, "get").filter(({ level }) => level === "QUORUM");
-      return inOrder(gets, gets, isOlder);
+      return inOrder(gets, gets, (get, earlier) => isOlder(get, earlier, run));
+    },
+    nearMiss(run): string | undefined {
+      const get = lastGet(run);
+      if (get === undefined) return undefined;
+      if (get.level !== "QUORUM") return `That get used ${get.level}. Both gets must use QUORUM.`;
+      if (get.operation.outcome !== "ok") return "The get failed: its replica must reach a majority.";
+      return "No get has gone back yet. One quorum must include a copy of the new value, and a later one must not.";
     },
   },
   lose: {
@@ -45,6 +69,15 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
     isMet: (run) =>
       run.members.every(({ isUp }) => isUp) &&
       succeeded(run, "put").some(({ operation }) => isLost(operation, run)),
+    nearMiss(run): string | undefined {
+      const put = lastPut(run);
+      if (put === undefined) return undefined;
+      if (put.outcome !== "ok") return "That put was not acknowledged, so nothing was promised.";
+      const absent = run.members.find(({ isUp, isPaused }) => !isUp || isPaused);
+      if (absent !== undefined) return `${absent.id} may still have the write. Let it run to find out.`;
+      const holder = run.members.find(({ id }) => run.has(id, put.key, put.version!));
+      return holder && `The write is still on the disk of ${holder.id}.`;
+    },
   },
   siblings: {
     kind: "siblings",
@@ -57,6 +90,9 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
       succeeded(run, "get").some(({ operation: { siblings = [] } }) =>
         siblings.filter(({ value }) => typeof value === "string").length > 1
       ),
+    nearMiss: (run) =>
+      lastGet(run) &&
+      "That get did not find two values. A put replaces all that its client has read or written.",
   },
   hint: {
     kind: "hints",
@@ -66,6 +102,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
       "The coordinator notes each write that a replica has missed. It delivers these hints when the replica is back.",
     manual: ["experiments", "hinted-handoff-alone"],
     isMet: (run) => run.repairedBy.has("hint"),
+    nearMiss: (run) => missedRepair(run, "The coordinator of the put must reach it to deliver a hint."),
   },
   read: {
     kind: "reads",
@@ -75,6 +112,7 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
       "The coordinator of a get compares the answers, and sends the newest version to the replicas that lack it. A key that nobody reads stays stale.",
     manual: ["experiments", "read-repair-alone"],
     isMet: (run) => run.repairedBy.has("repair"),
+    nearMiss: (run) => missedRepair(run, "A get must compare its copy with a newer one."),
   },
   merkle: {
     kind: "trees",
@@ -84,28 +122,76 @@ export const CHALLENGES: Readonly<Record<string, Challenge>> = {
       "Replicas compare trees of hashes every few seconds, and follow the branches that differ. So they find a stale key without sending the others.",
     manual: ["experiments", "merkle-trees"],
     isMet: (run) => run.repairedBy.has("merkle"),
+    nearMiss: (run) =>
+      missedRepair(run, "It must reach a newer copy, and trees are compared only every few seconds."),
   },
   deposed: {
     kind: "strong",
     task: "Try to make a deposed leader lie to a LINEARIZABLE get.",
     hint: "Isolate the leader, wait for the election, and put through the new leader. Then ask the old one.",
     why:
-      "It refused, although it had a value: a leader answers only after a majority has confirmed that it still leads. At ONE you would have got the old value.",
+      "It did not answer from its old copy: a leader answers only after a majority has confirmed that it still leads. At ONE you would have got the old value.",
     manual: ["guarantees", "strong-keyspaces"],
-    isMet(run): boolean {
-      const refused = run.asked.filter(({ isDeposed, level, operation: { op, outcome } }) =>
-        isDeposed && level === "LINEARIZABLE" && op === "get" && outcome === "fail"
-      );
-      return inOrder(
-        succeeded(run, "put"),
-        refused,
-        (get, put) =>
-          run.replica(get.coordinator).isUp &&
-          run.versionsOn(get.coordinator, put.key).every((own) => compareVersions(own, put.version!) < 0),
-      );
+    isMet: (run) => run.asked.some((get) => isEndedGet(get) && missedLie(get, run) === undefined),
+    nearMiss(run): string | undefined {
+      const get = run.asked.findLast(({ operation }) => operation.op === "get");
+      return get && missedLie(get, run);
     },
   },
 };
+
+/** Whether a run has just met its challenge. It is judged ten times in a simulated second. */
+export function meetsChallenge(run: Run): boolean {
+  const challenge = CHALLENGES[run.plan.challenge];
+  return run.nowMs % 100 === 0 && challenge?.kind === run.plan.kind && challenge.isMet(run);
+}
+
+/** Why a get gave no deposed leader the chance to lie; undefined if it did. */
+function missedLie({ isDeposed, level, copy, operation: get }: Asked, run: Run): string | undefined {
+  const id = get.coordinator;
+  if (!isDeposed) {
+    return `When you asked, ${id} was no deposed leader. Let the others elect a new leader, and then ask the old one.`;
+  }
+  if (level !== "LINEARIZABLE") {
+    return `A get at ${level} may be stale, so that is no lie. Ask at LINEARIZABLE.`;
+  }
+  const wasBehind = succeeded(run, "put", "delete").some(({ operation: write }) =>
+    write.key === get.key && write.endedMs < get.invokedMs && write.value !== copy[0]?.value &&
+    copy.every((own) => write.version !== undefined && compareVersions(own, write.version) < 0)
+  );
+  if (!wasBehind) {
+    return `${id} had the newest value. Put through the new leader, and ask before ${id} hears of it.`;
+  }
+  return run.replica(id).isPaused ? `${id} cannot answer while it is frozen. Thaw it.` : undefined;
+}
+
+function missedRepair(run: Run, advice: string): string | undefined {
+  const put = lastPut(run);
+  if (put?.outcome !== "ok") return put && "That put did not succeed. Try a lower level, or another replica.";
+  const absent = run.members.find(({ isUp, isPaused }) => !isUp || isPaused);
+  if (absent !== undefined) return `${absent.id} cannot be repaired until it runs again.`;
+  const stale = run.members.find(({ id }) =>
+    run.versionsOn(id, put.key).every((own) => compareVersions(own, put.version!) < 0)
+  );
+  return stale
+    ? `${stale.id} lacks the put. ${advice}`
+    : "No replica lacks the put, so there is nothing to repair.";
+}
+
+function isEndedGet({ operation, endedMs }: Asked): boolean {
+  return operation.op === "get" && endedMs !== undefined;
+}
+
+function lastGet(run: Run): Asked | undefined {
+  return run.asked.findLast(isEndedGet);
+}
+
+/** The person's last put that has ended. The first request is the page's own. */
+function lastPut(run: Run): Operation | undefined {
+  return run.asked.slice(1).findLast(({ operation, endedMs }) =>
+    operation.op === "put" && endedMs !== undefined
+  )?.operation;
+}
 
 function succeeded(run: Run, ...ops: Operation["op"][]): Asked[] {
   return run.asked.filter(({ operation: { op, outcome } }) => outcome === "ok" && ops.includes(op));
@@ -122,10 +208,14 @@ function inOrder(
   );
 }
 
-/** A get without a version proves nothing: the key may have been deleted, and its tombstone removed. */
-function isOlder(get: Operation, earlier: Operation): boolean {
-  return get.value !== earlier.value && get.version !== undefined && earlier.version !== undefined &&
-    compareVersions(get.version, earlier.version) < 0;
+function isOlder(get: Operation, earlier: Operation, run: Run): boolean {
+  if (get.value === earlier.value || earlier.version === undefined) return false;
+  if (get.version !== undefined) return compareVersions(get.version, earlier.version) < 0;
+  // The get found nothing. That is the older state, unless a delete explains it, whose tombstone may be gone.
+  return run.verdicts.operationsOn(get.key).every(({ op, outcome, version }) =>
+    op !== "delete" || outcome === "fail" ||
+    (version !== undefined && compareVersions(version, earlier.version!) < 0)
+  );
 }
 
 /** Whether a put is the last write of its key, and neither on a disk nor on the way to one. */
@@ -135,5 +225,5 @@ function isLost(put: Operation, run: Run): boolean {
   );
   return isLast &&
     run.members.every(({ id, isPaused }) => !isPaused && !run.has(id, put.key, put.version!)) &&
-    run.traffic.flights.every(({ kind }) => kind === "heartbeat");
+    run.traffic.flights.every((flight) => !carries(flight, put.version!));
 }

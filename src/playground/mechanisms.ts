@@ -9,7 +9,7 @@ import type { SimReplica } from "../sim/world/sim_replica.ts";
 import { wallMsOf } from "../versions/stamp.ts";
 import { bytesText } from "../view/machines.ts";
 import { type Child, h, type Markup, picture, tint } from "../view/pictures/markup.ts";
-import { type DrawnLog, RAFT_NOTE, raftPicture } from "../view/pictures/raft.ts";
+import { type DrawnEntry, type DrawnLog, RAFT_NOTE, raftPicture } from "../view/pictures/raft.ts";
 import { meter, movePicture, ringPicture } from "../view/pictures/ring.ts";
 import { KEYSPACE, type Run } from "./run.ts";
 
@@ -26,13 +26,13 @@ function panel(title: string, note: string, ...content: Child[]): Markup {
 function logs(run: Run): Markup {
   return panel(
     "Raft's logs",
-    `Colors are terms; grey entries were applied and dropped. ${RAFT_NOTE}`,
+    `Each entry has its term, such as t1; empty ones were applied and dropped. ${RAFT_NOTE}`,
     raftPicture(KEYSPACE, run.members.map(logOf)),
   );
 }
 
 function logOf({ id, groups: [group], engine }: SimReplica): DrawnLog {
-  const entries = new Map<number, { term: number; text: string }>();
+  const entries = new Map<number, DrawnEntry>();
   const range = {
     ...groupRange(KEYSPACE, "l"),
     begin: logKey(KEYSPACE, Math.max(0, (group?.last ?? 0) - 100)),
@@ -46,7 +46,11 @@ function logOf({ id, groups: [group], engine }: SimReplica): DrawnLog {
         : leader
         ? "leader"
         : "group";
-      entries.set(indexOf(key) + at, { term, text });
+      entries.set(indexOf(key) + at, {
+        term,
+        text,
+        isValue: command?.op === "write" && command.value === text,
+      });
     });
   }
   return { id, group, entries };

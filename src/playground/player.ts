@@ -1,9 +1,10 @@
 /** The state of the page: a run, the passing of its time, and what the person has chosen. @module */
 import type { Level } from "../protocol/level.ts";
 import { COLORS } from "../view/pictures/markup.ts";
-import { CHALLENGES } from "./challenges.ts";
+import { CHALLENGES, meetsChallenge } from "./challenges.ts";
 import { type Action, ACTIONS_MAX, encodeLink, parseLink, type Plan, RUN_MS_MAX } from "./plan.ts";
 import { FIRST_KEY, Run, STEP_MS } from "./run.ts";
+import { Solutions, SOLVED } from "./solutions.ts";
 import type { Flight } from "./traffic.ts";
 
 const FIRST: Omit<Plan, "actions"> = { seed: 1, replicas: 3, kind: "quorum", challenge: "stale" };
@@ -22,7 +23,9 @@ export interface Browser {
 
 export class Player {
   run!: Run;
-  readonly solved = new Set<string>();
+  solved!: Solutions;
+  /** The message that is open. */
+  flight: Flight | undefined;
   /** Whether this run has met its challenge. */
   isMet = false;
   notice = "";
@@ -52,11 +55,13 @@ export class Player {
   }
 
   get isSeeking(): boolean {
-    return this.#next !== undefined || this.#actions.length > 0 ||
+    return this.#next !== undefined || this.#actions.length > 0 || this.solved.isChecking ||
       !this.isPlaying && this.run.nowMs !== Math.ceil(this.shownMs / STEP_MS) * STEP_MS;
   }
 
-  open(link: string): void {
+  open(address: string): void {
+    const [link = "", ...claims] = address.split(SOLVED);
+    this.solved = new Solutions(claims);
     const parsed = parseLink(link, Object.keys(CHALLENGES));
     this.#begin(parsed.ok ? parsed.value.plan : { ...FIRST, actions: [] });
     if (parsed.ok) [this.shownMs, this.isPlaying] = [parsed.value.atMs, parsed.value.atMs === 0];
@@ -94,6 +99,16 @@ export class Player {
     if (action.length > 3) this.opened = undefined;
   }
 
+  /** Handles a click on a replica, a link or a message. */
+  pick(first: string, second: string | undefined): void {
+    if (second === undefined) this.through = first;
+    else if (first !== "message") this.act(["cut", first, second]);
+    else {
+      this.flight = this.run.traffic.flights.find(({ serial }) => serial === Number(second));
+      this.isPlaying = false;
+    }
+  }
+
   /** Goes to a time, and pauses. Later actions happen again, unless a new one replaces them. */
   seek(ms: number): void {
     [this.shownMs, this.isPlaying] = [Math.max(0, Math.min(ms, RUN_MS_MAX)), false];
@@ -112,11 +127,15 @@ export class Player {
 
   /** Lets this much real time pass. Requires: the last call has ended. */
   async frame(realMs: number): Promise<void> {
+    if (this.solved.isChecking && !await this.solved.checkNext()) {
+      this.notice = "A solution in this link does not solve its challenge, so it does not count.";
+    }
     if (this.#next === undefined && this.shownMs <= this.run.nowMs - STEP_MS) this.#next = this.run.plan;
     for (let plan; (plan = this.#next) !== undefined;) {
       this.#next = undefined;
       this.run = await Run.start(plan);
       [this.isMet, this.opened] = [false, undefined];
+      this.flight = undefined;
     }
     const { run, browser } = this;
     if (run.nowMs >= this.shownMs) {
@@ -131,7 +150,7 @@ export class Player {
     if (run.nowMs < this.shownMs) return;
     this.#awaitsMessage = false;
     if (run.nowMs >= RUN_MS_MAX) [this.isPlaying, this.notice] = [false, FULL];
-    browser.setLink(encodeLink(run.plan, run.nowMs));
+    browser.setLink(encodeLink(run.plan, run.nowMs) + this.solved.encode());
   }
 
   #planActions(): void {
@@ -148,9 +167,10 @@ export class Player {
     const { run } = this;
     const sinceMs = run.sim.world.queue.nowMs;
     await run.step();
-    const challenge = CHALLENGES[run.plan.challenge];
-    this.isMet ||= run.nowMs % 100 === 0 && challenge?.kind === run.plan.kind && challenge.isMet(run);
-    if (this.isMet) this.solved.add(run.plan.challenge);
+    if (!this.isMet && meetsChallenge(run)) {
+      this.isMet = true;
+      this.solved.add(run);
+    }
     const isNews = ({ kind, sentMs, dueMs }: Flight): boolean => {
       const middleMs = (sentMs + dueMs) / 2;
       return (this.showsHeartbeats || kind !== "heartbeat") && middleMs > sinceMs &&

@@ -21,8 +21,9 @@ import { settle } from "../sim/world/settle.ts";
 import type { SimReplica } from "../sim/world/sim_replica.ts";
 import { decodeRecord } from "../versions/record.ts";
 import type { Version } from "../versions/version.ts";
+import { lostMajority } from "./outage.ts";
 import { type Action, KINDS, type Plan, REPLICAS_MAX } from "./plan.ts";
-import { type Flight, type MessageKind, offeredBy, serves, Traffic } from "./traffic.ts";
+import { carries, type Flight, type MessageKind, offeredBy, serves, Traffic } from "./traffic.ts";
 import { Verdicts } from "./verdicts.ts";
 
 export const KEYSPACE = "main";
@@ -41,8 +42,10 @@ const AFTERMATH_MS = 400;
 export interface Asked {
   readonly level: Level;
   readonly flights: Flight[];
-  /** Whether the coordinator was the leader, and did not know of a later one. */
+  /** Whether the coordinator had been the leader before a later one. */
   readonly isDeposed: boolean;
+  /** The coordinator's copy when the request was made. */
+  readonly copy: readonly Version[];
   operation: Operation;
   /** Set with the answer. */
   endedMs?: number;
@@ -59,6 +62,9 @@ export class Run {
   readonly clocksS = new Map<string, number>();
   /** The kinds of message that have brought a replica a version that it lacked, and then stored. */
   readonly repairedBy = new Set<MessageKind>();
+  readonly wiped = new Set<string>();
+  /** Whether Raft has begun a new group after the loss of all disks. */
+  isRefounded = false;
   hasLoad = false;
   addedCount = 0;
   /** The number of actions of the plan that have happened. */
@@ -69,6 +75,7 @@ export class Run {
   /** By replica: the last term in which it has sent appends. */
   readonly #led = new Map<string, number>();
   #offers: { readonly flight: Flight; readonly key: string; readonly version: Version }[] = [];
+  #firstGroup: string | undefined;
   readonly #busy = new Set<number>();
 
   private constructor(plan: Plan) {
@@ -104,6 +111,7 @@ export class Run {
         sim.placedIn(KEYSPACE).copies
     );
     run.originMs = sim.world.queue.nowMs;
+    run.#firstGroup = run.replica("r1").groups[0]?.group;
     return run;
   }
 
@@ -144,6 +152,8 @@ export class Run {
     await this.#pass(STEP_MS);
     const { nowMs } = this.sim.world.queue;
     this.traffic.forget(nowMs - STEP_MS);
+    this.isRefounded ||= this.#firstGroup !== undefined && this.wiped.size >= this.plan.replicas &&
+      this.members.some(({ groups }) => (groups[0]?.group ?? this.#firstGroup) !== this.#firstGroup);
     this.#offers = this.#offers.filter(({ flight }) => nowMs < flight.dueMs + AFTERMATH_MS);
     for (const { flight, key, version } of this.#offers) {
       if (this.has(flight.to, key, version)) this.repairedBy.add(flight.kind);
@@ -180,6 +190,8 @@ export class Run {
       case "pause":
         return replica.isPaused ? replica.resume() : replica.pause();
       case "wipe":
+        this.wiped.add(id);
+        this.#led.delete(id);
         replica.crash("wipe");
         return replica.start();
       case "slow":
@@ -231,11 +243,11 @@ export class Run {
 
   #ask(id: string, request: KeyRequest): void {
     const term = Math.max(0, ...this.#led.values());
-    const { groups: [group], isPaused } = this.replica(id);
     const asked: Asked = {
       level: request.level!,
       flights: [],
-      isDeposed: !isPaused && group !== undefined && group.term === this.#led.get(id) && group.term < term,
+      isDeposed: this.replica(id).isUp && (this.#led.get(id) ?? term) < term,
+      copy: this.versionsOn(id, String(request.key)),
       operation: this.#send(
         id,
         request,
@@ -269,9 +281,25 @@ export class Run {
     workload.ask(client, request, (operation, result) => {
       this.#busy.delete(client);
       end(operation);
-      done?.(operation, result.ok || operation.outcome === "ok" ? undefined : causeOf(result.failure));
+      if (result.ok || operation.outcome === "ok") return done?.(operation, undefined);
+      const lost = result.failure.code === "no_leader" ? lostMajority(this) : undefined;
+      done?.(operation, lost ?? causeOf(result.failure));
     }, { isBlind: this.plan.kind !== "siblings" });
     return open;
+  }
+
+  /** A coordinator repairs its own copy from the answers to a get, without a further message. */
+  #onCopy(flight: Flight, recent: readonly Asked[]): void {
+    const { from, to } = flight;
+    for (const { operation: { op, key, coordinator } } of recent) {
+      if (op !== "get" || coordinator !== to) continue;
+      const [version] = this.versionsOn(from, key);
+      if (version === undefined || this.has(to, key, version)) continue;
+      const isComing = this.traffic.flights.some((each) =>
+        each.kind === "write" && each.to === to && carries(each, version)
+      );
+      if (!isComing) this.#offers.push({ flight: { ...flight, kind: "repair" }, key, version });
+    }
   }
 
   #onLine(
@@ -295,6 +323,7 @@ export class Run {
     return () =>
       flights.forEach((flight, at) => {
         flight.hasArrived = true;
+        if (flight.kind === "read" && flight.isAnswer) this.#onCopy(flight, recent);
         if (flight.kind === "write" || this.repairedBy.has(flight.kind)) return;
         for (const { key, versions: [version] } of offeredBy(messages[at]!)) {
           if (version && !this.has(to, String(key), version)) {

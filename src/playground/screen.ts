@@ -6,6 +6,7 @@ import { type Child, h, type Markup } from "../view/pictures/markup.ts";
 import { CHALLENGES } from "./challenges.ts";
 import { requestDiagram, violationDiagram, violationText } from "./diagrams.ts";
 import { chip, mechanisms } from "./mechanisms.ts";
+import { outageOf } from "./outage.ts";
 import {
   CLOCKS_S,
   isText,
@@ -17,11 +18,15 @@ import {
   TEXT_CHARS_MAX,
 } from "./plan.ts";
 import type { Player } from "./player.ts";
-import { type Asked, STEP_MS } from "./run.ts";
-import { MESSAGE_KINDS } from "./traffic.ts";
+import { type Asked, KEYSPACE, STEP_MS } from "./run.ts";
+import { type Flight, MESSAGE_KINDS } from "./traffic.ts";
 
 const SPEEDS = [[0.05, "slow motion"], [0.25, "¼ speed"], [1, "real time"], [4, "4 × speed"]] as const;
 const REQUESTS_MAX = 8;
+const ELECTION_NOTE =
+  "The line around a replica is its election timer, which the leader's messages restart. " +
+  "When it runs out, the replica asks who would vote for it: a pre-vote, in which its term stays the same. " +
+  "Only with a majority does it become a candidate in a new term. A full dot is a yes, and a cross is a no.";
 
 export function screen(player: Player): Markup[] {
   const { run, notice } = player;
@@ -38,6 +43,8 @@ export function screen(player: Player): Markup[] {
         {},
         h("section.stage", {}, stage(player), legend(player)),
         h("section.controls", {}, faults(player), time(player)),
+        run.plan.kind === "strong" &&
+          h("section", {}, h("h2", {}, "Elections"), h("p.note", {}, ELECTION_NOTE)),
         mechanisms(run, player.key),
       ),
       h(
@@ -45,6 +52,7 @@ export function screen(player: Player): Markup[] {
         {},
         challenge(player),
         requestForm(player),
+        player.flight && openedMessage(player, player.flight),
         violation && proof(violation),
         requests(player),
       ),
@@ -111,7 +119,9 @@ function verdict(
   { run }: Player,
   { violation, isUnknown }: { readonly violation: Violation | undefined; readonly isUnknown: boolean },
 ): Markup {
-  const [complaint] = run.sim.world.complaints;
+  // The simulator compares the terms and entries of a new group with those of the lost one.
+  const complaint = run.sim.world.complaints.find(({ kind }) => kind !== "agreement" || !run.isRefounded);
+  const outage = run.plan.kind === "strong" ? outageOf(run) : undefined;
   const [look, title, text] = complaint
     ? ["bad", "The simulator objects.", complaint.sentence]
     : violation
@@ -126,9 +136,9 @@ function verdict(
     ? ["good", "No invented values.", "Every value that was read had been written."]
     : ["good", "Linearizable so far.", "A single copy could have given every answer."];
   return h(
-    `div.verdict.${look}`,
+    `div.verdict.${outage && look === "good" ? "notable" : look}`,
     {},
-    h("p", { role: "status" }, h("b", {}, title), ` ${text}`),
+    h("p", { role: "status" }, h("b", {}, title), ` ${text}`, outage && h("b", {}, ` ${outage}`)),
     h("span.note", {}, `${counted(run.verdicts.endedCount, "request")} checked`),
   );
 }
@@ -139,7 +149,11 @@ function proof({ operations }: Violation): Markup {
     {},
     h("h2", {}, "The checker's proof"),
     violationDiagram(operations),
-    h("p.note", {}, "No single copy could answer like this. Only the level LINEARIZABLE rules it out."),
+    h(
+      "p.note",
+      {},
+      "No single copy could answer like this. Only the level LINEARIZABLE rules it out, while a majority keeps its disks.",
+    ),
   );
 }
 
@@ -149,11 +163,17 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
     const values = run.versionsOn(id, key).map(({ value }) => value);
     const live = values.filter((value) => value !== undefined);
     const clockS = run.clocksS.get(id);
-    const faults = [isPaused && "frozen", run.slowed.has(id) && "slow", clockS && clockText(clockS)].filter((
-      each,
-    ) => typeof each === "string");
+    const group = status?.groups?.[0];
+    const faults = [
+      isPaused && "frozen",
+      run.slowed.has(id) && "slow",
+      clockS && clockText(clockS),
+      group?.voter === false && "no vote",
+      group?.voter && group.leader === undefined && "no leader",
+    ].filter((each) => typeof each === "string");
+    const election = run.replica(id).election(KEYSPACE);
     const copy = live.length > 0 ? live : values.length > 0 ? "deleted" : "no copy";
-    return { id, status, isChosen: id === through, ...status && { faults, copy } };
+    return { id, status, isChosen: id === through, ...status && { faults, copy, election } };
   });
   const atMs = run.originMs + Math.min(shownMs, run.nowMs);
   const messages = run.traffic.flights.flatMap((flight) => {
@@ -163,6 +183,20 @@ function stage({ run, key, through, shownMs, showsHeartbeats, browser }: Player)
     return isShown ? [{ ...flight, part: browser.prefersStill ? 0.3 : part }] : [];
   });
   return clusterPicture(replicas, { isCut, mayCut: true, messages });
+}
+
+function openedMessage(player: Player, { from, to, kind, isAnswer, message }: Flight): Markup {
+  return h(
+    "section.opened",
+    {},
+    h(
+      "div.row",
+      {},
+      h("h2", {}, `From ${from} to ${to}: ${MESSAGE_KINDS[kind]}${isAnswer ? " (answer)" : ""}`),
+      button("Close", () => player.flight = undefined, { class: "apart" }),
+    ),
+    h("pre", { tabindex: 0 }, JSON.stringify(message, undefined, 2)),
+  );
 }
 
 function clockText(seconds: number): string {
@@ -179,6 +213,7 @@ function legend(player: Player): Markup {
       {},
       kinds.map((kind) => h(`span.${kind}`, {}, MESSAGE_KINDS[kind])),
       h("span.forward.hollow", {}, "answer"),
+      "Click a message to open it.",
     ),
     toggle("Heartbeats", player.showsHeartbeats, () => player.showsHeartbeats = !player.showsHeartbeats),
   );
@@ -245,6 +280,9 @@ function challenge(player: Player): Markup {
     })
   );
   const { task, hint, why, manual } = CHALLENGES[chosen] ?? {};
+  // The player notices a solution a moment later.
+  const isOpen = !player.isMet && CHALLENGES[chosen]?.isMet(player.run) === false;
+  const miss = isOpen && CHALLENGES[chosen]!.nearMiss(player.run);
   const next = names.find((name) => !player.solved.has(name));
   const body: Child[] = manual === undefined
     ? [h("p.note", {}, "Click a link to cut it, and a replica to use or break it. Or take a challenge.")]
@@ -259,6 +297,7 @@ function challenge(player: Player): Markup {
       ),
     ]
     : [
+      miss && h("p.notable", { id: "miss" }, miss),
       player.showsHint
         ? h("p.note", {}, hint)
         : button("Show a hint", () => player.showsHint = true, { class: "link" }),
@@ -268,6 +307,12 @@ function challenge(player: Player): Markup {
     {},
     h("div.row.tabs", {}, h("h2", {}, "Challenges"), tabs),
     h("div", { "aria-live": "polite" }, h("h3", {}, task ?? "Free play"), body),
+    player.solved.count > 0 &&
+      h(
+        "p.note",
+        {},
+        `${player.solved.count} of ${names.length} solved. The address of this page proves it.`,
+      ),
   );
 }
 

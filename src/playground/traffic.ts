@@ -18,6 +18,8 @@ export const MESSAGE_KINDS = {
 export type MessageKind = keyof typeof MESSAGE_KINDS;
 
 export interface Flight {
+  readonly serial: number;
+  readonly message: Message;
   readonly from: string;
   readonly to: string;
   readonly kind: MessageKind;
@@ -34,6 +36,7 @@ export class Traffic {
   flights: Flight[] = [];
   /** The kinds that the run has had. */
   readonly kinds = new Set<MessageKind>();
+  #count = 0;
   readonly #questions = new Map<
     string,
     { readonly kind: MessageKind; readonly diagram: Flight[] | undefined }
@@ -51,7 +54,7 @@ export class Traffic {
     if (answers) this.#questions.delete(name);
     else if (question.kind !== "heartbeat") this.#questions.set(name, question);
     if (this.#questions.size > QUESTIONS_MAX) this.#questions.delete(this.#questions.keys().next().value!);
-    const flight = { ...way, kind: question.kind, isAnswer: answers };
+    const flight = { ...way, serial: this.#count++, message, kind: question.kind, isAnswer: answers };
     question.diagram?.push(flight);
     this.flights.push(flight);
     this.kinds.add(flight.kind);
@@ -116,6 +119,13 @@ export function serves(
   }
   return op !== "get" && message.type === "group" && message.body.kind === "append" &&
     message.body.entries.some(({ command }) => command && isOwn(command));
+}
+
+export function carries({ message }: Flight, { stamp }: { readonly stamp: number }): boolean {
+  const versions = "versions" in message
+    ? message.versions
+    : offeredBy(message).flatMap((entry) => entry.versions);
+  return versions.some((each) => each.stamp === stamp);
 }
 
 /** The versions that a message offers to its receiver. */

@@ -15,6 +15,7 @@ import { CEILING_KEY, decodeStamp, KEYS_KEY } from "../placement/store_keys.ts";
 import type { Now } from "../ports.ts";
 import { READ_BYTES_IN_FLIGHT_MAX } from "../protocol/limits.ts";
 import type { DirectoryState, Status } from "../protocol/status.ts";
+import type { ElectionView } from "../consensus/ballot.ts";
 import type { Version } from "../versions/version.ts";
 import type { Taking } from "./configuration/adoption.ts";
 import { type Part, Parts } from "./parts.ts";
@@ -357,6 +358,10 @@ export class Replica {
   /** The applied value of a strong key, which reaches the store a little later. */
   appliedValue(keyspace: string, key: string): Version | undefined {
     return this.#parts.groups.get(keyspace)?.state.get(key);
+  }
+
+  election(keyspace: string, nowMs: number): ElectionView | undefined {
+    return this.#parts.groups.get(keyspace)?.election(nowMs);
   }
 
   /** The answer to a `status` request. */

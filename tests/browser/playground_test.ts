@@ -5,6 +5,7 @@ import { writePlayground } from "../../scripts/playground.ts";
 import { CHALLENGES } from "../../src/playground/challenges.ts";
 import { parseLink } from "../../src/playground/plan.ts";
 import { Run } from "../../src/playground/run.ts";
+import { SOLVED } from "../../src/playground/solutions.ts";
 import { browserTest, launch } from "./chromium.ts";
 
 /** For each challenge, the clicks of a near miss, and those that then solve it. `old` and `new` are the leaders. */
@@ -44,6 +45,7 @@ async function solveAll(page: Page): Promise<void> {
     for (const [count, clicks] of CLICKS[name]!.entries()) {
       await click(page, `${clicks}, +3 s`, leaders);
       assertEquals(await page.locator("#solved").count(), count, `${name}: ${clicks}`);
+      assertEquals(await page.locator("#miss").count(), 1 - count, `${name}: ${clicks}`);
     }
     if (name === "stale") assertMatch(await page.innerText(".verdict"), /Not linearizable.*r3 got blue.*orange/);
     await click(page, "Read the manual");
@@ -63,7 +65,8 @@ async function repeatLink(page: Page, url: string): Promise<void> {
   await page.goto(`${url}#${link}`);
   await settled(page);
   assertEquals(await page.innerText("#trace"), hash);
-  const parsed = parseLink(link, []);
+  assertStringIncludes(await page.innerText(".challenge"), "8 of 8 solved");
+  const parsed = parseLink(link.split(SOLVED)[0]!, []);
   assert(parsed.ok);
   const run = await Run.start(parsed.value.plan);
   while (run.nowMs < parsed.value.atMs) await run.step();
@@ -90,6 +93,8 @@ async function useKeyboard(page: Page): Promise<void> {
   const before = await place();
   await click(page, "Heal all");
   assertEquals(await place(), before);
+  await page.locator("circle.message.write").last().press("Enter");
+  assertStringIncludes(await page.innerText(".opened"), '"value": "orange"');
 }
 
 browserTest("The playground judges its challenges, repeats a link, keeps text as text, and takes keys", async () => {

@@ -49,5 +49,5 @@ async function frame(nowMs) {
 }
 
 for (const type of ["click", "change", "keydown"]) root.addEventListener(type, () => root.ariaBusy = true);
-listenForPicks(root, (id, peer) => peer === undefined ? player.through = id : player.act(["cut", id, peer]));
+listenForPicks(root, (id, peer) => player.pick(id, peer));
 requestAnimationFrame(frame);

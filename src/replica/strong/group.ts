@@ -6,6 +6,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
+import type { ElectionView } from "../../consensus/ballot.ts";
 import type { GroupName } from "../../messages/heartbeat.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
@@ -125,6 +126,12 @@ export class Group {
     const { state, raft, isReplacing } = this.#member;
     const isChanging = isReplacing || this.isRestoring || state === "listening";
     return this.hasState && !isChanging ? raft!.deadlineMs : 0;
+  }
+
+  /** Here `vote` is the id of a replica. */
+  election(nowMs: number): ElectionView | undefined {
+    const view = this.#member.raft?.election(nowMs);
+    return view && { ...view, vote: view.vote && replicaOf(view.vote) };
   }
 
   /** The group of this member; undefined if it has none. */

@@ -224,6 +224,10 @@ export class SimReplica implements SimEndpoint {
     return this.#machine?.appliedValue(keyspace, key);
   }
 
+  election(keyspace: string): ReturnType<Replica["election"]> {
+    return this.#machine?.election(keyspace, this.#now().monotonicMs);
+  }
+
   /** See `Replica.restMs`. */
   get restMs(): number {
     return this.#machine?.restMs() ?? 0;

@@ -14,9 +14,19 @@ export interface DrawnReplica {
   readonly copy?: readonly string[] | string;
   /** Set if the replica can be chosen. */
   readonly isChosen?: boolean;
+  readonly election?: DrawnElection | undefined;
+}
+
+/** See `ElectionView`. */
+interface DrawnElection {
+  readonly timerPart: number | undefined;
+  readonly vote: string | undefined;
+  readonly answers: readonly (boolean | undefined)[];
 }
 
 export interface DrawnMessage {
+  /** A click picks `message` and this number. */
+  readonly serial: number;
   readonly from: string;
   readonly to: string;
   /** The part of the way that lies behind it. */
@@ -72,8 +82,10 @@ export function clusterPicture(
     })
   );
   const dots = messages.filter(({ from, to }) => points.has(from) && points.has(to)).map((message) => {
-    const { x, y } = between(points.get(message.from)!, points.get(message.to)!, 0.12 + 0.76 * message.part);
+    const { x, y } = onArc(points.get(message.from)!, points.get(message.to)!, message.part);
     return h(`circle.message.${message.kind}${message.isAnswer ? ".answer" : ""}`, {
+      ...pressable(`Open the message from ${message.from} to ${message.to}`),
+      "data-pick": `message ${message.serial}`,
       cx: x,
       cy: y,
       r: message.kind === "heartbeat" ? 3 : 6.5,
@@ -95,7 +107,7 @@ function sees({ status }: DrawnReplica, peer: DrawnReplica): boolean {
   return status?.peers.some(({ id, alive }) => id === peer.id && alive) ?? false;
 }
 
-function card({ id, status, faults = [], copy, isChosen }: DrawnReplica, { x, y }: Point): Markup {
+function card({ id, status, faults = [], copy, isChosen, election }: DrawnReplica, { x, y }: Point): Markup {
   const troubles = status === undefined
     ? faults.length > 0 ? faults : ["down"]
     : [...isCutOff(status) ? ["cut off"] : [], ...faults, stateOf(status)].filter((word) => word !== "ready");
@@ -108,11 +120,8 @@ function card({ id, status, faults = [], copy, isChosen }: DrawnReplica, { x, y 
     : "well";
   const roles = status?.groups?.map(({ role }) => role) ?? [];
   const hints = status?.peers.reduce((sum, { hints }) => sum + hints, 0) ?? 0;
-  const badge = roles.includes("leader")
-    ? "leader"
-    : roles.some((role) => role.endsWith("candidate"))
-    ? "candidate"
-    : hints > 0 && counted(hints, "hint");
+  const role = (["leader", "candidate", "pre_candidate"] as const).find((each) => roles.includes(each));
+  const badge = role?.replace("pre_candidate", "pre-vote") ?? (hints > 0 && counted(hints, "hint"));
   const shown = copy ?? troubles[0] ?? "ready";
   const label = [id, badge, shown, ...troubles].flat().filter(Boolean).join(", ");
   const button = isChosen !== undefined &&
@@ -124,6 +133,7 @@ function card({ id, status, faults = [], copy, isChosen }: DrawnReplica, { x, y 
     h("rect.box", { x: -53, y: -34, width: 106, height: 68, rx: 14 }),
     h(id.length > 8 ? "text" : "text.name", { y: -12 }, shortened(id, 12)),
     typeof shown === "string" ? h("text.faint", { y: 15 }, shown) : h("g", {}, pills(shown)),
+    election && electionMarks(election),
     badge &&
       h(
         `g.badge.${roles.includes("leader") ? "tint3" : "tint6"}`,
@@ -132,6 +142,25 @@ function card({ id, status, faults = [], copy, isChosen }: DrawnReplica, { x, y 
         h("text", { y: -36 }, badge),
       ),
     h("text.trouble", { y: 51 }, troubles.slice(copy === undefined ? 1 : 0).join(", ")),
+  );
+}
+
+/** The timer runs around the card. The answers to a campaign are left of the name, and the own vote is right of it. */
+function electionMarks({ timerPart, vote, answers }: DrawnElection): Markup {
+  // Turned, so that the badge does not hide the last part of the wait.
+  const outline = { x: -58, y: -39, width: 116, height: 78, rx: 19, pathLength: 1, transform: "rotate(180)" };
+  return h(
+    "g.vote",
+    {},
+    timerPart !== undefined && h("rect.timer", { ...outline, "stroke-dasharray": `${timerPart} 1` }),
+    vote !== undefined &&
+      [h("text.faint.small", { x: 32, y: -19 }, "voted"), h("text.faint.small", { x: 32, y: -7 }, vote)],
+    answers.map((answer, at) => {
+      const x = -42 + 11 * (at % 3);
+      const y = -16 + 11 * Math.floor(at / 3);
+      if (answer === false) return h("text.trouble", { x, y }, "×");
+      return h(answer ? "circle.ballot.dot" : "circle.ballot", { cx: x, cy: y, r: 4 });
+    }),
   );
 }
 
@@ -164,6 +193,13 @@ function layOut(ids: readonly string[]): { points: Map<string, Point>; size: [nu
     y: Math.round(ys[at]! - top + 50),
   }]);
   return { points: new Map(points), size: [width, Math.max(...ys) - top + 112] };
+}
+
+/** Messages pass beside the handle of their link, so that both can be clicked. */
+function onArc(from: Point, to: Point, part: number): Point {
+  const { x, y } = between(from, to, 0.12 + 0.76 * part);
+  const aside = 21 * Math.sin(Math.PI * part) / Math.hypot(to.x - from.x, to.y - from.y);
+  return { x: x - aside * (to.y - from.y), y: y + aside * (to.x - from.x) };
 }
 
 function between(from: Point, to: Point, part: number): Point {

@@ -2,11 +2,18 @@
 import type { GroupStatus } from "../../protocol/status.ts";
 import { h, type Markup, picture, shortened, tint } from "./markup.ts";
 
+export interface DrawnEntry {
+  readonly term: number;
+  readonly text: string;
+  /** Whether the text is a value, which gives the entry its color. */
+  readonly isValue: boolean;
+}
+
 export interface DrawnLog {
   readonly id: string;
   readonly group: GroupStatus | undefined;
   /** By index. A status does not have them. */
-  readonly entries?: ReadonlyMap<number, { readonly term: number; readonly text: string }>;
+  readonly entries?: ReadonlyMap<number, DrawnEntry>;
 }
 
 const [COUNT, LEFT, WIDTH, HEIGHT] = [7, 112, 46, 42];
@@ -20,7 +27,9 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
     const cells = indexes.filter((index) => index <= last).map((index) => {
       const entry = entries?.get(index);
       return h(
-        `g.entry.${entries && !entry ? "forward" : tint(entry?.term ?? 0)}${index > commit ? ".open" : ""}`,
+        `g.entry.${entries && !entry?.isValue ? "forward" : tint(entry?.text ?? 0)}${
+          index > commit ? ".open" : ""
+        }`,
         { transform: `translate(${xOf(index) + WIDTH / 2} 0)` },
         h("rect", { x: 3 - WIDTH / 2, y: -16, width: WIDTH - 6, height: 32, rx: 6 }),
         entry &&
@@ -33,7 +42,7 @@ export function raftPicture(keyspace: string, logs: readonly DrawnLog[]): Markup
       h(
         role === "leader" ? "text.start.strong" : "text.start",
         { y: -7 },
-        `${shortened(id, 5)} ${role.replace("pre_", "")}`,
+        `${shortened(id, 5)} ${role.replace("pre_candidate", "pre-vote")}`,
       ),
       group && h("text.start.faint.small", { y: 9 }, `term ${term}`),
       group && last < first && h("text.start.faint", { x: LEFT + 4 }, `the log ends at ${last}`),

@@ -1,0 +1,27 @@
+/** Explains why Raft has no leader, or has lost its data. @module */
+import { listed } from "../base/counted.ts";
+import type { SimReplica } from "../sim/world/sim_replica.ts";
+
+interface Cluster {
+  readonly members: readonly SimReplica[];
+  readonly wiped: ReadonlySet<string>;
+  readonly isRefounded: boolean;
+}
+
+/** A wiped replica knows only who is live. The page sees all disks, and so can tell who has lost a vote. */
+export function lostMajority({ members, wiped }: Cluster): string | undefined {
+  const lost = members.filter((each) => wiped.has(each.id) && each.groups[0]?.voter === false);
+  if (2 * lost.length < members.length) return undefined;
+  return `${
+    listed(lost.map(({ id }) => id))
+  } lost their votes with their disks, so no majority is left to elect a leader. ` +
+    "If they voted anyway, acknowledged writes could vanish.";
+}
+
+export function outageOf(run: Cluster): string | undefined {
+  if (!run.members.some(({ groups, isPaused }) => !isPaused && groups[0]?.role === "leader")) {
+    return `No leader is running. ${lostMajority(run) ?? "Writes and LINEARIZABLE gets need one."}`;
+  }
+  if (!run.isRefounded) return undefined;
+  return "All disks were wiped, so the replicas began a new, empty group. No protocol survives the loss of every copy.";
+}
