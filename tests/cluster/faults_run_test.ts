@@ -35,7 +35,7 @@ Deno.test("No acknowledged write is lost under kills and partitions, and all cop
     // The judge must find a violation if a written key is missing on all replicas, or if a get returns an old
     // value.
     await assertViolated(withoutFinalsOfOneKey(lines), /, but in the end r\d holds nothing for key/);
-    await assertViolated(withStaleGet(lines), /, although before that, client \d+ (put|deleted)/);
+    await assertViolated(withStaleGet(lines), /, after a client of r\d had already (put|deleted)/);
   });
 });
 
@@ -77,7 +77,7 @@ Deno.test("After a partition, reads at ONE violate a history that claims overlap
     const told = (await historyLines(history)).map((line) =>
       line["required"] === 1 ? { ...line, required: line["op"] === "get" ? 3 : 2 } : line
     );
-    await assertViolated(told, /, although before that, client \d+ (put|deleted)/);
+    await assertViolated(told, /, after a client of r\d had already (put|deleted)/);
   });
 });
 

@@ -4,6 +4,9 @@ import type { HistoryVersion, Operation } from "./history.ts";
 
 const VALUE_CHARS_MAX = 20;
 
+/** A value of `workload`: the id of the run, a number, and padding. */
+const PADDED = /^([0-9a-f]{8}\.\d{1,11})[.\p{Cc}]+$/u;
+
 /**
  * Maximum number of operations shown in one list. The timeline page shows all operations of the violation.
  */
@@ -52,6 +55,8 @@ export function nameVersions(versions: readonly HistoryVersion[]): string {
 /** Formats a value, and shortens long values. An absent value is shown as `nothing`. */
 export function showValue(value: string | null | undefined): string {
   if (value === undefined || value === null) return "nothing";
+  const unpadded = PADDED.exec(value)?.[1];
+  if (unpadded !== undefined) return `${unpadded}…`;
   return value.length > VALUE_CHARS_MAX ? `${value.slice(0, VALUE_CHARS_MAX)}…` : value;
 }
 

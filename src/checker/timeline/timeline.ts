@@ -5,6 +5,7 @@
  * The page needs no network, opens from a file, and is the same for the same history and verdict.
  * @module
  */
+import { headlineOf } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import type { Verdict } from "../verdict.ts";
 import { solidEndMs } from "./lanes.ts";
@@ -51,7 +52,7 @@ export function renderTimeline(history: History, verdict: Verdict): string {
     trustedMarkup('<meta charset="utf-8">'),
     trustedMarkup(`<meta http-equiv="Content-Security-Policy" content="${policy}">`),
     trustedMarkup('<meta name="viewport" content="width=device-width, initial-scale=1">'),
-    element("title", {}, escapeText(`quartet: ${verdict.outcome}. ${cutText(verdict.sentence, 120)}`)),
+    element("title", {}, escapeText(`quartet: ${verdict.outcome}. ${cutText(titleOf(verdict), 120)}`)),
     trustedMarkup(`<style>${TIMELINE_STYLE}</style>`),
   ], "\n");
   const body = element(
@@ -96,7 +97,7 @@ function header(story: TimelineStory): Markup {
     "header",
     {},
     element("div", { class: "stamp" }, escapeText(STAMPS[verdict.outcome])),
-    element("h1", {}, escapeText(verdict.sentence)),
+    element("h1", {}, escapeText(titleOf(verdict))),
     element("p", { class: "facts" }, escapeText(`${facts.join("; ")}.`)),
     ...(others.length === 0 ? [] : [element(
       "details",
@@ -105,13 +106,18 @@ function header(story: TimelineStory): Markup {
       element(
         "ul",
         {},
-        ...others.slice(0, OTHERS_MAX).map(({ sentence }) => element("li", {}, escapeText(sentence))),
+        ...others.slice(0, OTHERS_MAX).map((other) => element("li", {}, escapeText(headlineOf(other)))),
       ),
       ...(others.length > OTHERS_MAX
         ? [element("p", {}, escapeText(`And ${others.length - OTHERS_MAX} more.`))]
         : []),
     )]),
   );
+}
+
+function titleOf(verdict: Verdict): string {
+  if (verdict.outcome !== "violated") return verdict.sentence;
+  return headlineOf({ ...verdict.violations[0], sentence: verdict.sentence });
 }
 
 /** Renders only the operations of the violation: as a picture, as sentences and as a table. */

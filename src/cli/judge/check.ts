@@ -1,5 +1,6 @@
 /** `check`: runs the consistency checkers on a history. @module */
 import { plainWord } from "../../base/typed_text.ts";
+import { headlineOf } from "../../checker/headline.ts";
 import { describeOperation } from "../../checker/history/operation_text.ts";
 import { type LineProblem, parseHistory, PROBLEMS_MAX } from "../../checker/history/parser.ts";
 import { judgeHistory, type Model, MODELS, parseModel } from "../../checker/judge.ts";
@@ -129,12 +130,13 @@ function print(verdict: Verdict, model: Model, page: string | undefined, output:
   if (output.isJson) return output.json(verdictObject(verdict, { model, timeline: page }));
   const paint = output.paintOut;
   const colour = { ok: paint.green, violated: paint.red, unknown: paint.yellow }[verdict.outcome];
-  output.line(`${colour(verdict.outcome)}  ${printable(verdict.sentence)}`);
+  const headline = violations[0] ? headlineOf(violations[0]) : verdict.sentence;
+  output.line(`${colour(verdict.outcome)}  ${printable(headline)}`);
   for (const operation of violations[0]?.operations ?? []) {
     output.line(`  ${printable(describeOperation(operation))}`);
   }
-  for (const { sentence } of violations.slice(1, 1 + SHOWN_MAX)) {
-    output.line(`${paint.dim("also")}  ${printable(sentence)}`);
+  for (const violation of violations.slice(1, 1 + SHOWN_MAX)) {
+    output.line(`${paint.dim("also")}  ${printable(headlineOf(violation))}`);
   }
   const restCount = violations.length - 1 - SHOWN_MAX;
   if (restCount > 0) output.line(`and ${restCount} more; --json lists all of them`);

@@ -85,7 +85,10 @@ Deno.test("A stale read is reported with the operations that show it, and writte
     const page = join(directory, "page.html");
     const plain = await runQuartet(["client", "check", path, "--timeline", page]);
     assertEquals(plain.code, 1, plain.stderr);
-    assertMatch(plain.stdout, /^violated {2}client 2 got 7 = a .*although before that, client 1 put 7 = b/);
+    assertMatch(
+      plain.stdout,
+      /^violated {2}A client of r2 got a for key 7, after a client of r1 had already put b\.\n/,
+    );
     assertStringIncludes(
       plain.stdout,
       "\n  client 1 put 7 = b (r1.1f@4096) through r1 at 14.0–15.0 ms, acknowledged by r1 and r2\n",
