@@ -1,4 +1,5 @@
 /** Operations over time: the messages of one request, and the proof of a violation. @module */
+import { deedOf } from "../checker/headline.ts";
 import type { Operation } from "../checker/history/history.ts";
 import { h, type Markup, picture, tint } from "../view/pictures/markup.ts";
 import type { Asked, Run } from "./run.ts";
@@ -83,19 +84,4 @@ export function violationDiagram(operations: readonly Operation[]): Markup {
     }),
     h("text.end.faint.small", { x: 400, y: 30 * operations.length + 8 }, "time →"),
   );
-}
-
-export function violationText(operations: readonly Operation[]): string {
-  const get = operations.filter(({ op }) => op === "get").sort((a, b) => a.endedMs - b.endedMs).at(-1);
-  const before = operations.findLast(({ endedMs, value }) =>
-    get !== undefined && endedMs < get.invokedMs && value !== get.value
-  );
-  if (get === undefined || before === undefined) return "No order of these requests explains their answers.";
-  return `A client of ${get.coordinator} ${
-    deedOf(get)
-  } for ${get.key}, after a client of ${before.coordinator} had already ${deedOf(before)}.`;
-}
-
-function deedOf({ op, value = "nothing" }: Operation): string {
-  return op === "delete" ? "deleted it" : `${op === "get" ? "got" : "put"} ${value}`;
 }

@@ -1,10 +1,11 @@
 /** The whole page, as a function of the player's state. @module */
 import { counted } from "../base/counted.ts";
+import { violationText } from "../checker/headline.ts";
 import type { Violation } from "../checker/verdict.ts";
 import { clusterPicture, type DrawnReplica } from "../view/pictures/cluster.ts";
 import { type Child, h, type Markup } from "../view/pictures/markup.ts";
 import { CHALLENGES } from "./challenges.ts";
-import { requestDiagram, violationDiagram, violationText } from "./diagrams.ts";
+import { requestDiagram, violationDiagram } from "./diagrams.ts";
 import { chip, mechanisms } from "./mechanisms.ts";
 import { outageOf } from "./outage.ts";
 import {
