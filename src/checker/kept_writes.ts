@@ -25,6 +25,7 @@ import {
   touchedVersions,
 } from "./history/history.ts";
 import { describeOperation, nameVersion, nameVersions } from "./history/operation_text.ts";
+import { staleValues } from "./stale_values.ts";
 import type { Judgement, Violation } from "./verdict.ts";
 
 /**
@@ -69,9 +70,13 @@ export function judgeKeptWritesOf(history: History): Judgement {
   const acknowledged = history.operations.filter(({ op, outcome }) => op !== "get" && outcome === "ok");
   const unnamed = acknowledged.find(({ version }) => !version);
   return {
-    violations: judgeKeptWrites(history, finalStates(history)),
+    violations: [
+      ...judgeKeptWrites(history, finalStates(history)),
+      ...staleValues(history, (write) => !isLostWithDisks(write, history)),
+    ],
     unknown: unnamed &&
-      `${describeOperation(unnamed)}, but the history has no version for it, so a loss cannot be excluded`,
+      `${describeOperation(unnamed)}, but the history has no version for it, so a loss cannot be excluded ` +
+        "(the model linearizable needs no versions)",
     measured: `${counted(acknowledged.length, "acknowledged write")} checked`,
     exempt: exemptIn(history, acknowledged),
   };
