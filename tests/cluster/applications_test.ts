@@ -128,6 +128,7 @@ async function bookings(terminal: Terminal): Promise<void> {
 }
 
 async function homework(terminal: Terminal): Promise<void> {
+  terminal.save("store.py", programWith("# store.py"));
   terminal.save("stale.toml", programWith("a stale read"));
   for (const { command, expected = [] } of consoleExamplesOf(PAGES)) {
     const exitCode = expected.some((line) => line.startsWith("violated")) ? 1 : 0;

@@ -19,7 +19,7 @@ import type { HistoryWriter } from "./history_writer.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 /** Pause after a failed request, so that the history does not fill up with failures. */
-const BACK_OFF_MS = 100;
+export const BACK_OFF_MS = 100;
 
 /** A client skips requests that are more than this far behind schedule. */
 const LATE_MS_MAX = 1000;

@@ -4,20 +4,36 @@ import { encodeClocks, encodeHeader } from "../../checker/history/encoder.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../../config/keyspace.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { presentCluster } from "../cluster/present.ts";
-import { UsageError } from "../text/arguments.ts";
+import { type Arguments, parseTimeoutMs, UsageError } from "../text/arguments.ts";
 import { EXIT_OUTPUT_LOST } from "../text/exit_codes.ts";
+import type { Output } from "../text/output.ts";
 import { reportFailure } from "../text/receipt.ts";
 import { EXIT_STOPPED, StopSignal } from "../text/stop_signal.ts";
-import { defineVerb, strayWordError } from "../text/syntax.ts";
+import { defineVerb, parseFlags, strayWordError } from "../text/syntax.ts";
 import type { Action, Call, Verb } from "../text/verb.ts";
 import { WorkloadClients } from "./clients.ts";
 import { WorkloadCluster } from "./cluster.ts";
 import { ClusterWatch } from "./cluster_watch.ts";
 import { compareAfter, type Comparison, recordBefore, type WorkloadEnds } from "./ends.ts";
 import { HistoryWriter } from "./history_writer.ts";
+import { HttpClients } from "./http_clients.ts";
+import { HTTP_STORE_FLAGS } from "./http_store.ts";
 import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS, type WorkloadPlan } from "./plan.ts";
 
 const PROGRESS_MS = 5000;
+
+/** Flags that mean nothing to another store. */
+const QUARTET_FLAGS = [
+  "config",
+  "connect",
+  "coordinator",
+  "keyspace",
+  "tls",
+  "authority",
+  "write-level",
+  "read-level",
+  "sessions",
+];
 
 /** `workload --history FILE` */
 export const WORKLOAD: Verb = defineVerb({
@@ -42,18 +58,24 @@ Needs the cluster file. A keyspace with byte keys uses the keys starting at 0, a
 a keyspace with text keys gets new keys. Exits with 0 even if some requests failed, with 5 if no request succeeded,
 with 74 if FILE could not be written, and with 130 after a second Ctrl-C.
 
+With --servers the clients put and get new keys of any store over HTTP, for check --model linearizable. This needs no cluster
+file, and records no faults and no final reads. A get finds nothing if the status is 404, or the value is empty or null. A put
+may have happened after any failure but a refused connection. Redirects count as failures. --timeout is 2s by default.
+
 EXAMPLES
   quartet client workload --seconds 60 --history out.ndjson
   quartet client workload --write-level TWO --read-level THREE --history out.ndjson
   quartet client check out.ndjson --model quorum --timeline out.html
   quartet client workload --sessions --write-level ONE --read-level ONE --history out.ndjson
   quartet client check out.ndjson --model causal
-  quartet client workload --keyspace ledger --history out.ndjson`,
+  quartet client workload --keyspace ledger --history out.ndjson
+  quartet client workload --servers http://127.0.0.1:8001,http://127.0.0.1:8002 --history out.ndjson`,
   countError: strayWordError,
   operands: {},
-  flags: WORKLOAD_FLAGS,
+  flags: { ...WORKLOAD_FLAGS, ...HTTP_STORE_FLAGS },
   isWrite: true,
   isOfShell: true,
+  runAlone: (given, output) => given.flags.has("servers") ? runOverHttp(given, output) : undefined,
   prepare(_, flags, given): Action {
     if (given.flags.has("coordinator")) {
       throw new UsageError("workload takes no --coordinator: its clients use all replicas");
@@ -87,8 +109,7 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
   // history must not be emptied.
   const { result } = await caller.request({ op: "status" });
   if (!result.ok) return reportFailure(result.failure, output);
-  const seed = plan.seed ?? crypto.getRandomValues(new Uint32Array(1))[0]!;
-  const run = crypto.getRandomValues(new Uint32Array(1))[0]!.toString(16).padStart(8, "0");
+  const { seed, run } = drawRun(plan);
   using signal = new StopSignal(() => output.note("stopping the clients; Ctrl-C again exits at once"));
   using history = new HistoryWriter(plan.history, () => signal.stop.abort());
   const keys = Array.from(
@@ -144,17 +165,57 @@ async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
     if (clockSpreadMs !== undefined) history.write(encodeClocks(clockSpreadMs));
     const { counts, total, writtenCount } = clients;
     const others = { before: before.value, after: writtenCount - total };
-    print({ plan, seed, seconds, counts, others, clockSpreadMs, comparison }, call, keyspace);
-    if (history.lost !== undefined) {
-      output.note(`${output.paintErr.red("error")}: ${plan.history} cannot be written: ${history.lost}`);
-      return EXIT_OUTPUT_LOST;
-    }
-    if (signal.leave.signal.aborted) return EXIT_STOPPED;
-    return clients.counts.ok > 0 ? 0 : ERRORS.unavailable.exit;
+    print({ plan, seed, seconds, counts, others, clockSpreadMs, comparison }, output, keyspace);
+    return exitCodeOf({ plan, counts }, { history, signal, output });
   } finally {
     clearInterval(progress);
     await watch.end();
   }
+}
+
+async function runOverHttp({ words, flags }: Arguments, output: Output): Promise<number> {
+  if (words.length > 0) throw strayWordError(WORKLOAD, words);
+  const foreign = QUARTET_FLAGS.find((flag) => flags.has(flag));
+  if (foreign !== undefined) throw new UsageError(`--servers and --${foreign} cannot be used together`);
+  const plan = parseWorkload(parseFlags(WORKLOAD_FLAGS, flags));
+  const { servers = [], ...requests } = parseFlags(HTTP_STORE_FLAGS, flags);
+  const store = { servers, ...requests, timeoutMs: parseTimeoutMs(flags.get("timeout") ?? "2s") };
+  const { seed, run } = drawRun(plan);
+  using signal = new StopSignal(() => output.note("stopping the clients; Ctrl-C again exits at once"));
+  using history = new HistoryWriter(plan.history, () => signal.stop.abort());
+  const replicas = [...new Set(servers.map(({ host }) => host))];
+  history.write(encodeHeader({ copies: replicas.length, replicas, clockSpreadMs: Infinity }));
+  const clients = new HttpClients({ plan, seed, run, store, history, note: (text) => output.note(text) });
+  await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
+  const { counts, hasReadBack } = clients;
+  if (counts.ok > 0 && !hasReadBack) {
+    output.note("no get returned a value that was put: do --put, --get and --field fit this store?");
+  }
+  const [seconds, others] = [history.nowMs() / 1000, { before: 0, after: 0 }];
+  print({ plan, seed, seconds, counts, others, clockSpreadMs: undefined, comparison: "skipped" }, output);
+  return exitCodeOf({ plan, counts }, { history, signal, output });
+}
+
+function drawRun(plan: WorkloadPlan): { readonly seed: number; readonly run: string } {
+  const [seed, run] = crypto.getRandomValues(new Uint32Array(2));
+  return { seed: plan.seed ?? seed!, run: run!.toString(16).padStart(8, "0") };
+}
+
+/** Also reports a history that could not be written. */
+function exitCodeOf(
+  { plan, counts }: Pick<WorkloadSummary, "plan" | "counts">,
+  { history, signal, output }: {
+    readonly history: HistoryWriter;
+    readonly signal: StopSignal;
+    readonly output: Output;
+  },
+): number {
+  if (history.lost !== undefined) {
+    output.note(`${output.paintErr.red("error")}: ${plan.history} cannot be written: ${history.lost}`);
+    return EXIT_OUTPUT_LOST;
+  }
+  if (signal.leave.signal.aborted) return EXIT_STOPPED;
+  return counts.ok > 0 ? 0 : ERRORS.unavailable.exit;
 }
 
 /** Returns `done` if the work ends before the signal is aborted, else `left`. */
@@ -202,8 +263,19 @@ export function workloadObject(
   };
 }
 
-function print(summary: WorkloadSummary, { output }: Call, { name, mode }: KeyspaceConfig): void {
-  if (output.isJson) return output.json(workloadObject(summary, name));
+/** A model that can decide the history. `quorum` cannot without the final states of the copies. */
+function adviceFor({ plan, comparison }: WorkloadSummary, keyspace: KeyspaceConfig | undefined): string {
+  if (keyspace === undefined || keyspace.mode === "strong") return "linearizable";
+  if (plan.hasSessions) return "causal";
+  if (comparison !== "skipped") return "quorum";
+  return `${
+    keyspace.siblings ? "sessions" : "linearizable"
+  }  # stricter than these levels; quorum needs compared copies`;
+}
+
+/** `keyspace` is absent for another store. */
+function print(summary: WorkloadSummary, output: Output, keyspace?: KeyspaceConfig): void {
+  if (output.isJson) return output.json(workloadObject(summary, keyspace?.name ?? ""));
   const { plan, seed, seconds, counts, others, comparison } = summary;
   const { paintOut, paintErr } = output;
   const total = counts.ok + counts.fail + counts.info;
@@ -227,9 +299,7 @@ function print(summary: WorkloadSummary, { output }: Call, { name, mode }: Keysp
     paintErr.dim(
       `check all ${
         total + others.after + others.before
-      } operations: quartet client check ${plan.history} --model ${
-        mode === "strong" ? "linearizable" : plan.hasSessions ? "causal" : "quorum"
-      }`,
+      } operations: quartet client check ${plan.history} --model ${adviceFor(summary, keyspace)}`,
     ),
   );
 }
