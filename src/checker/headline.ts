@@ -31,7 +31,7 @@ function staleGetText(operations: readonly Operation[]): string | undefined {
   );
   if (before === undefined) return undefined;
   const name = shortName(get.value ?? "") === shortName(before.value ?? "") ? showValue : shortName;
-  const key = shortName(get.key).replace(/^#?(\d+)$/, "key $1");
+  const key = shortName(get.key).replace(/^(\d+)$/, "key $1");
   return `A ${clientOf(get)} ${deedOf(get, name)} for ${key}, ` +
     `after a ${clientOf(before)} had already ${deedOf(before, name)}.`;
 }
@@ -42,5 +42,5 @@ function clientOf({ coordinator }: Operation): string {
 
 /** Of a key or value of `workload`, keeps only the number after the id of the run. */
 function shortName(text: string): string {
-  return showValue(text).replace(/^[0-9a-f]{8}[.-](\d+)…?$/, "#$1");
+  return showValue(text).replace(/^[0-9a-f]{8}[.-](\d+)…?$/, "$1");
 }

@@ -46,6 +46,6 @@ Deno.test("The headline of a stale get omits the id of the run and the padding",
   assert(verdict.outcome === "violated");
   assertEquals(
     headlineOf(verdict.violations[0]),
-    "A client of n1 got #105 for key 3, after a client of n1 had already put #107.",
+    "A client of n1 got 105 for key 3, after a client of n1 had already put 107.",
   );
 });

@@ -4,7 +4,7 @@ import { encodeCompletion, encodeInvocation } from "../../checker/history/encode
 import type { Operation } from "../../checker/history/history.ts";
 import { pauseFor } from "../text/stop_signal.ts";
 import { BACK_OFF_MS, type WorkloadClientsOptions } from "./clients.ts";
-import { askStore, type HttpStore } from "./http_store.ts";
+import { askStore, type HttpStore, serverName } from "./http_store.ts";
 
 const WANDER_PER_MILLE = 50;
 
@@ -56,7 +56,7 @@ export class HttpClients {
       ...request,
       op,
       required: 0,
-      coordinator: server.host,
+      coordinator: serverName(store, server),
       invokedMs: history.nowMs(),
     } as const;
     history.write(encodeInvocation(begun));

@@ -54,6 +54,11 @@ export const HTTP_STORE_FLAGS = {
   },
 } satisfies FlagRules;
 
+/** The name of a server in the history. An address would be too long for the timeline. */
+export function serverName({ servers }: HttpStore, server: URL): string {
+  return `s${servers.indexOf(server) + 1}`;
+}
+
 function parseServers(text: string): URL[] {
   return text.split(",").map((word) => {
     const url = URL.parse(word);

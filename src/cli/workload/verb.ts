@@ -17,7 +17,7 @@ import { ClusterWatch } from "./cluster_watch.ts";
 import { compareAfter, type Comparison, recordBefore, type WorkloadEnds } from "./ends.ts";
 import { HistoryWriter } from "./history_writer.ts";
 import { HttpClients } from "./http_clients.ts";
-import { HTTP_STORE_FLAGS } from "./http_store.ts";
+import { HTTP_STORE_FLAGS, serverName } from "./http_store.ts";
 import { keyspaceOf, parseWorkload, WORKLOAD_FLAGS, type WorkloadPlan } from "./plan.ts";
 
 const PROGRESS_MS = 5000;
@@ -61,6 +61,7 @@ with 74 if FILE could not be written, and with 130 after a second Ctrl-C.
 With --servers the clients put and get new keys of any store over HTTP, for check --model linearizable. This needs no cluster
 file, and records no faults and no final reads. A get finds nothing if the status is 404, or the value is empty or null. A put
 may have happened after any failure but a refused connection. Redirects count as failures. --timeout is 2s by default.
+The history calls the servers s1, s2 and so on.
 
 EXAMPLES
   quartet client workload --seconds 60 --history out.ndjson
@@ -183,7 +184,7 @@ async function runOverHttp({ words, flags }: Arguments, output: Output): Promise
   const { seed, run } = drawRun(plan);
   using signal = new StopSignal(() => output.note("stopping the clients; Ctrl-C again exits at once"));
   using history = new HistoryWriter(plan.history, () => signal.stop.abort());
-  const replicas = [...new Set(servers.map(({ host }) => host))];
+  const replicas = servers.map((server) => serverName(store, server));
   history.write(encodeHeader({ copies: replicas.length, replicas, clockSpreadMs: Infinity }));
   const clients = new HttpClients({ plan, seed, run, store, history, note: (text) => output.note(text) });
   await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
