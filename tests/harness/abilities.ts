@@ -1,5 +1,5 @@
 /** Checks whether this machine and user can run the tests with special requirements. @module */
-import { resolve } from "@std/path";
+import { isAbsolute, join } from "@std/path";
 import { runCommand } from "./processes.ts";
 import { SmallDisk } from "./small_disk.ts";
 
@@ -54,7 +54,7 @@ export async function hasProgram(name: string): Promise<boolean> {
 export async function findProgram(name: string): Promise<string | undefined> {
   const [separator, suffix] = Deno.build.os === "windows" ? [";", ".exe"] : [":", ""];
   for (const directory of (Deno.env.get("PATH") ?? "").split(separator)) {
-    const path = resolve(directory, name + suffix);
+    const path = isAbsolute(name) ? name : join(directory, name + suffix);
     if (await Deno.stat(path).then(({ isFile }) => isFile, () => false)) return path;
   }
   return undefined;
