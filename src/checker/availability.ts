@@ -8,6 +8,7 @@
  * @module
  */
 import { counted } from "../base/counted.ts";
+import { tell } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import type { Judgement, Violation } from "./verdict.ts";
@@ -23,7 +24,13 @@ export function judgeAvailability(
   let judgedCount = 0;
   const accuse = (kind: string, operation: Operation, problem: string): void => {
     const sentence = `${describeOperation(operation)}${problem}`;
-    violations.push({ judge: "availability", kind, sentence, operations: [operation] });
+    const mishap = kind === "maybe_stale"
+      ? ", marked as maybe stale"
+      : operation.outcome === "ok"
+      ? ""
+      : " without success";
+    const headline = `${tell(operation)}${mishap}${problem}.`;
+    violations.push({ judge: "availability", kind, headline, sentence, operations: [operation] });
   };
   for (const operation of operations) {
     const { required, live, maybeStale } = operation;

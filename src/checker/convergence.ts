@@ -3,6 +3,7 @@
  * same versions of the key.
  * @module
  */
+import { heldContent, keyName } from "./headline.ts";
 import {
   type FinalState,
   finalStates,
@@ -38,7 +39,12 @@ export function judgeConvergence(
     if (!other) continue;
     const [one, two] = show(expected, other[1].get(key));
     const sentence = `key ${key} differs ${when}: ${first[0]} holds ${one}, ${other[0]} holds ${two}`;
-    violations.push({ judge: "convergence", sentence, operations: [] });
+    const [here, there] = [first, other].map(([, state]) => heldContent(heldVersions(state.get(key))));
+    const contents = here && there && here !== there ? `: one holds ${here}, the other ${there}` : "";
+    const headline = `Replicas ${first[0]} and ${other[0]} disagree about ${
+      keyName(key)
+    } ${when}${contents}.`;
+    violations.push({ judge: "convergence", headline, sentence, operations: [] });
   }
   return violations;
 }

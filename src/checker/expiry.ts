@@ -4,6 +4,7 @@
  * @module
  */
 import { groupBy } from "../base/group_by.ts";
+import { tell } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import { isLostWithDisks } from "./kept_writes.ts";
@@ -32,7 +33,10 @@ export function judgeExpiry(history: History, { ttls, earlyMsMax }: Lifetimes): 
     if (get === undefined) continue;
     const sentence = `a value with a TTL of ${ttlMs} ms expired ${Math.floor(deadlineMs - get.endedMs)} ms ` +
       `early, and at most ${earlyMsMax} ms are allowed: ${describeOperation(put)}; ${describeOperation(get)}`;
-    violations.push({ judge: "expiry", sentence, operations: [put, get] });
+    const headline = `${tell(get)}, ${
+      Math.floor(deadlineMs - get.endedMs)
+    } ms before its value was to expire.`;
+    violations.push({ judge: "expiry", headline, sentence, operations: [put, get] });
   }
   return violations;
 }

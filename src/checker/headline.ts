@@ -1,46 +1,79 @@
-/** Tells a violation in one short sentence, for `check`, its timeline and the playground. @module */
-import type { Operation } from "./history/history.ts";
-import { showValue } from "./history/operation_text.ts";
+/**
+ * The parts of headlines. A headline tells a violation in one short sentence without times and versions, for
+ * `check`, `sim`, the timeline and the playground.
+ * @module
+ */
+import { listed } from "../base/counted.ts";
+import { type HeldVersion, type Operation, touchedValues } from "./history/history.ts";
+import { shortName, showValue } from "./history/operation_text.ts";
+import { hasLost } from "./register/register.ts";
 import type { Violation } from "./verdict.ts";
 
-/** The short sentence if the violation is a stale get, and otherwise the checker's own sentence. */
-export function headlineOf({ judge, kind, sentence, operations }: Violation): string {
-  const isAboutOrder = judge === "linearizability" || (judge === "kept_writes" && kind === "stale");
-  const isPlain = operations.every(({ op, siblings, context }) =>
-    op !== "compare_and_set" && !siblings && !context
-  );
-  return (isAboutOrder && isPlain ? staleGetText(operations) : undefined) ?? sentence;
+type Namer = (value: string) => string;
+
+const brief: Namer = (value) => showValue(shortName(value));
+
+export function headlineOf({ headline, sentence }: Pick<Violation, "headline" | "sentence">): string {
+  return headline ?? sentence;
 }
 
-/** The short sentence for operations that are not linearizable. */
-export function violationText(operations: readonly Operation[]): string {
-  return staleGetText(operations) ?? "No order of these requests explains their answers.";
+/** Such as `A client of r1 got blue for key 7`. */
+export function tell(operation: Operation, name: Namer = brief): string {
+  const { op, outcome, expected } = operation;
+  const [who, key] = [`A ${clientOf(operation)}`, keyName(operation.key)];
+  if (hasLost(operation)) {
+    return `${who} was told that ${key} ${
+      expected === undefined ? "had a value" : `was not ${name(expected)}`
+    }`;
+  }
+  if (outcome !== "ok") return `${who} tried to ${op === "compare_and_set" ? "change" : op} ${key}`;
+  return `${who} ${deedOf(operation, name, key)}${op === "get" || op === "put" ? ` for ${key}` : ""}`;
+}
+
+/** Such as `A client of r1 got blue for key 7, after a client of r2 had already put red`. */
+export function tellAfter(later: Operation, earlier: Operation, who = `a ${clientOf(earlier)}`): string {
+  const values = [...new Set([later, earlier].flatMap(touchedValues))];
+  const name = new Set(values.map(brief)).size === values.length ? brief : showValue;
+  return `${tell(later, name)}, after ${who} had already ${deedOf(earlier, name)}`;
 }
 
 /** Such as `got blue`. */
-export function deedOf({ op, value }: Operation, name: (value: string) => string = showValue): string {
-  if (op === "delete") return "deleted it";
-  return `${op === "get" ? "got" : "put"} ${value === undefined ? "nothing" : name(value)}`;
+export function deedOf(operation: Operation, name: Namer = brief, key = "it"): string {
+  const { op, expected } = operation;
+  if (op === "delete") return `deleted ${key}`;
+  const content = contentOf(touchedValues(operation), name);
+  if (op !== "compare_and_set") return `${op === "get" ? "got" : "put"} ${content}`;
+  return `changed ${key} from ${expected === undefined ? "nothing" : name(expected)} to ${content}`;
 }
 
-function staleGetText(operations: readonly Operation[]): string | undefined {
-  const get = operations.filter(({ op }) => op === "get").sort((a, b) => a.endedMs - b.endedMs).at(-1);
-  if (get === undefined) return undefined;
-  const before = operations.findLast(({ outcome, endedMs, value }) =>
-    outcome === "ok" && endedMs < get.invokedMs && value !== get.value
-  );
-  if (before === undefined) return undefined;
-  const name = shortName(get.value ?? "") === shortName(before.value ?? "") ? showValue : shortName;
-  const key = shortName(get.key).replace(/^(\d+)$/, "key $1");
-  return `A ${clientOf(get)} ${deedOf(get, name)} for ${key}, ` +
-    `after a ${clientOf(before)} had already ${deedOf(before, name)}.`;
+/** What a replica holds for a key; undefined if the history has only the versions. */
+export function heldContent(held: readonly HeldVersion[]): string | undefined {
+  if (held.some(({ value }) => value === undefined)) return undefined;
+  return contentOf(held.flatMap(({ value }) => value ?? []), brief);
+}
+
+/** A name stands alone, and a number becomes `key 7`. */
+export function keyName(key: string): string {
+  return brief(key).replace(/^\d+$/, "key $&");
+}
+
+/** The headline of a read of a value that no write can have supplied. */
+export function impossibleRead(
+  read: Operation,
+  value: string,
+  kind: "unwritten" | "failed" | "early",
+): string {
+  // A value that nobody wrote may come from an earlier run, so it keeps the id of its run.
+  if (kind === "unwritten") return `${tell(read, showValue)}, but no put had stored ${showValue(value)}.`;
+  return `${tell(read)}, but the put of ${brief(value)} ${
+    kind === "failed" ? "had failed" : "began only later"
+  }.`;
+}
+
+function contentOf(values: readonly string[], name: Namer): string {
+  return values.length === 0 ? "nothing" : listed(values.map((value) => name(value) || '""'));
 }
 
 function clientOf({ coordinator }: Operation): string {
   return coordinator === "" ? "client" : `client of ${coordinator}`;
-}
-
-/** Of a key or value of `workload`, keeps only the number after the id of the run. */
-function shortName(text: string): string {
-  return showValue(text).replace(/^[0-9a-f]{8}[.-](\d+)…?$/, "$1");
 }

@@ -13,6 +13,7 @@ import { counted } from "../base/counted.ts";
 import { type Descent, leastOf } from "./causal/descent.ts";
 import { Touches } from "./causal/touches.ts";
 import { Deletions } from "./deletions.ts";
+import { heldContent, tell, tellAfter } from "./headline.ts";
 import {
   compareVersions,
   type DiskLoss,
@@ -133,9 +134,15 @@ function lostWrites(
       const sentence = `${describeOperation(operation)}, but in the end ${replica} holds ${
         nameVersions(held)
       } for key ${key}${isPlain ? "" : `, which did not replace ${nameVersion(lost)}`}`;
+      const headline =
+        `${tell(operation)}, but ${operation.siblings ? "one of these writes" : "that write"} was lost: ` +
+        `in the end ${replica} holds ${heldContent(held) ?? "another version"}.`;
       const writers = descent.explanation(held, lost).filter((each) => each !== operation);
       violations.push(
-        accuse("lost", sentence, ...[operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs)),
+        accuse(
+          { kind: "lost", headline, sentence },
+          ...[operation, ...writers].sort((a, b) => a.invokedMs - b.invokedMs),
+        ),
       );
       break;
     }
@@ -172,7 +179,8 @@ function misorderedWrites(writes: readonly Operation[], history: History): Viola
     const sentence = `${describeOperation(later)}, but it loses to an earlier write: ${
       describeOperation(earlier)
     }; ${clocks}`;
-    violations.push(accuse("misordered", sentence, earlier, later));
+    const headline = `${tellAfter(later, earlier)}, but the earlier write wins.`;
+    violations.push(accuse({ kind: "misordered", headline, sentence }, earlier, later));
   }
   return violations;
 }
@@ -219,7 +227,8 @@ function sharedVersions(operations: readonly Operation[]): Violation[] {
         const sentence = `one version has two values: ${describeOperation(other.operation)}, and ${
           describeOperation(operation)
         }`;
-        violations.push(accuse("shared_version", sentence, other.operation, operation));
+        const headline = `${tell(operation)}, but the same version also has another value.`;
+        violations.push(accuse({ kind: "shared_version", headline, sentence }, other.operation, operation));
       }
       byDot.set(dot, { operation, value });
     }
@@ -262,7 +271,10 @@ function staleReads(
       if (!write) continue;
       const sentence = `${describeOperation(read)}, although before that, ${describeOperation(write)}`;
       const others = descent.explanation(found, missed!).filter((each) => each !== write && each !== read);
-      violations.push(accuse("stale", sentence, write, ...others, read));
+      const headline = `${tellAfter(read, write)}${
+        descent.hasContexts ? ", which is missing from the answer" : ""
+      }.`;
+      violations.push(accuse({ kind: "stale", headline, sentence }, write, ...others, read));
     }
   }
   return violations;
@@ -309,6 +321,9 @@ export function isLostWithDisks(operation: Operation, history: History): boolean
   return operation.op === "get" ? operation.acked.some(isLost) : operation.acked.every(isLost);
 }
 
-function accuse(kind: string, sentence: string, ...operations: readonly Operation[]): Violation {
-  return { judge: "kept_writes", kind, sentence, operations };
+function accuse(
+  texts: Omit<Violation, "judge" | "operations">,
+  ...operations: readonly Operation[]
+): Violation {
+  return { judge: "kept_writes", ...texts, operations };
 }

@@ -7,6 +7,7 @@
  * @module
  */
 import { groupBy } from "../base/group_by.ts";
+import { tellAfter } from "./headline.ts";
 import type { History, Operation } from "./history/history.ts";
 import { describeOperation } from "./history/operation_text.ts";
 import type { Violation } from "./verdict.ts";
@@ -48,7 +49,13 @@ function firstStale(
     );
     if (missed === undefined) continue;
     const sentence = `${describeOperation(get)}, although before that, ${describeOperation(missed)}`;
-    return { judge: "kept_writes", kind: "stale", sentence, operations: [...sources.slice(-1), missed, get] };
+    return {
+      judge: "kept_writes",
+      kind: "stale",
+      headline: `${tellAfter(get, missed)}.`,
+      sentence,
+      operations: [...sources.slice(-1), missed, get],
+    };
   }
   return undefined;
 }

@@ -24,7 +24,9 @@ export interface Violation {
   readonly judge: JudgeName;
   /** Tells the violations of one checker apart; absent for its only or most common kind. */
   readonly kind?: string;
-  /** A human-readable description of the violation. */
+  /** The violation in one short sentence. */
+  readonly headline?: string;
+  /** The violation in full, with times and versions. */
   readonly sentence: string;
   /** Operations that show the violation; empty if only replica states are wrong. */
   readonly operations: readonly Operation[];

@@ -1,6 +1,6 @@
 /** The whole page, as a function of the player's state. @module */
 import { counted } from "../base/counted.ts";
-import { violationText } from "../checker/headline.ts";
+import { headlineOf } from "../checker/headline.ts";
 import type { Violation } from "../checker/verdict.ts";
 import { clusterPicture, type DrawnReplica } from "../view/pictures/cluster.ts";
 import { type Child, h, type Markup } from "../view/pictures/markup.ts";
@@ -129,7 +129,7 @@ function verdict(
     ? [
       "bad",
       violation.judge === "linearizability" ? "Not linearizable." : "A wrong value.",
-      violationText(violation.operations),
+      headlineOf(violation),
     ]
     : isUnknown
     ? ["notable", "No verdict.", "Too many outcomes are unknown."]

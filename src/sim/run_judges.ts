@@ -21,6 +21,7 @@ export interface Finding {
    * The kind of the violation. Two violations of the same kind may differ in their values, names and times.
    */
   readonly kind: string;
+  readonly headline?: string;
   readonly sentence: string;
   readonly operations: readonly Operation[];
   readonly keyspace?: string;
@@ -219,6 +220,7 @@ function judgeMonotonicReads(history: History): readonly Violation[] {
   }
   return judgeSessions({ operations: [...originals.keys()] }).violations.map((violation) => ({
     ...violation,
+    headline: violation.headline?.replace("its session", "a client"),
     sentence: violation.sentence.replace("its session", "a client"),
     operations: violation.operations.map((operation) => originals.get(operation) ?? operation),
   }));
@@ -226,10 +228,10 @@ function judgeMonotonicReads(history: History): readonly Violation[] {
 
 function findingOf(
   keyspace: string | undefined,
-  { judge, kind = judge, sentence, operations }: Violation,
+  { judge, kind = judge, headline, sentence, operations }: Violation,
   history?: History,
 ): Finding {
-  return { judge, kind, sentence, operations, keyspace, history };
+  return { judge, kind, headline, sentence, operations, keyspace, history };
 }
 
 /**
@@ -258,10 +260,12 @@ export function runVerdict(
       sentence: `${okCount} of ${operationCount} requests succeeded, and no checker found a violation`,
     };
   }
-  const [first, ...others] = findings.flatMap(({ keyspace, judge, sentence, operations }): Violation[] => {
-    const known = JUDGES.find((name) => name === judge);
-    return known && keyspace === history.keyspace ? [{ judge: known, sentence, operations }] : [];
-  });
+  const [first, ...others] = findings.flatMap(
+    ({ keyspace, judge, headline, sentence, operations }): Violation[] => {
+      const known = JUDGES.find((name) => name === judge);
+      return known && keyspace === history.keyspace ? [{ judge: known, headline, sentence, operations }] : [];
+    },
+  );
   if (first === undefined || finding.judge === "simulator") {
     return { outcome: "unknown", sentence: `the run failed: ${finding.sentence}` };
   }

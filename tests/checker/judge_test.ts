@@ -47,6 +47,18 @@ for (const { what, model, judge: name, lines, rest, right, sentence, guilty } of
   });
 }
 
+Deno.test("Every violation has the headline in testdata/headlines.txt (UPDATE=1 renews it)", () => {
+  const text = CASES.map(({ what, model, lines, rest }) => {
+    const verdict = judgeHistory(history(lines, rest), model);
+    assert(verdict.outcome === "violated");
+    assertMatch(verdict.violations[0].headline ?? "", /^[A-Z][^@]{1,140}\.$/);
+    return `${what}\n  ${verdict.violations[0].headline}\n`;
+  }).join("");
+  const file = new URL("testdata/headlines.txt", import.meta.url);
+  if (Deno.env.get("UPDATE")) Deno.writeTextFileSync(file, text);
+  assertEquals(text, Deno.readTextFileSync(file));
+});
+
 Deno.test("Every judge has a test here, and violations of causality alone pass the model sessions", () => {
   assertEquals(new Set(CASES.map((each) => each.judge)).size, 7);
   for (const { judge: name, lines, rest } of CASES) {

@@ -1,8 +1,9 @@
 /** Stale gets in histories without versions, and their headlines. @module */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { headlineOf } from "../../src/checker/headline.ts";
 import type { Operation } from "../../src/checker/history/history.ts";
 import { judgeHistory } from "../../src/checker/judge.ts";
+import { renderTimeline } from "../../src/checker/timeline/timeline.ts";
 import type { Verdict } from "../../src/checker/verdict.ts";
 
 const [OLD, NEW] = ["c5ecbc2a.105".padEnd(30, "\u0001"), "c5ecbc2a.107..."];
@@ -41,11 +42,14 @@ Deno.test("Without versions, a get is stale only if its value was certainly repl
   for (const changes of excused) assertEquals(verdictOf(changes).outcome, "unknown", JSON.stringify(changes));
 });
 
-Deno.test("The headline of a stale get omits the id of the run and the padding", () => {
+Deno.test("The headline and the bars of a stale get omit the id of the run and the padding", () => {
   const verdict = verdictOf([]);
   assert(verdict.outcome === "violated");
   assertEquals(
     headlineOf(verdict.violations[0]),
     "A client of n1 got 105 for key 3, after a client of n1 had already put 107.",
   );
+  const { operations } = verdict.violations[0];
+  const page = renderTimeline({ operations, copies: 3, diskLosses: [], clockSpreadMs: 0 }, verdict);
+  assertStringIncludes(page, ">get 3 → 105<");
 });

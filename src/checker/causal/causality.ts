@@ -6,6 +6,7 @@
  * the result.
  * @module
  */
+import { tellAfter } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong, withWriters } from "../history/minimal.ts";
 import { describeOperation, describeOperations } from "../history/operation_text.ts";
@@ -37,9 +38,22 @@ function violationOf(operations: readonly Operation[], pattern: Pattern): Violat
   return {
     judge: "causality",
     kind: found.kind,
+    headline: patternHeadline(found),
     sentence: sentenceOf(found, smallest),
     operations: smallest,
   };
+}
+
+function patternHeadline(pattern: Pattern): string {
+  if (pattern.kind === "own_cause") {
+    return "A client got a value that was written only as a result of that get.";
+  }
+  if (pattern.kind === "no_order") return "No single order of all writes explains what the clients got.";
+  const { later, earlier } = pattern;
+  const told = tellAfter(later, earlier);
+  return later.op === "get"
+    ? `${told}, which causally precedes this get.`
+    : `${told}, but the causally earlier write wins.`;
 }
 
 function sentenceOf(pattern: Pattern, operations: readonly Operation[]): string {

@@ -7,6 +7,7 @@
  * @module
  */
 import { groupBy } from "../../base/group_by.ts";
+import { impossibleRead, tell } from "../headline.ts";
 import {
   heldVersions,
   type History,
@@ -36,11 +37,17 @@ function writesIn(operations: readonly Operation[]): Writes {
 
 function impossibleReads(operations: readonly Operation[], writes: Writes): Violation[] {
   const violations: Violation[] = [];
-  const accuse = (kind: string, sentence: string, ...guilty: Operation[]): void =>
-    void violations.push({ judge: "read_values", kind, sentence, operations: guilty });
   for (const read of operations) {
     if (read.op !== "get" || read.outcome !== "ok") continue;
     for (const value of new Set(touchedValues(read))) {
+      const accuse = (
+        kind: "unwritten" | "failed" | "early",
+        sentence: string,
+        ...guilty: Operation[]
+      ): void => {
+        const headline = impossibleRead(read, value, kind);
+        violations.push({ judge: "read_values", kind, headline, sentence, operations: guilty });
+      };
       const got = describeOperation(read);
       const list = writes.get(read.key)?.get(value) ?? [];
       const done = list.filter(({ outcome }) => outcome !== "fail");
@@ -94,6 +101,7 @@ function repeatedPuts(
     violations.push({
       judge: "read_values",
       kind: "repeated",
+      headline: `${tell(put)} once, but the put was applied twice.`,
       sentence: `${describeOperation(put)}, but this single put has two versions, ${before.version} and ` +
         `${sighting.version}: ${where}`,
       operations: [...new Set(guilty)].sort((a, b) => a.invokedMs - b.invokedMs),

@@ -8,6 +8,7 @@
  */
 import { groupBy } from "../../base/group_by.ts";
 import { counted } from "../../base/counted.ts";
+import { tellAfter } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong } from "../history/minimal.ts";
 import { describeOperation } from "../history/operation_text.ts";
@@ -28,7 +29,8 @@ export function judgeSessions({ operations }: Pick<History, "operations">): Judg
       const kind = [demand.later, demand.earlier].map(({ operation }) =>
         operation.op === "get" ? "read" : "write"
       ).join("_after_");
-      violations.push({ judge: "sessions", kind, sentence, operations: operationsOf([demand]) });
+      const headline = brokenHeadline(demand.later.operation, demand.earlier.operation);
+      violations.push({ judge: "sessions", kind, headline, sentence, operations: operationsOf([demand]) });
     }
     const cycle = order.shortestCycle();
     if (cycle) violations.push(cycleViolation(cycle));
@@ -53,7 +55,7 @@ function cycleViolation(cycle: readonly Demand[]): Violation {
   return {
     judge: "sessions",
     kind: "cycle",
-    sentence: cycleSentence(cycleOf(operations) ?? cycle),
+    ...explainCycle(cycleOf(operations) ?? cycle),
     operations,
   };
 }
@@ -100,6 +102,11 @@ export function writeOrders(
   return new Map([...demands].map(([key, list]) => [key, new WriteOrder(list)]));
 }
 
+function brokenHeadline(later: Operation, earlier: Operation): string {
+  const told = tellAfter(later, earlier, "its session");
+  return later.op === "get" ? `${told}.` : `${told}, but the earlier write wins.`;
+}
+
 function brokenBy({ earlier, later }: Demand): string {
   const before = describeOperation(earlier.operation);
   const [wasRead, isRead] = [earlier.operation.op === "get", later.operation.op === "get"];
@@ -112,12 +119,14 @@ function brokenBy({ earlier, later }: Demand): string {
 }
 
 /** Explains a cycle, beginning with the constraint whose later operation ended last. */
-function cycleSentence(cycle: readonly Demand[]): string {
+function explainCycle(cycle: readonly Demand[]): Pick<Violation, "headline" | "sentence"> {
   const [last, ...others] = [...cycle].sort((a, b) => b.later.operation.endedMs - a.later.operation.endedMs);
   const sequence = ({ earlier, later }: Demand): string =>
     `"${describeOperation(earlier.operation)}" before "${describeOperation(later.operation)}"`;
   const more = others.length > SHOWN_MAX ? [`${others.length - SHOWN_MAX} more steps`] : [];
-  return `sessions saw the writes in contradictory orders: ${sequence(last!)}, but ${
+  const sentence = `sessions saw the writes in contradictory orders: ${sequence(last!)}, but ${
     [...others.slice(0, SHOWN_MAX).map(sequence), ...more].join(", and ")
   }`;
+  const told = tellAfter(last!.later.operation, last!.earlier.operation, "its session");
+  return { headline: `${told}, but other requests show these writes in the opposite order.`, sentence };
 }

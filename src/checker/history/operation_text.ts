@@ -55,9 +55,18 @@ export function nameVersions(versions: readonly HistoryVersion[]): string {
 /** Formats a value, and shortens long values. An absent value is shown as `nothing`. */
 export function showValue(value: string | null | undefined): string {
   if (value === undefined || value === null) return "nothing";
-  const unpadded = PADDED.exec(value)?.[1];
-  if (unpadded !== undefined) return `${unpadded}…`;
+  if (PADDED.test(value)) return unpadded(value);
   return value.length > VALUE_CHARS_MAX ? `${value.slice(0, VALUE_CHARS_MAX)}…` : value;
+}
+
+/** Replaces the padding in a value of `workload` with `…`. */
+export function unpadded(value: string): string {
+  return value.replace(PADDED, "$1…");
+}
+
+/** Of a key or value of `workload`, keeps only the number after the id of the run. */
+export function shortName(text: string): string {
+  return unpadded(text).replace(/^[0-9a-f]{8}[.-](\d+)…?$/, "$1");
 }
 
 function actionOf({ op, key, value, siblings, expected, outcome }: Operation): string {

@@ -53,6 +53,7 @@
  * @module
  */
 import { groupBy } from "../../base/group_by.ts";
+import { impossibleRead, tell, tellAfter } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
 import { smallestWrong, withWriters } from "../history/minimal.ts";
 import { describeOperation, describeOperations, showValue } from "../history/operation_text.ts";
@@ -116,7 +117,7 @@ function violationOf(operations: readonly Operation[], atMs: number): Violation 
 }
 
 /** Explains why the last read contradicts the other operations. */
-function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "sentence"> {
+function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "headline" | "sentence"> {
   const reads = operations.filter(({ op, outcome }) =>
     op === "get" || op === "compare_and_set" && outcome !== "info"
   );
@@ -124,18 +125,30 @@ function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "se
   const others = operations.filter((operation) => operation !== last);
   const read = describeOperation(last);
   const list = describeOperations(others);
+  const found = last.op === "get" ? last.value : last.expected;
+  const before = others.findLast(({ outcome, endedMs, value }) =>
+    outcome === "ok" && endedMs < last.invokedMs && (hasLost(last) || value !== found)
+  );
   const fallback = {
+    headline: `${before ? tellAfter(last, before) : tell(last)}; no order of the requests explains this.`,
     sentence: `${read}, but no order of the other operations on key ${last.key} explains this: ${list}`,
   };
   if (hasLost(last)) return fallback;
-  const found = last.op === "get" ? last.value : last.expected;
   const [writers, rest] = partition(others, ({ op, value }) => op !== "get" && value === found);
-  if (rest.length === 0) {
+  if (rest.length === 0 && found !== undefined) {
     if (writers.length === 0) {
-      return { kind: "unwritten", sentence: `${read}, but no client had put ${showValue(found)}` };
+      return {
+        kind: "unwritten",
+        headline: impossibleRead(last, found, "unwritten"),
+        sentence: `${read}, but no client had put ${showValue(found)}`,
+      };
     }
     if (writers.every(({ invokedMs }) => invokedMs > last.endedMs)) {
-      return { kind: "early", sentence: `${read}, but this value was written only later: ${list}` };
+      return {
+        kind: "early",
+        headline: impossibleRead(last, found, "early"),
+        sentence: `${read}, but this value was written only later: ${list}`,
+      };
     }
   }
   const [between] = rest;
@@ -143,7 +156,11 @@ function explain(operations: readonly Operation[]): Pick<Violation, "kind" | "se
     writers.every(({ endedMs }) => endedMs < between!.invokedMs);
   if (!isStale) return fallback;
   const after = writers.map((writer) => `, after ${describeOperation(writer)}`).join("");
-  return { kind: "stale", sentence: `${read}, although before that, ${describeOperation(between!)}${after}` };
+  return {
+    kind: "stale",
+    headline: `${tellAfter(last, between!)}.`,
+    sentence: `${read}, although before that, ${describeOperation(between!)}${after}`,
+  };
 }
 
 function partition<T>(list: readonly T[], isFirst: (item: T) => boolean): [T[], T[]] {

@@ -4,6 +4,7 @@
  * @module
  */
 import type { HistoryFault, Operation } from "../history/history.ts";
+import { shortName } from "../history/operation_text.ts";
 import { TimeAxis } from "./axis.ts";
 import { columnCount, visibleText } from "./markup.ts";
 import { byTime, type TimelineStory } from "./story.ts";
@@ -217,7 +218,7 @@ function pickLabel(
   const behindColumns = Math.floor((roomEnd - end - 6) / size.characterWidth);
   const labels = [18, 10, 6].map((length) => story.label(operation, length));
   const op = operation.op === "compare_and_set" ? "cas" : operation.op;
-  for (const label of [...labels, `${op} ${visibleText(operation.key)}`, op]) {
+  for (const label of [...labels, `${op} ${visibleText(shortName(operation.key))}`, op]) {
     if (columnCount(label) <= insideColumns) return { label, labelX: x + 4 + badge };
     if (columnCount(label) <= behindColumns) return { label, labelX: end + 3 };
   }

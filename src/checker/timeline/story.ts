@@ -13,7 +13,7 @@ import {
   type HistoryVersion,
   type Operation,
 } from "../history/history.ts";
-import { nameVersion } from "../history/operation_text.ts";
+import { nameVersion, shortName, unpadded } from "../history/operation_text.ts";
 import type { Verdict, Violation } from "../verdict.ts";
 import { cutText, numberText, visibleText } from "./markup.ts";
 
@@ -127,7 +127,7 @@ export class TimelineStory {
   /** A short label for a bar: `put 7 = v5`. */
   label(operation: Operation, valueLengthMax = 18): string {
     const { op, outcome } = operation;
-    const key = visibleText(cutText(operation.key, 14));
+    const key = visibleText(cutText(shortName(operation.key), 14));
     if (op === "get") {
       if (outcome !== "ok") return `get ${key} ✗`;
       const length = Math.ceil(valueLengthMax / (operation.siblings?.length ?? 1));
@@ -232,7 +232,7 @@ export function byName(a: string, b: string): number {
 
 /** Quotes a value for a table or a sentence. Long values are shortened. */
 export function quoted(value: string): string {
-  const cut = cutText(value, VALUE_LENGTH_MAX);
+  const cut = cutText(unpadded(value), VALUE_LENGTH_MAX);
   return `“${cut}”${cut === value ? "" : ` (${value.length} characters)`}`;
 }
 
@@ -250,7 +250,7 @@ function shortValue(value: string | undefined, lengthMax: number): string {
   if (value === undefined) return "nothing";
   return value.trim() === ""
     ? `“${visibleText(cutText(value, lengthMax))}”`
-    : visibleText(cutText(value, lengthMax));
+    : visibleText(cutText(shortName(value), lengthMax));
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The tables of the timeline page: operations, faults and final states. @module */
 import { type HeldKey, heldVersions, type Operation, touchedVersions } from "../history/history.ts";
-import { nameVersion } from "../history/operation_text.ts";
+import { nameVersion, shortName } from "../history/operation_text.ts";
 import { cutText, element, escapeText, type Markup } from "./markup.ts";
 import { contentText, quoted, type TimelineStory } from "./story.ts";
 
@@ -126,7 +126,7 @@ export function heldText(
   return heldVersions(held).map(({ value, ...version }) => {
     const ordinal = story.ordinal(key, version);
     if (value === undefined) return ordinal;
-    return `${value === null ? "deleted" : cutText(value, lengthMax)} (${ordinal})`;
+    return `${value === null ? "deleted" : cutText(shortName(value), lengthMax)} (${ordinal})`;
   }).join(", ");
 }
 

@@ -7,6 +7,7 @@
  */
 import { headlineOf } from "../headline.ts";
 import type { History, Operation } from "../history/history.ts";
+import { shortName } from "../history/operation_text.ts";
 import type { Verdict } from "../verdict.ts";
 import { solidEndMs } from "./lanes.ts";
 import { legend, patterns } from "./legend.ts";
@@ -117,7 +118,7 @@ function header(story: TimelineStory): Markup {
 
 function titleOf(verdict: Verdict): string {
   if (verdict.outcome !== "violated") return verdict.sentence;
-  return headlineOf({ ...verdict.violations[0], sentence: verdict.sentence });
+  return verdict.violations[0].headline ?? verdict.sentence;
 }
 
 /** Renders only the operations of the violation: as a picture, as sentences and as a table. */
@@ -129,7 +130,9 @@ function closeSection(story: TimelineStory): Markup[] {
   if (keys.length <= NOTED_KEYS_MAX) {
     for (const [replica, state] of story.finals) {
       const held = keys.map((key) =>
-        `${visibleText(cutText(key, 14))} = ${visibleText(heldText(story, key, state.get(key), 14))}`
+        `${visibleText(cutText(shortName(key), 14))} = ${
+          visibleText(heldText(story, key, state.get(key), 14))
+        }`
       );
       notes.set(replica, `in the end ${held.join(", ")}`);
     }

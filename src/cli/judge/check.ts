@@ -132,6 +132,7 @@ function print(verdict: Verdict, model: Model, page: string | undefined, output:
   const colour = { ok: paint.green, violated: paint.red, unknown: paint.yellow }[verdict.outcome];
   const headline = violations[0] ? headlineOf(violations[0]) : verdict.sentence;
   output.line(`${colour(verdict.outcome)}  ${printable(headline)}`);
+  if (violations[0]?.operations.length === 0) output.line(`  ${printable(verdict.sentence)}`);
   for (const operation of violations[0]?.operations ?? []) {
     output.line(`  ${printable(describeOperation(operation))}`);
   }

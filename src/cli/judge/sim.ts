@@ -93,7 +93,10 @@ export function runLines(
   const seconds = (simulatedMs / 1000).toFixed(1);
   const count = `${okCount} of ${operationCount} requests succeeded in ${seconds} simulated seconds`;
   return [
-    ...findings.map(({ judge, sentence }) => `violated (${judge}): ${printable(sentence)}`),
+    ...findings.flatMap(({ judge, headline, sentence }) => [
+      `violated (${judge}): ${printable(headline ?? sentence)}`,
+      ...headline === undefined ? [] : [`  ${printable(sentence)}`],
+    ]),
     findings.length === 0 ? `ok  ${count}; no violation found` : count,
     ...overBudgetCount > 0 ? [`searches over budget: ${overBudgetCount}`] : [],
     `trace ${trace}`,
