@@ -489,9 +489,11 @@ export function notLeading(selfId: ReplicaId, keyspace: Keyspace, leader: Replic
 /** No leader answered in time; no value has changed. `lost`: voters that have lost their data directories. */
 export function noLeader(
   keyspace: Keyspace,
-  { live, lost, reasons, timeoutMs }: {
+  { live, lost, outsider, reasons, timeoutMs }: {
     readonly live: readonly ReplicaId[];
     readonly lost: readonly ReplicaId[];
+    /** This replica, if it has not joined the group. It then cannot know which voters are lost. */
+    readonly outsider: ReplicaId | undefined;
     /** Why live replicas do not vote. */
     readonly reasons: readonly (string | undefined)[];
     readonly timeoutMs: number;
@@ -503,6 +505,8 @@ export function noLeader(
   const isMajorityLost = keyspace.copies - lost.length < required;
   const why = isMajorityLost
     ? `; ${lost.join(" ")} restarted without the data directories that had a vote`
+    : outsider !== undefined && voting.length >= required
+    ? `, but ${outsider} has not joined their group, and has no vote`
     : "";
   const advice = isMajorityLost
     ? `restore these directories, or start one replica with --accept-loss ${keyspace.name}, which loses the writes that only ` +

@@ -502,6 +502,7 @@ export class StrongRequests {
         // The list uses `isAlive`. Why: a replica that is still recovering eventual keyspaces may be a voter.
         live: keyspace.replicasOfCell(0).filter((id) => id === selfId || peers.isAlive(id)),
         lost: group?.lostVoters ?? [],
+        outsider: group?.isUnfounded ? selfId : undefined,
         reasons: keyspace.replicasOfCell(0).map(this.#core.reasonOf),
         timeoutMs,
       });

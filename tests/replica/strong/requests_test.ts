@@ -466,7 +466,7 @@ Deno.test("Without a level, writes to a strong keyspace are counted as lineariza
   ]);
 });
 
-Deno.test("A refusal without a leader counts live replicas that still copy eventual keyspaces", () => {
+Deno.test("A refusal without a leader counts live replicas that still copy eventual keyspaces, and tells of a missing vote", () => {
   const stage = new ReplicaStage({ memberCount: 3, main: { mode: "strong", keys: "text" } });
   stage.tick();
   for (const peer of stage.peers()) stage.meet(peer, { isRecovering: true });
@@ -474,5 +474,5 @@ Deno.test("A refusal without a leader counts live replicas that still copy event
   stage.tick(TIMEOUT_MS + 500);
   const { code, live, message } = stage.failure(asked);
   assertEquals([code, live], ["no_leader", 3]);
-  assertMatch(message, /3 are live \(r1 r2 r3\); try again in a moment/);
+  assertMatch(message, /3 are live \(r1 r2 r3\), but r1 has not joined their group, and has no vote; /);
 });
