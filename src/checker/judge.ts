@@ -60,7 +60,8 @@ export function judgeHistory(history: History, model: Model): Verdict {
  * If fewer than half of the operations succeeded, passing every check proves nothing (HAZARD H24). A conflict
  * counts as a success.
  */
-function proofless({ operations }: History): string[] {
+function proofless({ operations, inconclusive }: History): string[] {
+  if (inconclusive !== undefined) return [inconclusive];
   if (operations.length === 0) return ["the history has no operations, which proves nothing"];
   const done = operations.filter((operation) => operation.outcome === "ok" || hasLost(operation));
   if (done.length * 2 >= operations.length) return [];

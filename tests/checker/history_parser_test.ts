@@ -119,7 +119,7 @@ Deno.test("Each wrong line is reported with its number and the allowed values", 
     [`[1]`, /^2: an array of length 1 is not an object/],
     [
       `{"type":"invoice"}`,
-      /^2: "type" is "invoice"; allowed: invoke, ok, fail, info, fault, disk_loss, clocks, copies, final, holders$/,
+      /^2: "type" is "invoice"; allowed: invoke, ok, fail, info, fault, disk_loss, clocks, copies, final, holders, inconclusive$/,
     ],
     [
       `{"type":"invoke","client":1,"op":"get","key":7}`,

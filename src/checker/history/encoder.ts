@@ -14,6 +14,7 @@ export function encodeHistory(history: History): string {
   const lines = [encodeHeader(history), ...eventsByTime(history)];
   for (const [key, replicas] of history.holders ?? []) lines.push(encodeHolders(key, replicas));
   for (const snapshot of history.snapshots ?? []) lines.push(encodeSnapshot(snapshot));
+  if (history.inconclusive !== undefined) lines.push(encodeInconclusive(history.inconclusive));
   return lines.join("");
 }
 
@@ -66,6 +67,11 @@ export function encodeDiskLoss({ replica, atMs, copiedMs }: History["diskLosses"
 /** Encodes the greatest difference between clocks, as measured during a run. */
 export function encodeClocks(spreadMs: number): string {
   return line({ type: "clocks", spread_ms: spreadMs });
+}
+
+/** Encodes the reason why a run proves nothing. */
+export function encodeInconclusive(text: string): string {
+  return line({ type: "inconclusive", text });
 }
 
 /** Encodes the new replication factor after an increase. */

@@ -135,6 +135,8 @@ export interface History {
   readonly collectsTombstones?: boolean;
   /** The replicas of each key. A key may be omitted if all replicas in `snapshots` hold it. */
   readonly holders?: Holders;
+  /** Why the run proves nothing unless it shows a violation, according to its recorder. */
+  readonly inconclusive?: string;
 }
 
 /** The replicas of each key. A key that is not listed is held by all replicas. */

@@ -67,6 +67,7 @@ const TYPES = [
   "copies",
   "final",
   "holders",
+  "inconclusive",
 ] as const;
 
 /** Parses a history. On failure, returns the first problems with their line numbers. */
@@ -110,6 +111,7 @@ class HistoryParser {
   #header: Header | undefined;
   #clockSpreadMs: number | undefined;
   #copies = 0;
+  #inconclusive: string | undefined;
 
   get hasHeader(): boolean {
     return this.#header !== undefined;
@@ -148,6 +150,7 @@ class HistoryParser {
       // snapshots of another.
       snapshots: [...this.#snapshots.values()].sort((a, b) => a.atMs - b.atMs),
       ...(this.#holders.size > 0 && { holders: this.#holders }),
+      ...(this.#inconclusive !== undefined && { inconclusive: this.#inconclusive }),
     };
   }
 
@@ -196,6 +199,9 @@ class HistoryParser {
         return line.finish();
       case "copies":
         this.#copies = Math.max(this.#copies, line.required("copies", COUNT));
+        return line.finish();
+      case "inconclusive":
+        this.#inconclusive = line.required("text", TEXT);
         return line.finish();
       case "final":
         return this.#onFinal(line);

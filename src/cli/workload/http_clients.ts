@@ -8,6 +8,9 @@ import { askStore, type HttpStore, serverName } from "./http_store.ts";
 
 const WANDER_PER_MILLE = 50;
 
+/** Until a get has found nothing, one request in this many asks for a key that nobody puts. */
+const PROBE_EVERY = 10;
+
 interface HttpClientsOptions extends Pick<WorkloadClientsOptions, "plan" | "seed" | "run" | "history"> {
   readonly store: HttpStore;
   /** Gets each kind of failure once for each server. */
@@ -16,20 +19,33 @@ interface HttpClientsOptions extends Pick<WorkloadClientsOptions, "plan" | "seed
 
 export class HttpClients {
   readonly counts: Record<Operation["outcome"], number> = { ok: 0, fail: 0, info: 0 };
-  /** Whether any get returned a value of this run. If none did, the flags probably do not fit the store. */
-  hasReadBack = false;
   readonly #options: HttpClientsOptions;
   readonly #noted = new Set<string>();
+  readonly #serving = new Set<URL>();
   #valueCount = 0;
+  #hasReadBack = false;
+  #hasFoundNothing = false;
 
   constructor(options: HttpClientsOptions) {
     this.#options = options;
   }
 
+  /** Why the run could not have shown a lost write, if so. */
+  get inconclusive(): string | undefined {
+    if (!this.#hasReadBack) {
+      return "no get returned a value that was put: do --put, --get and --field fit this store?";
+    }
+    if (this.#hasFoundNothing) return undefined;
+    return "no get reported a missing key, so a lost key would go unnoticed: answer such a get with status 404";
+  }
+
   /** Runs all clients until the time is up or the signal is aborted; resolves after the last answer. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clients } = this.#options.plan;
+    const { plan: { clients }, store, note } = this.#options;
     await Promise.all(Array.from({ length: clients }, (_, index) => this.#runClient(index + 1, signal)));
+    for (const server of store.servers) {
+      if (!this.#serving.has(server)) note(`${server.host} was not tested: no request through it succeeded`);
+    }
   }
 
   async #runClient(client: number, signal: AbortSignal): Promise<void> {
@@ -37,13 +53,20 @@ export class HttpClients {
     const random = Random.of(seed, `workload of client ${client}`);
     const endMs = plan.seconds * 1000;
     let server = servers[(client - 1) % servers.length]!;
-    for (let dueMs = 0; dueMs < endMs;) {
+    let dueMs = 0;
+    for (let count = client; dueMs < endMs; count++) {
       await pauseFor(dueMs - history.nowMs(), signal);
       if (signal.aborted) return;
       const key = `${run}-${random.below(plan.keys)}`;
       const value = random.chance(plan.getPerMille) ? undefined : `${run}.${++this.#valueCount}`;
-      const isOk = await this.#ask(server, { client, key, value });
-      if (random.chance(WANDER_PER_MILLE)) server = servers[random.below(servers.length)]!;
+      const isProbe = !this.#hasFoundNothing && count % PROBE_EVERY === 0;
+      const isOk = await this.#ask(
+        server,
+        isProbe ? { client, key: `${run}-missing` } : { client, key, value },
+      );
+      // Leaves a failing server. Why: if only a leader answers, most requests must still succeed.
+      const other = servers[random.below(servers.length)]!;
+      if (random.chance(WANDER_PER_MILLE) || !isOk) server = other;
       const gapMs = random.between(0, 2000) * plan.clients / plan.rate;
       dueMs = Math.max(dueMs + gapMs, history.nowMs() + (isOk ? 0 : BACK_OFF_MS));
     }
@@ -64,8 +87,12 @@ export class HttpClients {
     const endedMs = history.nowMs();
     history.write(encodeCompletion({ ...begun, ...completion, endedMs, gaveUpMs: endedMs, acked: [] }));
     this.counts[completion.outcome]++;
-    if (completion.value?.startsWith(run)) this.hasReadBack = true;
-    if (completion.outcome === "ok") return true;
+    if (completion.outcome === "ok") {
+      this.#serving.add(server);
+      this.#hasReadBack ||= completion.value?.startsWith(run) === true;
+      this.#hasFoundNothing ||= op === "get" && completion.value === undefined;
+      return true;
+    }
     const failure = `${op} through ${server.host}: ${completion.code}`;
     if (!this.#noted.has(failure)) note(failure);
     this.#noted.add(failure);

@@ -21,6 +21,13 @@ export interface HttpStore {
   readonly timeoutMs: number;
 }
 
+interface Answer {
+  readonly status: number;
+  readonly text: string;
+  /** False if only the end of the connection ended the body. */
+  readonly hasLength: boolean;
+}
+
 type Completion = Pick<Operation, "outcome" | "value" | "code">;
 
 const TEMPLATES = {
@@ -95,15 +102,20 @@ export async function askStore(
   }
   if (op === "get" && answer.status === 404) return { outcome: "ok" };
   if (answer.status >= 300) return { outcome: "info", code: `HTTP ${answer.status}` };
-  return op === "put" ? { outcome: "ok" } : valueIn(answer.text, store.field);
+  if (op === "put") return { outcome: "ok" };
+  // A server that is killed between its headers and its body looks just like this.
+  if (answer.text === "" && !answer.hasLength) {
+    return { outcome: "info", code: "no body and no Content-Length" };
+  }
+  return valueIn(answer.text, store.field);
 }
 
 function valueIn(text: string, field: string | undefined): Completion {
-  if (field === undefined) return { outcome: "ok", value: text.trim() || undefined };
   const json = parseJsonInput(text);
   let found: unknown = json.ok ? json.value : undefined;
-  for (const name of field.split(".")) found = (found as Record<string, unknown> | undefined)?.[name];
+  for (const name of field?.split(".") ?? []) found = (found as Record<string, unknown> | undefined)?.[name];
   if (found === null || typeof found === "string") return { outcome: "ok", value: found || undefined };
+  if (field === undefined) return { outcome: "ok", value: text.trim() || undefined };
   return { outcome: "info", code: "no text at --field" };
 }
 
@@ -115,20 +127,23 @@ async function exchange(
   server: URL,
   { method, path, body }: RequestTemplate,
   timeoutMs: number,
-): Promise<{ readonly status: number; readonly text: string } | string> {
+): Promise<Answer | string> {
   const { request } = await import("node:http");
   const bytes = new TextEncoder().encode(body);
   const headers = body === "" ? {} : { "Content-Type": contentTypeOf(body), "Content-Length": bytes.length };
   const sent = request(server.origin + path, { method, headers, agent: false });
-  const { promise, resolve } = Promise.withResolvers<{ status: number; text: string } | string>();
+  const { promise, resolve } = Promise.withResolvers<Answer | string>();
   const onError = ({ code = "broken answer" }: Error & { code?: string }): void => resolve(code);
   const timer = setTimeout(() => resolve("timeout"), timeoutMs);
   sent.on("error", onError).on("response", (response) => {
+    const status = response.statusCode!;
+    const hasLength = status === 204 ||
+      ["content-length", "transfer-encoding"].some((name) => name in response.headers);
     let text = "";
     response.setEncoding("utf8").on("error", onError).on("data", (part) => {
       text += part;
       if (text.length > ANSWER_CHARS_MAX) resolve("answer too long");
-    }).on("end", () => resolve({ status: response.statusCode!, text }));
+    }).on("end", () => resolve({ status, text, hasLength }));
   }).end(bytes);
   const answer = await promise;
   clearTimeout(timer);

@@ -1,6 +1,6 @@
 /** `workload`: runs clients against a real cluster, and records a history for `check`. @module */
 import { ok } from "../../base/failure.ts";
-import { encodeClocks, encodeHeader } from "../../checker/history/encoder.ts";
+import { encodeClocks, encodeHeader, encodeInconclusive } from "../../checker/history/encoder.ts";
 import { collectsTombstones, type KeyspaceConfig } from "../../config/keyspace.ts";
 import { ERRORS } from "../../protocol/error_codes.ts";
 import { presentCluster } from "../cluster/present.ts";
@@ -59,9 +59,10 @@ a keyspace with text keys gets new keys. Exits with 0 even if some requests fail
 with 74 if FILE could not be written, and with 130 after a second Ctrl-C.
 
 With --servers the clients put and get new keys of any store over HTTP, for check --model linearizable. This needs no cluster
-file, and records no faults and no final reads. A get finds nothing if the status is 404, or the value is empty or null. A put
-may have happened after any failure but a refused connection. Redirects count as failures. --timeout is 2s by default.
-The history calls the servers s1, s2 and so on.
+file, and records no faults and no final reads. A get finds nothing if the status is 404, or the value is empty or null. Any 2xx
+status acknowledges a put, whatever the body says. A put may have happened after any failure but a refused connection. Redirects
+count as failures, and after a failure the client picks a server at random. --timeout is 2s by default. The history calls the
+servers s1, s2 and so on. Unless some get returns a value and some get finds nothing, the run is inconclusive and exits with 5.
 
 EXAMPLES
   quartet client workload --seconds 60 --history out.ndjson
@@ -96,6 +97,8 @@ export interface WorkloadSummary {
   readonly others: { readonly before: number; readonly after: number };
   readonly clockSpreadMs: number | undefined;
   readonly comparison: Comparison;
+  /** Why a run on another store proves nothing, although requests succeeded. */
+  readonly inconclusive?: string;
 }
 
 async function runWorkload(call: Call, plan: WorkloadPlan): Promise<number> {
@@ -188,13 +191,16 @@ async function runOverHttp({ words, flags }: Arguments, output: Output): Promise
   history.write(encodeHeader({ copies: replicas.length, replicas, clockSpreadMs: Infinity }));
   const clients = new HttpClients({ plan, seed, run, store, history, note: (text) => output.note(text) });
   await unlessLeft(clients.run(signal.stop.signal), signal.leave.signal);
-  const { counts, hasReadBack } = clients;
-  if (counts.ok > 0 && !hasReadBack) {
-    output.note("no get returned a value that was put: do --put, --get and --field fit this store?");
+  const { counts } = clients;
+  const inconclusive = counts.ok > 0 ? clients.inconclusive : undefined;
+  if (inconclusive !== undefined) {
+    history.write(encodeInconclusive(inconclusive));
+    output.note(inconclusive);
   }
   const [seconds, others] = [history.nowMs() / 1000, { before: 0, after: 0 }];
-  print({ plan, seed, seconds, counts, others, clockSpreadMs: undefined, comparison: "skipped" }, output);
-  return exitCodeOf({ plan, counts }, { history, signal, output });
+  const summary = { plan, seed, seconds, counts, others, inconclusive };
+  print({ ...summary, clockSpreadMs: undefined, comparison: "skipped" }, output);
+  return exitCodeOf(summary, { history, signal, output });
 }
 
 function drawRun(plan: WorkloadPlan): { readonly seed: number; readonly run: string } {
@@ -204,7 +210,7 @@ function drawRun(plan: WorkloadPlan): { readonly seed: number; readonly run: str
 
 /** Also reports a history that could not be written. */
 function exitCodeOf(
-  { plan, counts }: Pick<WorkloadSummary, "plan" | "counts">,
+  { plan, counts, inconclusive }: Pick<WorkloadSummary, "plan" | "counts" | "inconclusive">,
   { history, signal, output }: {
     readonly history: HistoryWriter;
     readonly signal: StopSignal;
@@ -216,7 +222,7 @@ function exitCodeOf(
     return EXIT_OUTPUT_LOST;
   }
   if (signal.leave.signal.aborted) return EXIT_STOPPED;
-  return counts.ok > 0 ? 0 : ERRORS.unavailable.exit;
+  return counts.ok > 0 && !inconclusive ? 0 : ERRORS.unavailable.exit;
 }
 
 /** Returns `done` if the work ends before the signal is aborted, else `left`. */
@@ -241,14 +247,14 @@ function countsText({ ok, fail, info }: WorkloadClients["counts"]): string {
 
 /** The object that `workload --json` prints. */
 export function workloadObject(
-  { plan, seed, seconds, counts: { ok, fail, info }, clockSpreadMs, comparison }: Omit<
+  { plan, seed, seconds, counts: { ok, fail, info }, clockSpreadMs, comparison, inconclusive }: Omit<
     WorkloadSummary,
     "others"
   >,
   keyspace: string,
 ): Record<string, unknown> {
   return {
-    ok: ok > 0,
+    ok: ok > 0 && !inconclusive,
     history: plan.history,
     keyspace,
     seed,
@@ -285,7 +291,11 @@ function print(summary: WorkloadSummary, output: Output, keyspace?: KeyspaceConf
     different: paintOut.red("copies differ"),
     skipped: paintOut.yellow("copies were not compared"),
   }[comparison];
-  const word = counts.ok > 0 ? paintOut.green("ok") : paintOut.red("no request succeeded");
+  const word = summary.inconclusive
+    ? paintOut.yellow("inconclusive")
+    : counts.ok > 0
+    ? paintOut.green("ok")
+    : paintOut.red("no request succeeded");
   const rest = [
     ...(others.after === 0 ? [] : [`${others.after} final ${others.after === 1 ? "read" : "reads"}`]),
     ...(others.before === 0 ? [] : [`${others.before} earlier ${others.before === 1 ? "write" : "writes"}`]),
