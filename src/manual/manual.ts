@@ -12,6 +12,7 @@ import experiments from "./experiments.md" with { type: "text" };
 import faults from "./faults.md" with { type: "text" };
 import glossary from "./glossary.md" with { type: "text" };
 import guarantees from "./guarantees.md" with { type: "text" };
+import histories from "./histories.md" with { type: "text" };
 import http from "./http.md" with { type: "text" };
 import install from "./install.md" with { type: "text" };
 import lab from "./lab.md" with { type: "text" };
@@ -19,6 +20,7 @@ import limits from "./limits.md" with { type: "text" };
 import operation from "./operation.md" with { type: "text" };
 import proving from "./proving.md" with { type: "text" };
 import reference from "./reference.md" with { type: "text" };
+import scenarios from "./scenarios.md" with { type: "text" };
 import security from "./security.md" with { type: "text" };
 import teaching from "./teaching.md" with { type: "text" };
 import tour from "./tour.md" with { type: "text" };
@@ -39,7 +41,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Concepts: { concepts, guarantees },
   Build: { applications, http, proving, teaching },
   Operate: { operation, security, backup, troubleshooting },
-  Reference: { client, reference, configuration, faults, limits, glossary },
+  Reference: { client, reference, configuration, faults, histories, scenarios, limits, glossary },
 };
 
 const PAGES: ReadonlyMap<string, string> = new Map(Object.values(SECTIONS).flatMap(Object.entries));

@@ -1,10 +1,10 @@
-/** Checks every example of `src/checker/HISTORY.md` and `testdata/histories.txt`. @module */
+/** Checks every example of `src/manual/histories.md` and `testdata/histories.txt`. @module */
 import { assert, assertEquals } from "@std/assert";
 import { encodeHistory } from "../../src/checker/history/encoder.ts";
 import { parseHistory } from "../../src/checker/history/parser.ts";
 import { judge, MODELS, parseModel } from "../../src/checker/judge.ts";
 
-const page = await Deno.readTextFile(new URL("../../src/checker/HISTORY.md", import.meta.url));
+const page = await Deno.readTextFile(new URL("../../src/manual/histories.md", import.meta.url));
 /** More histories, with the same marks. */
 const more = await Deno.readTextFile(new URL("testdata/histories.txt", import.meta.url));
 const blocks = [...`${page}\n${more}`.matchAll(/^```ndjson (\w+) (\w+)\n([^]*?)^```$/gm)].map((
@@ -33,14 +33,14 @@ Deno.test("Every example history gets the verdict above it", () => {
 });
 
 Deno.test("The page names every model", () => {
-  for (const model of MODELS) assert(page.includes(`| \`${model}\` |`), model);
+  for (const model of MODELS) assert(page.includes(`- \`${model}\`: `), model);
 });
 
 Deno.test("Every type of line and every field has an example, and every block is checked", () => {
   assertEquals(blocks.length, `${page}\n${more}`.match(/^```./gm)?.length);
   const shown = blocks.map(({ text }) => text).join("\n");
-  const table = page.match(/^\| type \|[^]*?\n\n/m)![0];
-  const named = [...table.matchAll(/`(\w+)`/g)].map(([, name]) => name!);
+  const types = page.match(/^### Types of lines\n\n[^]*?\n\n/m)![0];
+  const named = [...types.matchAll(/`(\w+)`/g)].map(([, name]) => name!);
   assert(named.length > 30);
   for (const name of new Set(named)) {
     assert(shown.includes(`"${name}"`), `no example has ${name}`);

@@ -1,4 +1,4 @@
-/** Encodes a history as NDJSON (`HISTORY.md`), either all at once or line by line during a run. @module */
+/** Encodes a history as NDJSON (`histories.md`), either all at once or line by line during a run. @module */
 import {
   heldVersions,
   type History,

@@ -1,6 +1,6 @@
 /**
  * A history holds the operations of all clients with their real times, the faults, and the states of the
- * replicas. A history is recorded during a run or read from a file (`HISTORY.md`).
+ * replicas. A history is recorded during a run or read from a file (`histories.md`).
  * @module
  */
 

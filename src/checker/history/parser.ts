@@ -1,4 +1,4 @@
-/** Parses the text of a history (`HISTORY.md`), and reports invalid lines by line number. @module */
+/** Parses the text of a history (`histories.md`), and reports invalid lines by line number. @module */
 import { fail, ok, type Result } from "../../base/failure.ts";
 import { type JsonProblem, parseJsonInput } from "../../base/json_input.ts";
 import {

@@ -31,7 +31,7 @@ export const CHECK: LocalVerb = {
   words: "FILE",
   summary: "checks a history of client operations for consistency",
   details:
-    `FILE is a history with one JSON object per line, as workload writes it; - reads stdin. The model selects the checks:
+    `FILE is a history, as workload writes it; - reads stdin. For its format, see quartet help histories. The model selects the checks:
 
   quorum        quorum reads see earlier quorum writes, no acknowledged write is lost, all copies become equal, and no request is refused while enough replicas are live
   linearizable  every key behaves like a single register

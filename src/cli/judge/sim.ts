@@ -21,7 +21,8 @@ export const SIM: LocalVerb = {
   summary: "runs a simulated cluster with faults, and checks its consistency",
   details:
     `Runs the real code on a simulated network, with simulated disks and clocks, under faults, in virtual time. SEED, a number
-from 0 to 999999999999999, determines the whole run; FILE.toml is a scenario. At the end the consistency checkers check the history
+from 0 to 999999999999999, determines the whole run; FILE.toml is a scenario (see quartet help scenarios).
+At the end the consistency checkers check the history
 of the clients. The last line is "trace HEX": the same run of the same version always has the same HEX.
 
 FIRST..LAST runs each of these seeds, and prints only "SEED HEX" for each: compare the output of two machines or two versions
@@ -41,7 +42,7 @@ EXAMPLES
   quartet client sim 4711 --trace | grep client
   quartet client sim 1..100 > here.txt
   quartet client sim scenario.toml --timeline run.html
-  quartet client sim --score tests/sim/ladder
+  quartet client sim --score scenarios/
   quartet client sim --score lossy.toml crashes.toml --junit scores.xml`,
   flags: {
     trace: { help: "print every message, request and fault" },
