@@ -8,7 +8,7 @@ import deno from "../deno.json" with { type: "json" };
 import { parseArguments, UsageError } from "../src/cli/text/arguments.ts";
 import { Bundle, CompileError, writeScript } from "./compile/binary.ts";
 import { binaryName, type Target, targetName, targetOf, TARGETS } from "./compile/target.ts";
-import { writePlayground } from "./playground.ts";
+import { packPlayground, writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { ignoreMissing } from "../src/cli/local/os_process.ts";
@@ -64,9 +64,9 @@ export function parseOrder(args: readonly string[]): Order {
 async function compileHere(kind: "here" | "script", binary: string): Promise<number> {
   await Deno.mkdir(dirname(binary), { recursive: true });
   const begin = performance.now();
-  if (kind === "script") await writeScript(binary);
+  if (kind === "script") await writeScript(binary, await packPlayground());
   else {
-    await using bundle = await Bundle.make();
+    await using bundle = await Bundle.make(await packPlayground());
     await bundle.compile(binary);
   }
   const output = await checkVersion(binary);
@@ -85,7 +85,7 @@ async function compileHere(kind: "here" | "script", binary: string): Promise<num
 async function compileSystems(targets: readonly Target[]): Promise<number> {
   const directory = join(ROOT, "dist");
   await Deno.mkdir(directory, { recursive: true });
-  await using bundle = await Bundle.make();
+  await using bundle = await Bundle.make(await packPlayground());
   await writePlayground(directory);
   const sums: string[] = [];
   const missing: string[] = [];

@@ -10,7 +10,7 @@ import { bundleProgram, CompileError } from "./compile/binary.ts";
 import { writeDeclarations } from "./package/declarations.ts";
 import { DENO_VERSION } from "./package/find_deno.ts";
 import { bundle, conditionsOf, legacyFields, writeJson, writeModules } from "./package/modules.ts";
-import { writePlayground } from "./playground.ts";
+import { packPlayground, writePlayground } from "./playground.ts";
 import { print, printError } from "./print.ts";
 import { ROOT } from "./repository.ts";
 import { answerWords } from "./task.ts";
@@ -56,7 +56,7 @@ export async function makePackage(directory: string): Promise<void> {
     }),
     writeModules(directory),
     writePlayground(dirname(directory)),
-    bundleProgram(join(directory, "main.js")),
+    packPlayground().then((playground) => bundleProgram(join(directory, "main.js"), playground)),
     ...PROGRAMS.map(async ({ path, source, head }) => {
       const output = join(directory, path);
       await bundle("--output", output, source);

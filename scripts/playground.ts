@@ -1,6 +1,7 @@
 /** `deno task playground`: makes the playground, one web page with the simulator in it. @module */
+import { gzipSync } from "node:zlib";
 import { join } from "@std/path";
-import { htmlResponse } from "../src/http/pages/html.ts";
+import { htmlResponse, type Page } from "../src/http/pages/html.ts";
 import { MARKDOWN_STYLE, markdownToHtml } from "../src/http/pages/markdown.ts";
 import { manualPage } from "../src/manual/manual.ts";
 import { CHALLENGES } from "../src/playground/challenges.ts";
@@ -11,13 +12,27 @@ import { answerWords } from "./task.ts";
 
 const HELP = "Makes dist/playground.html. It opens from disk or from any web server, and needs no network.";
 
+let made: Promise<Page> | undefined;
+
 /** Writes `playground.html` into a directory, and returns its path. Throws `CompileError`. */
 export async function writePlayground(directory: string): Promise<string> {
+  const path = join(directory, "playground.html");
+  await Deno.mkdir(directory, { recursive: true });
+  await Deno.writeTextFile(path, htmlResponse(await (made ??= makePage())).body);
+  return path;
+}
+
+/** The page as a bundle of the program carries it. Throws `CompileError`. */
+export async function packPlayground(): Promise<string> {
+  return gzipSync(JSON.stringify(await (made ??= makePage())), { level: 9 }).toString("base64");
+}
+
+async function makePage(): Promise<Page> {
   const styles = ["view/pictures/pictures.css", "playground/browser/page.css"];
   const pages = [...new Set(Object.values(CHALLENGES).map(({ manual: [page] }) => page))].map((page) =>
     `<template id="manual_${page}">${markdownToHtml(manualPage(page)!, () => undefined)}</template>`
   );
-  const { body } = htmlResponse({
+  return {
     title: "quartet playground",
     style: MARKDOWN_STYLE + styles.map((path) => Deno.readTextFileSync(join(ROOT, "src", path))).join(""),
     script: (await bundled()).replaceAll(/<(?=\/script|!--)/gi, "\\x3c"),
@@ -25,11 +40,7 @@ export async function writePlayground(directory: string): Promise<string> {
 <dialog aria-label="Manual"><form method="dialog"><button>Close</button></form><article></article></dialog>${
       pages.join("")
     }`,
-  });
-  const path = join(directory, "playground.html");
-  await Deno.mkdir(directory, { recursive: true });
-  await Deno.writeTextFile(path, String(body));
-  return path;
+  };
 }
 
 async function bundled(): Promise<string> {

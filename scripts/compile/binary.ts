@@ -30,24 +30,26 @@ const REQUIRE = `const require = (name) => {
 `;
 
 /**
- * Bundles `main.ts` into one file. Throws `CompileError`.
+ * Bundles `main.ts` into one file, with the `playground` from `packPlayground`. Throws `CompileError`.
  *
  * The file runs as an ES module, but is bundled as CommonJS. Why: the bundler would move every import of `node:` to
  * the top, and each command would load them all, which doubles the time that Deno needs to start.
  */
-export async function bundleProgram(output: string): Promise<void> {
+export async function bundleProgram(output: string, playground: string): Promise<void> {
   await runBundler(["--format", "cjs", "--output", output]);
-  await finish(output, commitLine() + REQUIRE);
+  await finish(output, commitLine() + REQUIRE, playground);
 }
 
 /**
  * Bundles `main.ts` into `main.js` and a file for each dynamic import, so that a command parses only the code that
  * it needs. A binary has no code cache, and parsing everything would nearly double the time of `client get`.
  */
-async function bundleInParts(directory: string): Promise<void> {
+async function bundleInParts(directory: string, playground: string): Promise<void> {
   await runBundler(["--code-splitting", "--outdir", directory]);
   const head = commitLine();
-  for (const { name } of [...Deno.readDirSync(directory)]) await finish(join(directory, name), head);
+  for (const { name } of [...Deno.readDirSync(directory)]) {
+    await finish(join(directory, name), head, playground);
+  }
 }
 
 async function runBundler(flags: string[]): Promise<void> {
@@ -61,22 +63,22 @@ function commitLine(): string {
   return `const QUARTET_COMMIT = ${JSON.stringify(commitOf(ROOT) ?? null)};\n`;
 }
 
-/** Puts `head` in front of a file from the bundler, and makes the file ASCII. */
-async function finish(output: string, head: string): Promise<void> {
+/** Puts `head` in front of a file from the bundler, fills in the playground, and makes the file ASCII. */
+async function finish(output: string, head: string, playground: string): Promise<void> {
   // V8 needs half the memory for a source in ASCII, and loads it faster. The bundler escapes strings, but not comments
   // and regular expressions. It also leaves `String.raw` alone, whose text must therefore be ASCII.
   const code = (await Deno.readTextFile(output)).replaceAll(
     /[\u0080-\uffff]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
-  await Deno.writeTextFile(output, head + code);
+  await Deno.writeTextFile(output, head + code.replace(/(?<=\bPACKED_PLAYGROUND = ")(?=")/, playground));
 }
 
 /** Writes the program as one executable file that runs on the `deno` in PATH. Throws `CompileError`. */
-export async function writeScript(output: string): Promise<void> {
+export async function writeScript(output: string, playground: string): Promise<void> {
   const bundle = await Deno.makeTempFile({ prefix: "quartet-compile-", suffix: ".js" });
   try {
-    await bundleProgram(bundle);
+    await bundleProgram(bundle, playground);
     // The old file may be a binary that is running, which cannot be overwritten.
     ignoreMissing(() => Deno.removeSync(output));
     await Deno.writeTextFile(output, `${SHEBANG}\n${await Deno.readTextFile(bundle)}`, { mode: 0o755 });
@@ -94,10 +96,10 @@ export class Bundle implements AsyncDisposable {
   }
 
   /** Bundles the sources. Throws `CompileError`. */
-  static async make(): Promise<Bundle> {
+  static async make(playground: string): Promise<Bundle> {
     const bundle = new Bundle(await Deno.makeTempDir({ prefix: "quartet-compile-" }));
     try {
-      await bundleInParts(bundle.#directory);
+      await bundleInParts(bundle.#directory, playground);
       return bundle;
     } catch (cause) {
       await bundle[Symbol.asyncDispose]();

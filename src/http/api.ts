@@ -17,6 +17,7 @@ import { lockRoutes } from "./routes/locks.ts";
 import { manualRoutes } from "./routes/manual.ts";
 import { memberRoutes, VIEW_PATH } from "./routes/members.ts";
 import { listingRoutes } from "./routes/listing.ts";
+import { playgroundRoutes } from "./routes/playground.ts";
 import type { Backend, Route } from "./routes/route.ts";
 import { type Match, Router } from "./routes/router.ts";
 import { statusRoutes } from "./routes/status.ts";
@@ -170,6 +171,7 @@ function routesOf(backend: Backend): Route[] {
     memberRoutes,
     dashboardRoutes,
     manualRoutes,
+    playgroundRoutes,
   ].flatMap((routes) => routes(backend));
 }
 

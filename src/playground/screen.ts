@@ -95,7 +95,7 @@ function header(player: Player): Markup {
     "header",
     {},
     h("h1", {}, "quartet"),
-    h("p.note", {}, "A real replicated store runs in this page. Try to break it."),
+    h("p.note", {}, "Real code on a simulated cluster that exists only in this page. Try to break it."),
     h(
       "div.row",
       {},

@@ -1,7 +1,8 @@
-/** Tests of the playground in a real browser, from a file and without a network. @module */
+/** Tests of the playground in a real browser, from a file without a network, and as a replica serves it. @module */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import type { Page } from "playwright-core";
-import { writePlayground } from "../../scripts/playground.ts";
+import { packPlayground, writePlayground } from "../../scripts/playground.ts";
+import { unpackPlayground } from "../../src/http/routes/playground.ts";
 import { CHALLENGES } from "../../src/playground/challenges.ts";
 import { parseLink } from "../../src/playground/plan.ts";
 import { Run } from "../../src/playground/run.ts";
@@ -97,6 +98,18 @@ async function useKeyboard(page: Page): Promise<void> {
   assertStringIncludes(await page.innerText(".opened"), '"value": "orange"');
 }
 
+async function stayInSandbox(page: Page): Promise<void> {
+  const { bytes, type, headers } = await unpackPlayground(await packPlayground());
+  const body = new TextDecoder().decode(bytes);
+  await page.route("**/*", (route) => route.fulfill({ body, contentType: type, headers }));
+  await page.goto("http://localhost/playground");
+  await click(page, "Challenge 5, Back, r3, Kill, r1, Put, +3 s, r3, Start, +3 s, Read the manual, Close, Get");
+  await page.waitForURL(/solved=/);
+  for (const reach of ["sessionStorage", "fetch('/status', { mode: 'no-cors' })"]) {
+    assertEquals(await page.evaluate(`(async () => ${reach})().then(() => "reached", () => "refused")`), "refused", reach);
+  }
+}
+
 browserTest("The playground judges its challenges, repeats a link, keeps text as text, and takes keys", async () => {
   const directory = await Deno.makeTempDir({ prefix: "quartet-test-" });
   const browser = await launch();
@@ -109,6 +122,7 @@ browserTest("The playground judges its challenges, repeats a link, keeps text as
     await page.goto(url);
     for (const part of [solveAll, repeatLink, refuseMarkup, useKeyboard]) await part(page, url);
     assertEquals(troubles, []);
+    await stayInSandbox(page);
   } finally {
     await browser.close();
     await Deno.remove(directory, { recursive: true });

@@ -98,7 +98,9 @@ Deno.test("A secret with accents is accepted in UTF-8 and in Latin-1", async () 
 Deno.test("All paths need the secret, except health, the description and the manual", async () => {
   const secret = "correct h\u00f6rse battery";
   const http = new StagedApi({ secret });
-  for (const path of ["/healthz", "/readyz", "/openapi.json", "/docs", "/manual", "/manual/tour"]) {
+  for (
+    const path of ["/healthz", "/readyz", "/openapi.json", "/docs", "/manual", "/manual/tour", "/playground"]
+  ) {
     assertEquals((await http.answer("GET", path)).status, 200, path);
   }
   const asUtf8 = String.fromCharCode(...new TextEncoder().encode(secret));

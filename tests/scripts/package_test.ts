@@ -34,6 +34,7 @@ await using cluster = await RealCluster.start({ replicas: 2 });
 await using kv: KvClient = await connect({ addresses: cluster.addresses });
 await kv.put(7, "real");
 const entry: Entry | undefined = await kv.entry(7);
+await Deno.writeTextFile("served.html", await (await fetch(cluster.url("r1") + "/playground")).text());
 console.log(await simulated.get(7), entry?.value);
 `;
 
@@ -175,6 +176,8 @@ Deno.test(
     assertEquals(await run(folder, "node", "application.mjs", cluster.config), expected);
     assertEquals(await run(folder, "deno", "run", "-A", "application.mjs", cluster.config), expected);
     assertEquals(await run(folder, "deno", "run", "-A", "--check", "tests.ts"), "simulated real\n");
+    const read = (name: string): string => Deno.readTextFileSync(join(folder, name));
+    assert(read("served.html") === read("playground.html"), "a replica of the package serves the playground");
 
     await t.step("node --test runs real and simulated clusters", async () => {
       await Deno.writeTextFile(join(folder, "queue.test.mjs"), NODE_TESTS);

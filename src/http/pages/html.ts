@@ -16,16 +16,22 @@ export function escapeHtml(text: string): string {
   );
 }
 
-/** A response with a web page. `body` is HTML; `style` is added to the common style. */
-export function htmlResponse({ title, body, style = "", script = "" }: {
+/** The parts of a web page. `body` is HTML; `style` is added to the common style. */
+export interface Page {
   readonly title: string;
   readonly body: string;
   readonly style?: string;
   readonly script?: string;
-}): HttpResponse {
+  /** Keeps the page away from the API, and from the storage in which the dashboard has the secret. */
+  readonly isSandboxed?: true;
+}
+
+/** A response with a web page. */
+export function htmlResponse({ title, body, style = "", script = "", isSandboxed }: Page): HttpResponse {
   const allStyle = STYLE + style;
   const policy = `default-src 'none'; script-src ${hashOf(script)}; style-src ${hashOf(allStyle)}; ` +
-    "connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    (isSandboxed ? "sandbox allow-scripts allow-forms; " : "connect-src 'self'; ") +
+    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
   return {
     status: 200,
     type: "text/html; charset=utf-8",
