@@ -17,8 +17,9 @@ export interface Receipt {
   readonly coordinator: string;
   readonly keyspace: string;
   readonly level: Level;
-  /** The number of replicas that the consistency level required, and the replication factor. */
+  /** The number of replicas that the consistency level required. */
   readonly required: number;
+  /** The replication factor. */
   readonly copies: number;
   /**
    * Replicas that counted towards the level by having the write on disk or by answering the read. For a read

@@ -46,7 +46,6 @@ import type { SimReplica } from "./world/sim_replica.ts";
 
 /**
  * The options of a cluster. `keyspace` and `settings` match the tables of the same names in `cluster.toml`.
- * `marks` has no effect.
  */
 export interface SimClusterOptions extends RunOptions {
   readonly seed?: number;
@@ -224,7 +223,7 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Watches keys as a new client; see `client/watch.ts`. The client connects to the replica `through` first,
+   * Watches keys as a new client. The client connects to the replica `through` first,
    * and switches to another replica on failure.
    */
   async *watch({ through, ...options }: WatchOptions & Pick<AskOptions, "through"> = {}): AsyncGenerator<
@@ -313,8 +312,8 @@ export class SimCluster implements AsyncDisposable {
   }
 
   /**
-   * Injects a fault now, ignoring `atMs`, `onAck` and `onSync`. `wipe` and `rot` take effect only under the
-   * conditions in `FAULT_KINDS`. Throws `TypeError` if the fault is invalid or names a role.
+   * Injects a fault now, ignoring `atMs`, `onAck` and `onSync`. `wipe` and `rot` take effect only while all
+   * members are healthy. Throws `TypeError` if the fault is invalid or names a role.
    */
   fault(fault: Partial<Fault> & Pick<Fault, "kind">): void {
     // The kind is checked at run time. Why: tests run without type checks.

@@ -31,7 +31,7 @@ import { SimWorld } from "./world/sim_world.ts";
 export interface RunOptions {
   /** Receives every line of the trace. */
   readonly onTrace?: (atMs: number, line: string) => void;
-  /** Counts how often each `mark` call is reached. Only one run at a time may count marks. */
+  /** Counts how often each `mark` call is reached. Only one run at a time may count; `SimCluster` ignores this. */
   readonly marks?: MarkCounts;
   /** Receives events that clients cannot see. */
   readonly meter?: RunMeter;

@@ -34,12 +34,13 @@ export function leaseTtlMs(ttlMs: number = 10_000): number {
 export interface Lease extends AsyncDisposable {
   readonly key: WireKey;
   /**
-   * Aborted when the key may have expired, by either clock of this machine and counted from the sending of the last
-   * successful renewal. Also aborted when the key is found deleted, by `release`, and when the client is closed.
+   * Aborted when the key may have expired: the time to live has passed, by the wall clock or the monotonic clock,
+   * since the last successful renewal was sent.
+   * Also aborted when the key is found deleted, by `release`, and when the client is closed.
    */
   readonly signal: AbortSignal;
   /**
-   * For the `if` of a transaction, which then writes only while the key is there. That of `keepAlive` compares the
+   * For the `if` of a transaction, which then writes only while the key is there. With `keepAlive` it compares the
    * value, so it also holds for a successor with the same value.
    */
   readonly condition: Condition;

@@ -30,7 +30,7 @@ const LEAVE_MS = 400;
 
 /** A lock that this program holds. */
 export interface Lock extends Lease {
-  /** The stamp of the acquisition. It is greater than that of every earlier holder. */
+  /** The fencing token. It is greater than that of every earlier holder. */
   readonly fencing: number;
 }
 
@@ -40,7 +40,10 @@ export interface LockOptions {
   readonly ttl_ms?: number;
   /** The same time as a duration, such as "30s". */
   readonly ttl?: string;
-  /** The longest wait for the lock, in milliseconds. By default `lock` has no limit, and `tryLock` that of all calls. */
+  /**
+   * The longest wait for the lock, in milliseconds. By default `lock` has no limit, and `tryLock` uses the
+   * client's timeout.
+   */
   readonly timeout_ms?: number;
   /** Ends the wait. It has no effect on a lock that is held. */
   readonly signal?: AbortSignal;

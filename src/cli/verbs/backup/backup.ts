@@ -45,8 +45,8 @@ replicas. If one is away, the command waits for --timeout (30s) and fails; with 
 in the file what may be missing.
 
 FILE is replaced only by a backup that is complete, verified and synced. If it has much more than the new one, both are
-kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or has doubt, the new one as FILE.new-N, with exit
-code 2. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
+kept: the old one as FILE.kept-N, or, if the new one leaves out a keyspace or may be incomplete, the new one as FILE.new-N,
+with exit code 2. A FILE of - is stdout. backup verify reads a whole file and shows what it contains and leaves out; it needs
 no cluster, and exits with 2 if the file is damaged. quartet help backup has more.
 
 EXAMPLES
