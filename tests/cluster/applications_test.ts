@@ -186,6 +186,6 @@ Deno.test("manual: the format of scenarios names every field, fault and role", a
     .flatMap(([, kinds]) => kinds!.match(/\w+(?=:)/g)!)
     .map((name) => name.replaceAll(/[A-Z]/g, "_$&").toLowerCase());
   assert(fields.includes("at_ms"));
-  const page = manualPage("teaching")!;
+  const page = manualPage("scenarios")!;
   assertEquals([...fields, ...FAULT_KINDS, ...ROLES].filter((name) => !page.includes(`\`${name}\``)), []);
 });
