@@ -3,7 +3,7 @@
  * tests need the compiled binary in `QUARTET_BINARY`, Linux and root.
  * @module
  */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parseAll } from "@std/yaml";
 import { join } from "@std/path";
 import { hasProgram, unless, whyNoProgram } from "../harness/abilities.ts";
@@ -83,6 +83,8 @@ Deno.test({
     await ask("10.0.0.2:18081 wait up");
     await ask("10.0.2.2:18081 put k v ALL");
     assertEquals(await ask("10.0.1.2:18081 get k"), "v\n");
+    const page = await shell(containers.host, "curl --noproxy '*' -fsS 10.0.0.2:8081/playground");
+    assert(page.includes('<div id="root">'), "the shipped program carries the playground");
     for (const member of running) assertEquals(await member.end("SIGTERM"), 0);
 
     const single = await containers.add(3, ["PORT=7777"]);
