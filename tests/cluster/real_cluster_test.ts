@@ -207,7 +207,7 @@ Deno.test("The manual names the methods that a real cluster lacks, its faults, a
     value.constructor.name === "AsyncFunction" || !real!.has(name) ? [] : [name]
   );
   assertStringIncludes(page, `returns a promise, ${listed(synchronous)} too`);
-  assertStringIncludes(page, `The faults of a real cluster are ${listed(REAL_FAULT_KINDS)} (`);
+  assertStringIncludes(page, `The faults of a real cluster are ${listed(REAL_FAULT_KINDS)}.`);
 });
 
 Deno.test("The example with real processes in the manual equals the test that runs here", async () => {
