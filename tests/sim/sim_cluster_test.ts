@@ -188,7 +188,9 @@ Deno.test("A history is shown as a page, with or without a violation", async () 
   cluster.fault({ kind: "kill", replicas: ["r1"], forMs: 1000 });
   await cluster.advance(9000);
   const page = cluster.timeline("quorum");
-  assert(page.includes("VIOLATED") && page.includes("in the end r4 holds nothing for key 7"));
+  assert(
+    page.includes("VIOLATED") && page.includes("key 7, but that write was lost: in the end r4 holds nothing"),
+  );
 });
 
 Deno.test("The example in the manual equals the test that runs here", async () => {
