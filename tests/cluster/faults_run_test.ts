@@ -34,7 +34,10 @@ Deno.test("No acknowledged write is lost under kills and partitions, and all cop
     assertEquals(lines.filter(({ type }) => type === "disk_loss"), [], "a replica lost its directory");
     // The judge must find a violation if a written key is missing on all replicas, or if a get returns an old
     // value.
-    await assertViolated(withoutFinalsOfOneKey(lines), /, but in the end r\d holds nothing for key/);
+    await assertViolated(
+      withoutFinalsOfOneKey(lines),
+      /, but that write was lost: in the end r\d holds nothing for key/,
+    );
     await assertViolated(withStaleGet(lines), /, after a client of r\d had already (put|deleted)/);
   });
 });
