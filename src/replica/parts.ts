@@ -247,6 +247,7 @@ export class Parts extends Services {
     isReleased: (keyspace) => this.#isReleased(keyspace),
     isComplete: () => this.directory.isUpToDate,
     hasWritesBefore: (round) => this.frames.hasFrameBefore(round),
+    hasOpenRequests: () => this.forwards.load.count + this.strong.load.count + this.reads.load > 0,
     compareWith: (peers) => this.repairs.compareWith(peers),
     hasHintsFor: (peer) => this.feedLog.backlogOf(peer).size > 0,
     groups: () => this.groups.status().groups ?? [],

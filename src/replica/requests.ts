@@ -225,7 +225,7 @@ export class Requests {
     const { keyspace, key, level, causal } = target;
     // The trace begins first. Why: the refusals below include the trace too.
     const trace = this.#trace(id, request, target, { mayForward });
-    const { refusal } = this;
+    const refusal = this.refusal ?? (mayForward ? this.#parts.configuration?.closingRefusal : undefined);
     if (refusal !== undefined) {
       mark("requests: request refused while starting, or after a rejection");
       return this.#core.queue.refuse(id, refusal);

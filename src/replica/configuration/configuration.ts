@@ -90,6 +90,12 @@ export class Configuration {
     return { code: "unavailable", message, elsewhere: true };
   }
 
+  /** The answer to new reads and writes of clients, if this replica is about to be removed. */
+  get closingRefusal(): Failure | undefined {
+    if (!this.#adoption.mover?.isClosing) return undefined;
+    return { code: "unavailable", message: `${this.#core.selfId} is leaving the cluster`, elsewhere: true };
+  }
+
   get remedies(): Remedy[] {
     return [...this.#ownRemedies, ...this.#adoption.mover?.remedies ?? []];
   }

@@ -34,6 +34,9 @@ import type { GroupStatus } from "../../protocol/status.ts";
 import type { Core } from "../core/core.ts";
 import type { Known } from "../../messages/configuration.ts";
 
+/** A leaving replica turns clients away for at most this long. If the move has not ended by then, it is stuck. */
+const CLOSING_MS = 3000;
+
 /** The parts of the replica that a move involves. */
 export interface MoverOptions {
   readonly core: Pick<Core, "selfId" | "config" | "queue" | "peers" | "nextRound" | "isRecovering">;
@@ -42,6 +45,8 @@ export interface MoverOptions {
   readonly isComplete: () => boolean;
   /** Whether a write that began before this round is unfinished. */
   readonly hasWritesBefore: (round: number) => boolean;
+  /** Whether a client's request waits for an answer from a peer. */
+  readonly hasOpenRequests: () => boolean;
   /** Asks for new passes with these peers. The result lists those that have not ended well yet. */
   readonly compareWith: (peers: readonly ReplicaId[]) => ReadonlySet<ReplicaId>;
   readonly hasHintsFor: (peer: ReplicaId) => boolean;
@@ -61,6 +66,7 @@ export class Mover {
   readonly #round: number;
   #uncompared: ReadonlySet<ReplicaId> | undefined;
   #isDrained = false;
+  #closingEndMs: number | undefined;
   /** Why this replica has not done its part; undefined if it has. */
   #waits: string | undefined;
 
@@ -84,10 +90,15 @@ export class Mover {
       this.#awaited.length === this.#options.core.peers.ids().length;
   }
 
+  /** Whether this replica is about to leave, and sends its clients to other replicas. */
+  get isClosing(): boolean {
+    return this.#options.core.queue.now.monotonicMs < (this.#closingEndMs ?? -Infinity);
+  }
+
   /** Does this replica's part. */
   tick(): void {
     this.#isDrained ||= !this.#options.hasWritesBefore(this.#round);
-    this.#waits = this.#ownProblem();
+    this.#waits = this.#ownProblem() ?? this.#closingProblem();
   }
 
   /** Why the step has not ended; undefined if it has. */
@@ -187,6 +198,22 @@ export class Mover {
     const unpurged = this.#options.unpurged();
     if (unpurged !== undefined) return `${selfId} deletes the data of ${unpurged}`;
     return this.#options.groups().map((group) => this.#groupProblem(group)).find(Boolean);
+  }
+
+  /**
+   * A leaving replica is the last to finish: it turns new requests away, and completes the open ones. Why: the members
+   * ignore it as soon as the move ends, so a write that it had forwarded would have an unknown outcome.
+   */
+  #closingProblem(): string | undefined {
+    const { core: { selfId, queue }, reportOf, hasOpenRequests } = this.#options;
+    if (this.#running.value.step !== "hand over" || !this.#isLeaving(selfId)) return undefined;
+    if (this.#closingEndMs === undefined) {
+      const staying = this.#awaited.filter((id) => !this.#isLeaving(id));
+      const problem = this.#absence() ?? staying.map((id) => reportOf(id)!.waits).find(Boolean);
+      if (problem !== undefined) return problem;
+      this.#closingEndMs = queue.now.monotonicMs + CLOSING_MS;
+    }
+    return this.isClosing && hasOpenRequests() ? `${selfId} finishes its clients' requests` : undefined;
   }
 
   #isLeaving(id: ReplicaId): boolean {

@@ -111,3 +111,32 @@ Deno.test("A replica takes no writes from a member that has missed a move", () =
   changing.cluster.tick(2000);
   assertMatch(put(), /^timeout .*acked=r2$/);
 });
+
+Deno.test("A leaving replica finishes its clients' writes before the members stop listening to it", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3 r4", RING));
+  assertEquals(changing.begin(table("r1 r2 r3", RING)), undefined);
+  changing.advance("hand over");
+  changing.isCarried = ({ message }) => message.type !== "forward";
+  const leaving = changing.cluster.stage("r4");
+  const put = { op: "put", key: "k", value: "a" } as const;
+  leaving.request(put);
+  changing.release();
+  changing.cluster.tick(1000);
+  assertEquals(changing.status("r1").waits_for, "r4 finishes its clients' requests");
+  assertEquals(leaving.failure(leaving.request(put)).elsewhere, true);
+  changing.end();
+});
+
+Deno.test("A leaving replica serves its clients again if the move does not end", () => {
+  const changing = new ChangingCluster(table("r1 r2 r3 r4", RING));
+  assertEquals(changing.begin(table("r1 r2 r3", RING)), undefined);
+  changing.advance("hand over");
+  const put = (): string => changing.ask("r4", { op: "put", key: "k", value: "a" });
+  assertMatch(put(), /^written/);
+  changing.isCarried = ({ message }) => message.type !== "vote";
+  changing.release();
+  changing.cluster.tick(1000);
+  assertMatch(put(), /^unavailable/);
+  changing.cluster.tick(5000);
+  assertMatch(put(), /^written/);
+});
