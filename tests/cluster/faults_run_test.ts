@@ -36,7 +36,7 @@ Deno.test("No acknowledged write is lost under kills and partitions, and all cop
     // value.
     await assertViolated(
       withoutFinalsOfOneKey(lines),
-      /, but that write was lost: in the end r\d holds nothing for key/,
+      /, but that write was lost: in the end r\d holds nothing/,
     );
     await assertViolated(withStaleGet(lines), /, after a client of r\d had already (put|deleted)/);
   });
