@@ -207,9 +207,11 @@ export class Mover {
   #closingProblem(): string | undefined {
     const { core: { selfId, queue }, reportOf, hasOpenRequests } = this.#options;
     if (this.#running.value.step !== "hand over" || !this.#isLeaving(selfId)) return undefined;
+    const absence = this.#absence();
+    if (absence !== undefined) this.#closingEndMs = undefined;
     if (this.#closingEndMs === undefined) {
       const staying = this.#awaited.filter((id) => !this.#isLeaving(id));
-      const problem = this.#absence() ?? staying.map((id) => reportOf(id)!.waits).find(Boolean);
+      const problem = absence ?? staying.map((id) => reportOf(id)!.waits).find(Boolean);
       if (problem !== undefined) return problem;
       this.#closingEndMs = queue.now.monotonicMs + CLOSING_MS;
     }

@@ -139,4 +139,10 @@ Deno.test("A leaving replica serves its clients again if the move does not end",
   assertMatch(put(), /^unavailable/);
   changing.cluster.tick(5000);
   assertMatch(put(), /^written/);
+  // After a member was down, the move gets another chance to end.
+  changing.cluster.crash("r2");
+  changing.cluster.tick(2000);
+  changing.cluster.start("r2");
+  changing.cluster.tick(2000);
+  assertMatch(put(), /^unavailable/);
 });
