@@ -204,7 +204,8 @@ Deno.test("Every client beyond the limit gets an error, however many there are",
   using busy = await echo.open();
   await busy.send(GET);
   await echo.until(() => echo.asked.length === 1, "the request has arrived");
-  const beyond: RawHttp[] = [];
+  // The first clients connect all at once, the others one by one.
+  const beyond = await Promise.all(Array.from({ length: 70 }, () => echo.open()));
   for (let i = 0; i < 70; i++) beyond.push(await echo.open());
   const words = await Promise.all(beyond.map((client) => client.ended()));
   assertEquals([...words.entries()].filter(([, text]) => !text.startsWith("HTTP/1.1 503 ")), []);

@@ -193,9 +193,16 @@ export class HttpConnection {
     this.#refusal = response;
   }
 
-  /** Sends the response given to `refuse` without waiting any longer. */
-  refuseNow(): void {
-    if (this.#refusal !== undefined) this.#refuseRest(this.#refusal, this.#begun());
+  /**
+   * Sends the response given to `refuse`, and closes without waiting for the client. The write must finish
+   * first, because a new socket accepts output only in the next turn of the event loop.
+   */
+  dismiss(): void {
+    this.#isEnded = true;
+    this.#refuseRest(this.#refusal!, this.#begun());
+    // A write over TLS waits for the handshake, which the client could delay forever.
+    if (this.#socket.isSecure) this.close();
+    else this.#closeIfSent();
   }
 
   /** Ends the connection after the current response, or at once if there is none. A stream ends early. */
@@ -233,7 +240,7 @@ export class HttpConnection {
     if (this.#state === "lingering" && waitedMs > timeouts.lingerMs) return this.close();
     if (this.#state !== "waiting") return;
     if (this.#refusal !== undefined) {
-      if (waitedMs > REFUSAL_WAIT_MS) this.refuseNow();
+      if (waitedMs > REFUSAL_WAIT_MS) this.#refuseRest(this.#refusal, this.#begun());
     } else if (this.#head !== undefined) {
       const allowedMs = timeouts.bodyMs + this.#bodyBytes / timeouts.bodyBytesPerSecond * 1000;
       if (waitedMs > allowedMs) this.#timeOut("body", allowedMs);

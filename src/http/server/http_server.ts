@@ -171,10 +171,9 @@ export class HttpServer {
     if (this.#hasRoom()) return void this.#connections.add(connection);
     this.counters.refused++;
     if (this.#refused.size >= this.#refusedMax) {
-      // Close the oldest refused connection: its client has most likely received the error already.
       const oldest = this.#refused.values().next().value!;
-      oldest.refuseNow();
-      oldest.close();
+      this.#refused.delete(oldest);
+      oldest.dismiss();
     }
     this.#refused.add(connection);
     const message =
