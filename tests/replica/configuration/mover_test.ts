@@ -123,7 +123,7 @@ Deno.test("A leaving replica finishes its clients' writes before the members sto
   changing.release();
   changing.cluster.tick(1000);
   assertEquals(changing.status("r1").waits_for, "r4 finishes its clients' requests");
-  assertEquals(leaving.failure(leaving.request(put)).elsewhere, true);
+  assert(leaving.failure(leaving.request(put)).elsewhere);
   changing.end();
 });
 
