@@ -30,6 +30,17 @@ async function securityOf(cluster: LocalCluster): Promise<SecurityStatus[]> {
   return JSON.parse(`[${(await run(cluster, "status --json")).match(/(?<="security":)\{[^}]*\}/g)}]`);
 }
 
+async function plainCount(cluster: LocalCluster): Promise<number> {
+  return (await securityOf(cluster)).reduce((sum, { plain }) => sum + plain, 0);
+}
+
+async function plainFallsTo(cluster: LocalCluster, count: number): Promise<void> {
+  await eventually(async () => await plainCount(cluster) <= count, {
+    withinMs: 30_000,
+    what: `at most ${count} connections are plain`,
+  });
+}
+
 async function edit({ config }: LocalCluster, change: (text: string) => string): Promise<void> {
   await Deno.writeTextFile(config, change(await Deno.readTextFile(config)));
 }
@@ -84,14 +95,11 @@ clusterTest(
     assertStringIncludes(await run(cluster, "get a --tls", 8), "offers no TLS");
     await run(cluster, "setting tls preferred");
     assertEquals([await statusAt("http", "/v1/status"), await statusAt("https", "/v1/status")], [200, 200]);
-    const plainCount = async () => (await securityOf(cluster)).reduce((sum, { plain }) => sum + plain, 0);
-    await eventually(async () => await plainCount() <= 4, {
-      withinMs: 30_000,
-      what: "the six links are encrypted",
-    });
-    assert(await plainCount() > 0, "the application is still connected");
+    // A client whose replica was slow has also connected to others, and keeps those connections.
+    await plainFallsTo(cluster, [main, ledger].length * addresses.length);
+    assert(await plainCount(cluster) > 0, "the application is still connected");
     await run(cluster, "setting tls required");
-    await eventually(async () => await plainCount() === 0, { withinMs: 30_000, what: "nothing is plain" });
+    await plainFallsTo(cluster, 0);
     assertEquals(
       await Promise.all(["/v1/status", "/", "/healthz", "/readyz"].map((path) => statusAt("http", path))),
       [403, 403, 200, 200],
@@ -122,6 +130,17 @@ clusterTest(
     }
   },
 );
+
+clusterTest("tls: with preferred, all links between replicas change over", {
+  inProcess: true,
+  replicas: 3,
+  top: { secret: SECRET },
+  settings: PATIENT_PEERS,
+}, async (cluster) => {
+  assert(await plainCount(cluster) >= 6, "each replica has a link from both others");
+  await run(cluster, "setting tls preferred");
+  await plainFallsTo(cluster, 0);
+});
 
 clusterTest("tls: a secret that can be guessed gives no certificate", {
   inProcess: true,
