@@ -1,5 +1,5 @@
 /** Checks that the configurations in use form one chain, and that keys get other replicas only by a move. @module */
-import { configOf, isSameContent, votersOf } from "../config/agreed.ts";
+import { configOf, isSameContent, membersOf, votersOf } from "../config/agreed.ts";
 import type { VoterState } from "../consensus/register.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
 import type { ReplicaId } from "../membership/replica_id.ts";
@@ -12,6 +12,8 @@ export class ConfigurationWatch {
   readonly #chosen = new Map<number, Agreed>();
   /** By replica: the last directory that had a vote, and the configuration that it knew. */
   readonly #voted = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
+  /** By replica: its present directory, and the newest configuration that this directory has ever stored. */
+  readonly #stored = new Map<ReplicaId, { readonly directory: number; readonly number: number }>();
   /** The numbers that may be chosen again, because the directories that knew them have gone back in time. */
   #forgotten = new Set<number>();
   readonly #onWrong: (sentence: string) => void;
@@ -34,7 +36,7 @@ export class ConfigurationWatch {
     return this.#config;
   }
 
-  /** Begins with a later configuration than the first. */
+  /** Continues from this configuration. */
   skipTo(known: Known): void {
     this.#chosen.set(known.number, known.value);
     this.#newest = known;
@@ -44,6 +46,16 @@ export class ConfigurationWatch {
   /** Called when several directories are put back from copies. */
   onForked(): void {
     this.#forgotten = new Set(this.#chosen.keys());
+  }
+
+  /**
+   * Falls back to the newest configuration that a member still has, if a later one was forced. Why: no majority has
+   * stored a forced change, so it is gone if its members lose their directories before the others hear of it.
+   */
+  dropLostBranch(): void {
+    const { value } = this.#newest;
+    const number = Math.max(...membersOf(value).map((id) => this.#stored.get(id)?.number ?? 0));
+    if (number < (value.forced?.number ?? 0)) this.skipTo({ number, value: this.#chosen.get(number)! });
   }
 
   /** Called when a replica writes its vote. Returns whether the configuration in it is the newest one, and new. */
@@ -57,6 +69,10 @@ export class ConfigurationWatch {
     }
     if (!abstains && directory > 0 && chosen.number > 0 && !isForgotten) {
       this.#voted.set(id, { directory, number: chosen.number });
+    }
+    const stored = this.#stored.get(id);
+    if (stored?.directory !== directory || stored.number < chosen.number) {
+      this.#stored.set(id, { directory, number: chosen.number });
     }
     return this.#onChosen(id, chosen);
   }

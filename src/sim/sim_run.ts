@@ -399,6 +399,7 @@ export class SimRun {
   }
 
   #expectAllReady(calmMs: number): void {
+    this.#configurations.dropLostBranch();
     for (const replica of this.replicas.filter(({ isMember }) => isMember)) {
       const what = !replica.isReady ? "not ready" : replica.isRecovering ? "still recovering" : undefined;
       if (what === undefined) continue;

@@ -78,3 +78,8 @@ Deno.test("New members without keys that hear only each other can receive keys i
   const { findings } = await new SimRun(scenario.value).run();
   assertEquals(findings.map(({ sentence }) => sentence), []);
 });
+
+Deno.test("A move ends although the member that forced its last step is wiped during a partition", async () => {
+  const { findings } = await simulate(1863);
+  assertEquals(findings.map(({ sentence }) => sentence), []);
+});
