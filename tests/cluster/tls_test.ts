@@ -135,9 +135,11 @@ clusterTest("tls: with preferred, all links between replicas change over", {
   inProcess: true,
   replicas: 3,
   top: { secret: SECRET },
-  settings: PATIENT_PEERS,
 }, async (cluster) => {
-  assert(await plainCount(cluster) >= 6, "each replica has a link from both others");
+  await eventually(async () => (await securityOf(cluster)).filter(({ plain }) => plain >= 3).length === 3, {
+    withinMs: 30_000,
+    what: "each replica has plain connections from both peers and from the status command",
+  });
   await run(cluster, "setting tls preferred");
   await plainFallsTo(cluster, 0);
 });
