@@ -1,4 +1,5 @@
 /** Failures of requests, as clients see them. @module */
+import type { Stamp } from "../versions/stamp.ts";
 import { type ErrorCode, ERRORS } from "./error_codes.ts";
 import type { Remedy } from "./remedy.ts";
 import type { TraceStep } from "./trace.ts";
@@ -46,6 +47,8 @@ export interface Failure {
   readonly maybe_stale?: true;
   /** With `compacted` in a strong keyspace: the oldest cursor from which the replica can resume, if any. */
   readonly next?: string;
+  /** With a definite `timeout` of a write that has missed its `deadline_stamp`: the coordinator's clock. */
+  readonly clock_stamp?: Stamp;
 }
 
 /** Whether the operation is certain not to take effect, now or later. */

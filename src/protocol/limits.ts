@@ -5,7 +5,10 @@ import { assert } from "../base/assert.ts";
 export const PROTOCOL_VERSION = 1;
 
 /** The newest version of the peer protocol. Each release raises it, so that replicas know which peers are older. */
-export const REPLICA_PROTOCOL_VERSION = 8;
+export const REPLICA_PROTOCOL_VERSION = 9;
+
+/** The first version of the peer protocol whose replicas obey `after_stamp` and `deadline_stamp`: release 0.5.0. */
+export const WRITE_STAMPS_VERSION = 9;
 
 /** The first version of the peer protocol with `read_many`. */
 export const READ_MANY_VERSION = 8;

@@ -1,4 +1,5 @@
 /** Client requests, as types. `transport/codec/request.ts` parses them. @module */
+import type { Stamp } from "../versions/stamp.ts";
 import type { Grant } from "./agreed.ts";
 import type { Fault } from "./fault.ts";
 import type { Level } from "./level.ts";
@@ -26,6 +27,14 @@ export interface Once {
   readonly sequence: number;
   /** The client will not retry any write below this sequence. */
   readonly acked_below: number;
+}
+
+/** Bounds for the stamp of a write. Strong keyspaces and replicas before `WRITE_STAMPS_VERSION` ignore them. */
+export interface WriteStamps {
+  /** The write gets a greater stamp. Ignored if it is further ahead than a session token may be. */
+  readonly after_stamp?: Stamp;
+  /** The write gets no greater stamp. If it would, it fails with a definite `timeout` that has `clock_stamp`. */
+  readonly deadline_stamp?: Stamp;
 }
 
 /** A condition on one key: the key has this value or this version, does not exist, or exists. */
@@ -62,7 +71,7 @@ export interface Transaction {
  * eventual keyspaces. Wire format: only append.
  */
 export type Request =
-  | {
+  | WriteStamps & {
     readonly op: "put";
     readonly keyspace?: string;
     readonly key: WireKey;
@@ -79,7 +88,8 @@ export type Request =
     readonly expect?: Expectation;
     readonly once?: Once;
   }
-  | {
+  /** Only a delete has `WriteStamps`. */
+  | WriteStamps & {
     readonly op: "get" | "delete";
     readonly keyspace?: string;
     readonly key: WireKey;
@@ -154,7 +164,7 @@ export type Request =
   | FaultRequest;
 
 /** Several puts, started in the order of `entries`. Each put succeeds or fails independently. */
-export interface PutManyRequest {
+export interface PutManyRequest extends WriteStamps {
   readonly op: "put_many";
   readonly keyspace?: string;
   readonly entries: readonly (readonly [key: WireKey, value: string, ttl_ms?: number])[];

@@ -192,6 +192,7 @@ export function visibleStatus(grant: Grant | undefined, status: Status): Status 
     disk_full,
     uptime_ms,
     wall_ms,
+    clock_stamp: status.clock_stamp,
     counters: {},
     identity: status.identity,
     peers: status.peers.map(({ id, address, alive, recovering }) => ({

@@ -211,6 +211,7 @@ export const STATUS = record({
   disk_full: flag("whether writes are refused because the disk is full", "quartet_disk_full"),
   uptime_ms: number("time since the start of the replica", "quartet_uptime_seconds"),
   "wall_ms?": number("the clock of the replica"),
+  "clock_stamp?": count("the hybrid clock of the replica, from which clients compute `deadline_stamp`"),
   "digest?": table(text(), "the part of the configuration that must be equal on all replicas"),
   "machine?": MACHINE,
   "security?": SECURITY,

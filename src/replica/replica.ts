@@ -403,6 +403,7 @@ export class Replica {
       disk_full: this.#queue.lacksSpace,
       uptime_ms: Math.round(this.#queue.now.monotonicMs - (this.#startedMs ?? this.#queue.now.monotonicMs)),
       wall_ms: this.#queue.now.wallMs,
+      clock_stamp: this.#parts.shared.clock.read(this.#queue.now.wallMs),
       ...this.#options.hostStatus?.(),
       ...(warnings.length > 0 && { warnings }),
       peers: peers.ids().map((peer) => ({

@@ -172,7 +172,8 @@ const RESULT: SchemasOf<OperationResult> = {
   "created?": { const: true, description: "the key had no value before" },
 };
 
-const FAILURE: SchemasOf<Omit<Failure, "definite"> & { readonly definite: boolean }> = {
+// Requests over HTTP have no deadline, so their failures have no `clock_stamp`.
+const FAILURE: SchemasOf<Omit<Failure, "definite" | "clock_stamp"> & { readonly definite: boolean }> = {
   code: { type: "string", enum: Object.keys(ERRORS) },
   message: text,
   definite: { ...boolean, description: "`true`: the request had no effect, and will have none" },

@@ -68,6 +68,11 @@ export class Clock {
     return this.#last;
   }
 
+  /** The present time: the last stamp or the wall clock, whichever is greater. Does not advance the clock. */
+  read(wallMs: number): Stamp {
+    return Math.min(Math.max(this.#last, stampOf(wallMs)), STAMP_MAX - 1);
+  }
+
   /** Advances the clock to at least this stamp, so that later stamps are greater. */
   observe(stamp: Stamp): void {
     if (stamp > this.#seen) this.#seen = stamp;

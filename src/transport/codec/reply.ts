@@ -212,6 +212,7 @@ function failureFields(id: WireId | null | undefined, failure: Failure): Fields 
     advice: failure.advice,
     remedy: failure.remedy,
     next: failure.next,
+    clock_stamp: failure.clock_stamp,
   };
 }
 
@@ -266,6 +267,7 @@ function decodeFailure(input: Fields): Result<Reply, Failure> | undefined {
     trace,
     ...causal,
     next: input.next,
+    clock_stamp: isCount(input.clock_stamp) ? input.clock_stamp : undefined,
     advice: isString(input.advice) ? input.advice : undefined,
     remedy: REMEDY.is(input.remedy) ? input.remedy : undefined,
   }));

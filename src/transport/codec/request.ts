@@ -80,6 +80,7 @@ const NOT_FOR_INCREMENTS = '"expect" applies only to put and delete; a "txn" has
 const BY_ALLOWED = `an integer from -${Number.MAX_SAFE_INTEGER} to ${Number.MAX_SAFE_INTEGER}`;
 const KEY_ALLOWED = "a safe integer or a well-formed string";
 const KEYSPACE_ALLOWED = "a string of 1 to 64 characters";
+const STAMP_ALLOWED = `a stamp, which is an integer from 0 to ${Number.MAX_SAFE_INTEGER}`;
 const TOKEN_ALLOWED = `a token from an earlier answer, at most ${TOKEN_CHARS_MAX} characters`;
 const ENTRIES_ALLOWED = `an array of 1 to ${PUT_MANY_MAX} pairs such as ["key", "value"]`;
 const ENTRY_ALLOWED =
@@ -141,12 +142,13 @@ function parseRequest(input: Fields): ParsedRequest {
 
 function parseOperation(input: Fields): Result<Request, Failure> {
   switch (input.op) {
-    case "put":
     case "get":
-    case "delete":
       return parseKeyOperation(input.op, input);
+    case "put":
+    case "delete":
+      return addStamps(parseKeyOperation(input.op, input), input);
     case "put_many":
-      return parsePutMany(input);
+      return addStamps(parsePutMany(input), input);
     case "get_many":
       return parseGetMany(input);
     case "increment":
@@ -263,6 +265,22 @@ function parseKeyOperation(op: "put" | "get" | "delete", input: Fields): Result<
   const dot = renews && { stamp: renews.stamp, origin: renews.origin };
   const ttl = parseTtl(input);
   return ttl.ok ? ok({ op, key, value, ...present({ ttl_ms: ttl.value, renews: dot }), ...optional }) : ttl;
+}
+
+/** Adds the `WriteStamps` to a parsed write. The library sends them with every write, so the write is not copied. */
+function addStamps(
+  parsed: Result<KeyRequest | PutManyRequest, Failure>,
+  { after_stamp, deadline_stamp }: Fields,
+): Result<Request, Failure> {
+  if (!parsed.ok) return parsed;
+  if (!isOptional(after_stamp, isCount)) return refuseField("after_stamp", after_stamp, STAMP_ALLOWED);
+  if (!isOptional(deadline_stamp, isCount)) {
+    return refuseField("deadline_stamp", deadline_stamp, STAMP_ALLOWED);
+  }
+  const write: { after_stamp?: number; deadline_stamp?: number } = parsed.value;
+  if (after_stamp !== undefined) write.after_stamp = after_stamp;
+  if (deadline_stamp !== undefined) write.deadline_stamp = deadline_stamp;
+  return parsed;
 }
 
 function isDot(value: unknown): value is { stamp: number; origin: string } {
