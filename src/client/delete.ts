@@ -1,35 +1,72 @@
 /** Deletes what a get shows, in a keyspace that may have siblings. @module */
-import type { Result } from "../base/failure.ts";
-import type { Failure } from "../protocol/failure.ts";
-import type { Reply } from "../protocol/reply.ts";
+import { fail, type Result } from "../base/failure.ts";
+import { type Failure, isDefinite } from "../protocol/failure.ts";
+import type { Receipt, Reply } from "../protocol/reply.ts";
 import type { KeyRequest } from "../protocol/request.ts";
 
 type Answer = Result<Reply, Failure>;
+type DeleteRequest = Exclude<KeyRequest, { op: "put" }>;
+
+const MAYBE_STALE: Failure = {
+  code: "unavailable",
+  message: "the reachable replicas may lack a write of this session, so the key may still exist; try again",
+};
 
 /**
- * With siblings, a delete without a context replaces no version. Its answer reveals such a keyspace, by a context or by
- * too many siblings, and a get and a second delete follow. Other keyspaces need one request.
+ * With siblings, a delete without a context replaces no version, so a get and a second delete follow. Without
+ * siblings, a second delete would remove a put that another client has made since the first. It is therefore sent
+ * only if an answer proves that the keyspace has siblings.
  */
 export async function deleteShown(
   ask: (request: KeyRequest) => Promise<Answer>,
-  request: Exclude<KeyRequest, { op: "put" }>,
+  request: DeleteRequest,
 ): Promise<Answer> {
   const first = await ask(request);
-  const hasSiblings = first.ok ? tokensOf(first).context !== undefined : first.failure.code === "conflict";
-  if (!hasSiblings || request.context !== undefined || request.expect !== undefined) return first;
+  if (request.context !== undefined || request.expect !== undefined) return first;
+  // A key with too many siblings refuses the delete. Nothing was written, so another attempt is safe.
+  const isFull = !first.ok && first.failure.code === "conflict" && isDefinite(first.failure);
+  if (!isFull && (!first.ok || receiptOf(first).context === undefined)) return first;
+  const answer = await deleteSiblings(ask, request, first);
+  // The first delete is stored, so no later failure is definite.
+  return first.ok && !answer.ok ? fail({ ...answer.failure, definite: false }) : answer;
+}
+
+/** Reads the key after the delete that `first` answers, and deletes its versions if the keyspace has siblings. */
+async function deleteSiblings(
+  ask: (request: KeyRequest) => Promise<Answer>,
+  request: DeleteRequest,
+  first: Answer,
+): Promise<Answer> {
   const { keyspace, key, level } = request;
   const shown = await ask({
     op: "get",
     keyspace,
     key,
     level,
-    session: tokensOf(first).session ?? request.session,
+    session: receiptOf(first).session ?? request.session,
   });
   if (!shown.ok && shown.failure.code !== "not_found") return shown;
-  const { context, session } = tokensOf(shown);
-  return context === undefined ? first : await ask({ ...request, context, session });
+  const { context, session, maybe_stale } = receiptOf(shown);
+  if (context === undefined) return first;
+  if (!first.ok || provesSiblings(first) || provesSiblings(shown)) {
+    return await ask({ ...request, context, session });
+  }
+  // A get in the session of the delete shows its tombstone next to any other sibling, unless the get is stale.
+  return maybe_stale ? fail(MAYBE_STALE) : first;
 }
 
-function tokensOf(answer: Answer): Pick<Failure, "context" | "session"> {
-  return !answer.ok ? answer.failure : "receipt" in answer.value ? answer.value.receipt : {};
+/**
+ * Whether only a keyspace with siblings gives this answer to a request without a context. A context alone is no
+ * proof: without siblings, a get in a session has one too, and so has a delete on replicas up to 0.4.0.
+ */
+function provesSiblings(answer: Answer): boolean {
+  const { context, session, beside = 0 } = receiptOf(answer);
+  const content = answer.ok ? answer.value : answer.failure;
+  const hasSeveralVersions = beside > 0 || ("siblings" in content && content.siblings !== undefined);
+  return hasSeveralVersions || (context !== undefined && session === undefined);
+}
+
+function receiptOf(answer: Answer): Pick<Receipt, "context" | "session" | "beside" | "maybe_stale"> {
+  if (!answer.ok) return answer.failure;
+  return "receipt" in answer.value ? answer.value.receipt : {};
 }

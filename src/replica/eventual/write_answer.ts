@@ -11,6 +11,13 @@ const NO_REPLICAS: readonly ReplicaId[] = [];
 export function receiptOf(frame: Frame, write: PendingWrite, addSeen: AddSeen): Receipt {
   const { request, version, beside, isNew, supersededBy, required } = write;
   const { keyspace, key, level, value, causal } = request;
+  const { context, session } = afterWrite(causal, keyspace.name, keyspace.wireKey(key), {
+    version,
+    beside,
+    addSeen,
+  });
+  // Clients up to 0.4.0 take a context that they have not asked for as a sign of siblings, and delete again.
+  const isPlainDelete = value === undefined && !keyspace.config.siblings && causal.context === undefined;
   return {
     coordinator: frame.self,
     keyspace: keyspace.name,
@@ -23,7 +30,8 @@ export function receiptOf(frame: Frame, write: PendingWrite, addSeen: AddSeen): 
     version: versionName(version),
     ...(isNew && value !== undefined ? { created: true } : {}),
     ...(supersededBy ? { superseded_by: versionName(supersededBy) } : {}),
-    ...afterWrite(causal, keyspace.name, keyspace.wireKey(key), { version, beside, addSeen }),
+    ...(context === undefined || isPlainDelete ? {} : { context }),
+    ...(session === undefined ? {} : { session }),
     ...(beside.length > 0 ? { beside: beside.length } : {}),
   };
 }
