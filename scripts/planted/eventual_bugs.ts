@@ -417,4 +417,12 @@ import { decodeRecord } from "../../versions/record.ts";`,
     draw: { faults: ["clock"], expiry: true },
     judge: "expiry",
   },
+  coordinator_without_copy_counts: {
+    test: "tests/replica/eventual/joined_quorum_test.ts",
+    changes: [{
+      file: "replica/eventual/joined_reads.ts",
+      find: "neededCount: this.#required - Number(isHolder),",
+      put: "neededCount: this.#required - 1,",
+    }],
+  },
 } satisfies Readonly<Record<string, Bug>>;
