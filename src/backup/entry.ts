@@ -2,6 +2,7 @@
 import { utf8Length } from "../base/bytes.ts";
 import { type Settings, siblingBytesMax } from "../config/cluster.ts";
 import type { KeyspaceConfig } from "../config/keyspace.ts";
+import { compareKeys } from "../protocol/key_order.ts";
 import type { PageEntry } from "../protocol/reply.ts";
 import type { WireKey } from "../protocol/request.ts";
 
@@ -55,15 +56,6 @@ export function parseValues(
 function isValue(each: Partial<Value> | null): boolean {
   return typeof each?.value === "string" &&
     (each.expires_ms === undefined || Number.isSafeInteger(each.expires_ms));
-}
-
-/** The order of scans: byte keys by number, text keys by their bytes in UTF-8. */
-export function compareKeys(a: WireKey, b: WireKey): number {
-  if (typeof a === "number" || typeof b === "number") return Number(a) - Number(b);
-  for (let at = 0; at < a.length && at < b.length; at++) {
-    if (a.charCodeAt(at) !== b.charCodeAt(at)) return a.codePointAt(at)! - b.codePointAt(at)!;
-  }
-  return a.length - b.length;
 }
 
 /** The items that two sequences have for one key. */

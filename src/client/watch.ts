@@ -11,15 +11,22 @@
  * }
  * ```
  *
- * The cursor is taken before the state is read. Why: a change in between is then reported again, and not
- * lost.
+ * The cursor is taken before the state is read, so that no change is lost. A page of the state may then be newer
+ * than the cursor: with the cursor at revision 7, it may show a counter as of revision 9, and reporting the changes
+ * 8 and 9 afterwards would take the counter back. So after each page the watch reads changes until the cursor has
+ * reached the page, and treats them by key:
+ *
+ * - A key of an earlier page has been reported, so its changes are reported too.
+ * - A key of this page is reported once, in its state at the new cursor.
+ * - A key of a later page is skipped, because that page is read with the new cursor and includes the change.
  * @module
  */
-import type { Result } from "../base/failure.ts";
+import { ok, type Result } from "../base/failure.ts";
 import { mark } from "../base/mark.ts";
-import { parseCursor } from "../protocol/cursor.ts";
+import { encodeCursor, FIRST_CURSOR, parseCursor } from "../protocol/cursor.ts";
 import { ERRORS } from "../protocol/error_codes.ts";
 import type { Failure } from "../protocol/failure.ts";
+import { compareKeys } from "../protocol/key_order.ts";
 import { WATCH_MS_DEFAULT } from "../protocol/limits.ts";
 import type { Change, Changes, Reply } from "../protocol/reply.ts";
 import type { Request, WireKey } from "../protocol/request.ts";
@@ -106,8 +113,9 @@ export async function* watchKeys(
     } else if (result.failure.code !== "compacted") return result.failure;
     else {
       mark("watch: the current state read, because changes were missed");
-      let end = yield* readState(asker, options);
-      while (typeof end === "object" && end.code === "compacted") end = yield* readState(asker, options);
+      const reader = new StateReader(asker, ports, { ...options, after });
+      let end = yield* reader.read();
+      while (typeof end === "object" && end.code === "compacted") end = yield* reader.read();
       if (typeof end !== "string") return end;
       after = end;
     }
@@ -119,58 +127,141 @@ function hasNews({ changes, maybe_stale }: Changes, after: string | undefined): 
   return after === undefined || changes.length > 0 || parseCursor(after)?.isStale !== (maybe_stale === true);
 }
 
-/**
- * Yields the current state. Returns the cursor to continue from, a failure, or undefined after an abort. After
- * `compacted`, the state must be read again from its beginning.
- */
-async function* readState(
-  asker: Asker,
-  { keyspace, key, prefix }: WatchOptions,
-): AsyncGenerator<WatchBatch, Failure | string | undefined, undefined> {
-  const begun = await asker.ask({ op: "watch", keyspace, key, prefix });
-  if (!begun?.ok) return begun?.failure;
-  let cursor = begun.value.changes.next;
-  let isStale = begun.value.changes.maybe_stale === true;
-  let isReset = true;
-  let isNumber = typeof key === "number";
-  const scan = (
-    range: { prefix?: string; after?: WireKey; limit?: number },
-  ): Promise<Answer<"scan"> | undefined> =>
-    asker.ask({ op: "scan", keyspace, ...range, level: "ONE", watch: cursor });
-  const pages = scanPages(async (after) => {
+/** Reads the current state of the watched keys. */
+class StateReader {
+  readonly #asker: Asker;
+  readonly #ports: Pick<WatchPorts, "onStale">;
+  readonly #watch: Pick<WatchOptions, "keyspace" | "key" | "prefix"> & { readonly op: "watch" };
+  #cursor: string;
+  #isStale = false;
+  #isByteKey: boolean;
+
+  /** `after` is the cursor that the watch had reached. */
+  constructor(
+    asker: Asker,
+    ports: Pick<WatchPorts, "onStale">,
+    { keyspace, key, prefix, after }: WatchOptions,
+  ) {
+    this.#asker = asker;
+    this.#ports = ports;
+    this.#watch = { op: "watch", keyspace, key, prefix };
+    this.#cursor = after ?? FIRST_CURSOR;
+    this.#isByteKey = typeof key === "number";
+  }
+
+  /**
+   * Yields the state. Returns the cursor to continue from, a failure, or undefined after an abort. After
+   * `compacted`, the state must be read again from its beginning.
+   */
+  async *read(): AsyncGenerator<WatchBatch, Failure | string | undefined, undefined> {
+    const begun = await this.#asker.ask(this.#watch);
+    if (!begun?.ok) return begun?.failure;
+    // A replica that lags must not show an older state than the watch has already reported.
+    this.#cursor = notBefore(begun.value.changes.next, this.#cursor);
+    this.#isStale = begun.value.changes.maybe_stale === true;
+    const { key } = this.#watch;
+    let reportedUpTo: WireKey | undefined;
+    for await (const page of scanPages((after) => this.#indexedPage(after))) {
+      if (!page.ok) return page.failure;
+      const changes = await this.#changesUpTo(page.value.index!);
+      if (!changes?.ok) return changes?.failure;
+      const isLast = key !== undefined || !page.value.more;
+      const isReported = (change: Change): boolean =>
+        reportedUpTo !== undefined && compareKeys(change.key, reportedUpTo) <= 0;
+      const isInPage = (change: Change): boolean =>
+        !isReported(change) && (isLast || compareKeys(change.key, page.value.last!) <= 0);
+      const isStale = this.#isStale;
+      // The cursor stays "0" until the last page: a watch that resumes before it needs the whole state again.
+      const earlier = changes.value.filter(isReported);
+      if (earlier.length > 0) yield { changes: earlier, next: FIRST_CURSOR, isReset: false, isStale };
+      const entries = page.value.entries.filter((entry) =>
+        key === undefined || entry.key === (this.#isByteKey ? Number(key) : key)
+      );
+      yield {
+        changes: stateAfter(entries, changes.value.filter(isInPage)),
+        next: isLast ? this.#cursor : FIRST_CURSOR,
+        isReset: reportedUpTo === undefined,
+        isStale,
+      };
+      if (isLast) return this.#cursor;
+      reportedUpTo = page.value.last;
+    }
+  }
+
+  /**
+   * Reads a page with an `index`, after which the page reflects no change. Eventual keyspaces and replicas up to 0.4.0
+   * send none, so the revision of a new cursor stands in for it.
+   */
+  async #indexedPage(after: WireKey | undefined): Promise<Result<Reply, Failure> | undefined> {
+    for (let attempt = 1;; attempt++) {
+      const scanned = await this.#page(after);
+      if (!scanned?.ok || scanned.value.page.index !== undefined) return scanned;
+      const current = await this.#asker.ask(this.#watch);
+      if (!current?.ok) return current;
+      const { page } = scanned.value;
+      const { replica, next } = current.value.changes;
+      // After a switch of the replica, the cursor may be older than the page. If the two differ again, a replica
+      // without a copy has forwarded the requests, and has taken the latest cursor of all members.
+      if (replica !== page.coordinator && attempt === 1) continue;
+      return ok({ kind: "page", page: { ...page, index: revisionOf(next) } });
+    }
+  }
+
+  /** Reads a page that reflects all changes before the cursor. */
+  async #page(after: WireKey | undefined): Promise<Answer<"scan"> | undefined> {
+    const { keyspace, key, prefix } = this.#watch;
+    const scan = (
+      range: { prefix?: string; after?: WireKey; limit?: number },
+    ): Promise<Answer<"scan"> | undefined> =>
+      this.#asker.ask({ op: "scan", keyspace, ...range, level: "ONE", watch: this.#cursor });
     if (key === undefined) return await scan({ prefix, after });
-    if (!isNumber) {
+    if (!this.#isByteKey) {
       const page = await scan({ prefix: String(key), limit: 1 });
       if (page?.ok !== false || page.failure.code !== "malformed_request") return page;
       // The key may be a byte key that was given as text.
-      isNumber = true;
+      this.#isByteKey = true;
     }
     return await scan({ after: Number(key) === 0 ? undefined : Number(key) - 1, limit: 1 });
-  });
-  for await (const page of pages) {
-    if (!page.ok) return page.failure;
-    const { entries, more } = page.value;
-    const isWhole = key !== undefined || !more;
-    yield {
-      changes: entries.filter((entry) => key === undefined || entry.key === (isNumber ? Number(key) : key)),
-      // The cursor stays "0" until the last page. Why: a watch that resumes from an earlier page needs the
-      // whole state again.
-      next: isWhole ? cursor : "0",
-      isReset,
-      isStale,
-    };
-    if (isWhole) return cursor;
-    isReset = false;
-    // Changes are read between pages. Why: the replica may not keep all changes until the whole state is
-    // read. The next page is at least as new as these changes, because that page is read with the cursor
-    // after them.
-    const passed = await asker.ask({ op: "watch", keyspace, prefix, after: cursor, wait_ms: 0 });
-    if (!passed?.ok) return passed?.failure;
-    const { changes, next, maybe_stale } = passed.value.changes;
-    cursor = next;
-    isStale = maybe_stale === true;
-    if (changes.length > 0) yield { changes, next: "0", isReset, isStale };
   }
+
+  /** Advances the cursor to this revision or beyond, and returns the changes on the way. */
+  async #changesUpTo(revision: number): Promise<Result<readonly Change[], Failure> | undefined> {
+    let passed: readonly Change[] = [];
+    let waitMs = 0;
+    while (revisionOf(this.#cursor) < revision) {
+      const result = await this.#asker.ask({ ...this.#watch, after: this.#cursor, wait_ms: waitMs });
+      if (!result?.ok) return result;
+      const { changes, next, maybe_stale } = result.value.changes;
+      passed = passed.concat(changes);
+      this.#cursor = next;
+      this.#isStale = maybe_stale === true;
+      if (maybe_stale && revisionOf(next) < revision) this.#ports.onStale?.();
+      // An answer without changes that ends before the revision comes from a replica that lags.
+      waitMs = changes.length === 0 ? PAUSE_MS_MIN : 0;
+    }
+    return ok(passed);
+  }
+}
+
+/** The existing keys after these changes, in key order. */
+function stateAfter(entries: readonly Change[], changes: readonly Change[]): readonly Change[] {
+  if (changes.length === 0) return entries;
+  const latest = new Map([...entries, ...changes].map((change) => [change.key, change]));
+  return [...latest.values()].filter(({ value }) => value !== undefined).sort((a, b) =>
+    compareKeys(a.key, b.key)
+  );
+}
+
+function revisionOf(cursor: string): number {
+  return parseCursor(cursor)?.revision ?? 0;
+}
+
+/** `cursor`, with the revision of `reached` if that is a later one of the same history. */
+function notBefore(cursor: string, reached: string): string {
+  const ours = parseCursor(cursor);
+  const other = parseCursor(reached);
+  if (ours === undefined || other?.history !== ours.history) return cursor;
+  return encodeCursor({ ...ours, revision: Math.max(ours.revision, other.revision) });
 }
 
 /** Repeats a request until an answer arrives or the request cannot succeed. */

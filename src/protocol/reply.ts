@@ -86,8 +86,9 @@ export interface Page {
   readonly more: boolean;
   /** With `more`: the page covers all keys up to this one, and the next page starts after it. */
   readonly last?: WireKey;
-  /** With `snapshot`: the last entry of the log that it reflects, and its number of keys, if known. */
+  /** With `snapshot` or `watch` in a strong keyspace: the last entry of the log that the page reflects. */
   readonly index?: number;
+  /** With `snapshot`: its number of keys, if known. */
   readonly total?: number;
 }
 

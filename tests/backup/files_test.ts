@@ -2,7 +2,8 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
-import { compareKeys, type Entry } from "../../src/backup/entry.ts";
+import type { Entry } from "../../src/backup/entry.ts";
+import { compareKeys } from "../../src/protocol/key_order.ts";
 import { BackupReader, BackupWriter, verifyBackup } from "../../src/backup/files/backup_file.ts";
 import { Draft } from "../../src/backup/files/draft.ts";
 import { ExportWriter, type ImportOptions, rowsOf } from "../../src/backup/files/formats.ts";

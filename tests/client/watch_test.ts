@@ -29,6 +29,21 @@ function page(keys: readonly (string | number)[], last?: string): Answer {
   return ok({ kind: "page", page: { ...about, entries, more: last !== undefined, ...rest } });
 }
 
+/** The same page from a strong keyspace, which reflects the log up to `index`. */
+function at(index: number, answer: Answer): Answer {
+  assert(answer.ok && answer.value.kind === "page");
+  return ok({ kind: "page", page: { ...answer.value.page, index } });
+}
+
+/** A valid cursor. The texts of requests and batches show it as `c` and its revision. */
+function c(revision: number): string {
+  return `${revision}.00000000000000aa`;
+}
+
+function abridged(text: string): string {
+  return text.replace(/(\d+)\.0{14}aa/, "c$1");
+}
+
 function failed(code: Failure["code"]): Answer {
   return fail({ code, message: code });
 }
@@ -49,7 +64,7 @@ async function run(options: WatchOptions, answers: readonly Answer[]): Promise<{
         end.abort();
         return new Promise(() => {});
       }
-      asked.push(textOf(request));
+      asked.push(abridged(textOf(request)));
       return Promise.resolve(answer);
     },
     pause: (ms: number) => {
@@ -57,13 +72,14 @@ async function run(options: WatchOptions, answers: readonly Answer[]): Promise<{
       return Promise.resolve();
     },
     turnAway: () => void asked.push("turn away"),
+    onStale: () => void asked.push("stale"),
   };
   const batches: string[] = [];
   const watch = watchKeys(ports, { ...options, signal: end.signal });
   for (;;) {
     const { done, value } = await watch.next();
     if (done) return { asked, batches, end: value };
-    batches.push(batchText(value));
+    batches.push(abridged(batchText(value)));
   }
 }
 
@@ -95,17 +111,15 @@ Deno.test("A watch begins at the current cursor, and continues after each answer
 Deno.test("If changes were missed, a watch takes a new cursor, reads the state, and continues from the cursor", async () => {
   const { asked, batches } = await run({ prefix: "u", after: "old" }, [
     failed("compacted"),
-    changes("c5"),
-    page(["u1"], "u1"),
-    changes("c5"),
-    page(["u2"]),
-    changes("c6", "u2"),
+    changes(c(5)),
+    at(5, page(["u1"], "u1")),
+    at(5, page(["u2"])),
+    changes(c(6), "u2"),
   ]);
   assertEquals(asked, [
     'watch {"prefix":"u","after":"old"}',
     'watch {"prefix":"u"}',
     'scan {"prefix":"u","level":"ONE","watch":"c5"}',
-    'watch {"prefix":"u","after":"c5","wait_ms":0}',
     'scan {"prefix":"u","after":"u1","level":"ONE","watch":"c5"}',
     'watch {"prefix":"u","after":"c5"}',
   ]);
@@ -114,54 +128,61 @@ Deno.test("If changes were missed, a watch takes a new cursor, reads the state, 
 });
 
 Deno.test("If the cursor is lost while the state is read, the state is read again from the beginning", async () => {
-  const { asked, batches } = await run({ after: "0" }, [
-    failed("compacted"),
-    changes("c5"),
-    page(["a"], "a"),
-    changes("c5"),
-    failed("compacted"),
-    changes("d1"),
-    page(["a", "b"]),
-  ]);
-  assertEquals(asked.at(-1), 'scan {"level":"ONE","watch":"d1"}');
-  assertEquals(batches, ["reset a > 0", "reset a,b > d1"]);
+  const begin = [failed("compacted"), changes(c(5)), at(5, page(["a"], "a"))];
+  for (const loss of [[failed("compacted")], [at(6, page(["b"])), failed("compacted")]]) {
+    const { asked, batches } = await run({ after: "0" }, [
+      ...begin,
+      ...loss,
+      changes(c(9)),
+      at(9, page(["a", "b"])),
+    ]);
+    assertEquals(asked.at(-1), 'scan {"level":"ONE","watch":"c9"}');
+    assertEquals(batches, ["reset a > 0", "reset a,b > c9"]);
+  }
 });
 
-Deno.test("While the state is read, the cursor advances with the changes, so that it never becomes too old", async () => {
-  const begin = [failed("compacted"), changes("c1"), page(["a"], "a")];
+Deno.test("While the state is read, the cursor follows the pages, and only reported keys have changes", async () => {
   const { asked, batches } = await run({ after: "0" }, [
-    ...begin,
-    changes("c2", "a", "z"),
-    page(["b"], "b"),
-    changes("c3"),
-    page(["z"]),
-    changes("c4", "z"),
+    failed("compacted"),
+    changes(c(1)),
+    at(2, page(["b"], "b")),
+    changes(c(3), "b", "z", "a"),
+    at(5, page(["z"])),
+    changes(c(4), "b"),
+    changes(c(5), "z"),
+    changes(c(6), "z"),
   ]);
-  // A page with the latest cursor is at least as new as the changes before it.
   assertEquals(asked.slice(2), [
     'scan {"level":"ONE","watch":"c1"}',
     'watch {"after":"c1","wait_ms":0}',
-    'scan {"after":"a","level":"ONE","watch":"c2"}',
-    'watch {"after":"c2","wait_ms":0}',
     'scan {"after":"b","level":"ONE","watch":"c3"}',
-    'watch {"after":"c3"}',
+    'watch {"after":"c3","wait_ms":0}',
+    'watch {"after":"c4","wait_ms":0}',
+    'watch {"after":"c5"}',
   ]);
-  assertEquals(batches, ["reset a > 0", "a,z > 0", "b > 0", "z > c3", "z > c4"]);
-  const lost = await run({ after: "0" }, [...begin, failed("compacted"), changes("d1"), page(["a", "b"])]);
-  assertEquals(lost.batches, ["reset a > 0", "reset a,b > d1"]);
+  assertEquals(batches, ["reset a,b > 0", "b > 0", "z > c5", "z > c6"]);
 });
 
-Deno.test("The batches of the current state are stale while the replica has lost the leader", async () => {
-  const { batches } = await run({ after: "0" }, [
+Deno.test("A page without an index is read again if the cursor after it comes from another replica", async () => {
+  const other = ok(
+    { kind: "changes", changes: { replica: "r2", keyspace: "main", changes: [], next: c(1) } } as const,
+  );
+  const begin = [failed("compacted"), changes(c(1)), page(["a"]), other];
+  const { batches } = await run({ after: "0" }, [...begin, page(["b"]), changes(c(2)), changes(c(2), "b")]);
+  assertEquals(batches, ["reset b > c2"]);
+});
+
+Deno.test("A watch waits for a replica that is behind the page, and reports that it is stale", async () => {
+  const { asked, batches } = await run({ after: "0" }, [
     failed("compacted"),
-    stale(changes("c1")),
-    page(["a"], "a"),
-    stale(changes("c2", "b")),
-    page(["b"], "b"),
-    changes("c3"),
-    page(["c"]),
+    stale(changes(c(1))),
+    at(1, page(["a"], "a")),
+    at(2, page(["b"])),
+    stale(changes(c(1))),
+    changes(c(2), "b"),
   ]);
-  assertEquals(batches, ["reset a > 0 stale", "b > 0 stale", "b > 0 stale", "c > c3"]);
+  assertEquals(asked.slice(-2), ["stale", 'watch {"after":"c1","wait_ms":100}']);
+  assertEquals(batches, ["reset a > 0 stale", "b > c2"]);
 });
 
 Deno.test("A watch asks again after a failure, with longer pauses, and ends if the request is invalid", async () => {
@@ -182,11 +203,16 @@ Deno.test("A watch asks again after a failure, with longer pauses, and ends if t
 
 Deno.test("The state of one key is read, also if a byte key was given as text", async () => {
   const begin = [failed("compacted"), changes("c1")];
-  const text = await run({ key: "a", after: "0" }, [...begin, page(["ab"])]);
+  const text = await run({ key: "a", after: "0" }, [...begin, page(["ab"]), changes("c1")]);
   assertEquals([text.asked[2], text.batches], ['scan {"prefix":"a","limit":1,"level":"ONE","watch":"c1"}', [
     "reset  > c1",
   ]]);
-  const byte = await run({ key: "07", after: "0" }, [...begin, failed("malformed_request"), page([7])]);
+  const byte = await run({ key: "07", after: "0" }, [
+    ...begin,
+    failed("malformed_request"),
+    page([7]),
+    changes("c1"),
+  ]);
   assertEquals([byte.asked[3], byte.batches], ['scan {"after":6,"limit":1,"level":"ONE","watch":"c1"}', [
     "reset 7 > c1",
   ]]);

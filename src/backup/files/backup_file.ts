@@ -7,15 +7,8 @@ import { type ClusterTable, configOf } from "../../config/agreed.ts";
 import type { ClusterConfig } from "../../config/cluster.ts";
 import { problemsText } from "../../config/table.ts";
 import { isFields, parseJson } from "../../protocol/fields.ts";
-import {
-  compareKeys,
-  encodeFields,
-  type Entries,
-  type Entry,
-  parseValues,
-  type Sizes,
-  sizesOf,
-} from "../entry.ts";
+import { compareKeys } from "../../protocol/key_order.ts";
+import { encodeFields, type Entries, type Entry, parseValues, type Sizes, sizesOf } from "../entry.ts";
 import type { Reading, Sink } from "../read.ts";
 import type { Draft } from "./draft.ts";
 import { chunksOf, decoded, InputError, linesOf } from "./text.ts";

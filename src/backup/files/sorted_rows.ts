@@ -1,6 +1,7 @@
 /** Sorts any number of rows by key in constant memory: sorted runs go to a file, and are merged when read. @module */
 import { encodeText } from "../../base/bytes.ts";
-import { compareKeys, type Entries, keyText, paired } from "../entry.ts";
+import { compareKeys } from "../../protocol/key_order.ts";
+import { type Entries, keyText, paired } from "../entry.ts";
 import type { Draft } from "./draft.ts";
 import type { Row } from "./rows.ts";
 import { chunksOf, decoded, lineError, linesOf } from "./text.ts";

@@ -453,7 +453,8 @@ export class StrongRequests {
       const entries = found.filter((entry) => !isGone(entry))
         .map((entry) => pageEntry(keyspace, entry, range.value));
       const last = more ? found.at(-1) : undefined;
-      const page = { entries, more, ...(last !== undefined && { last: keyOf(last) }) };
+      const index = request.watch === undefined ? undefined : group.appliedIndex;
+      const page = { entries, more, ...(last !== undefined && { last: keyOf(last) }), index };
       this.#end(pending, pageAnswer({ keyspace, level, selfId }, page));
     });
   }
