@@ -425,4 +425,16 @@ import { decodeRecord } from "../../versions/record.ts";`,
       put: "neededCount: this.#required - 1,",
     }],
   },
+  /** A coordinator gives a write a stamp after its deadline. */
+  deadline_ignored: {
+    changes: [{ file: WRITES, find: "return deadlineStamp !== undefined &&", put: "return false &&" }],
+    test: "tests/replica/eventual/write_stamps_test.ts",
+    testName: "does not undo a later put",
+  },
+  /** A replica reports the timeout of a forwarded write while the coordinator can still stamp it. */
+  timeout_before_deadline: {
+    changes: [{ file: FORWARDS, find: "if (!this.#addsDeadline(pending, from))", put: "if (true)" }],
+    test: "tests/replica/eventual/write_stamps_test.ts",
+    testName: "does not undo a later put",
+  },
 } satisfies Readonly<Record<string, Bug>>;

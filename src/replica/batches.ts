@@ -52,7 +52,7 @@ export class Batches {
 
   putMany(id: RequestId, request: PutManyRequest, unit: Unit | undefined): void {
     const { core: { queue, counters, config }, writes, alone } = this.#options;
-    const { entries } = request;
+    const { entries, after_stamp, deadline_stamp } = request;
     const batch = new PutBatch(queue, id, entries.length);
     // A character takes at most three bytes.
     const charsMax = Math.min(SMALL_VALUE_BYTES, config.settings.valueBytesMax / 3);
@@ -70,6 +70,7 @@ export class Batches {
         key: key.value,
         value,
         ttlMs,
+        deadlineStamp: deadline_stamp,
         level: unit!.level,
         trace: undefined,
         causal: UNTOLD,
@@ -83,6 +84,8 @@ export class Batches {
           ttl_ms: ttlMs,
           keyspace: request.keyspace,
           level: request.level,
+          after_stamp,
+          deadline_stamp,
         });}
     }
     if (count < entries.length) mark("batches: a put of a batch handled alone");

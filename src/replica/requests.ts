@@ -30,6 +30,7 @@ import {
   type WatchRequest,
   type WireKey,
 } from "../protocol/request.ts";
+import { isStamp, type Stamp } from "../versions/stamp.ts";
 import { Batches, type Unit } from "./batches.ts";
 import { Compactions } from "./compactions.ts";
 import type { Configuration } from "./configuration/configuration.ts";
@@ -138,7 +139,7 @@ export class Requests {
 
   /** Handles a client's request. Each request gets one reply, unless the replica stops first. */
   onRequest(id: RequestId, request: Request): void {
-    if (request.op === "put_many") return this.#batches.putMany(id, request, this.#unitOf(request));
+    if (request.op === "put_many") return this.#putMany(id, request);
     if (request.op === "get_many") return this.#batches.getMany(id, request, this.#unitOf(request));
     const { meter, now } = this.#core.queue;
     const asked = this.#keyspaceOf(request);
@@ -178,6 +179,28 @@ export class Requests {
     }
     if (isAtLevel(request)) this.#core.counters.add(COUNTERS[request.op], 1);
     this.#serve(id, request, target.value, { mayForward: true });
+  }
+
+  #putMany(id: RequestId, request: PutManyRequest): void {
+    const unit = this.#unitOf(request);
+    if (unit !== undefined) this.#observe(request.after_stamp);
+    this.#batches.putMany(id, request, unit);
+  }
+
+  /** Advances the clock to the `after_stamp` of a write, unless no replica can have issued it (HAZARD H9). */
+  #observe(stamp: Stamp | undefined): void {
+    const { clock } = this.#parts;
+    // The clock has usually passed the stamp already, which saves computing `#furthestStamp`.
+    if (stamp === undefined || stamp <= clock.last) return;
+    if (isStamp(stamp) && stamp <= this.#furthestStamp()) clock.observe(stamp);
+  }
+
+  /** The greatest stamp that is accepted from a client. */
+  #furthestStamp(): Stamp {
+    const aheadMs = 2 * this.#core.config.settings.clockSkewMaxMs;
+    // The local clock alone would reject valid tokens while it is behind.
+    const wallMs = Math.max(this.#core.queue.now.wallMs, this.#core.peers.agreedWallMs());
+    return this.#parts.clock.furthest(wallMs, aheadMs);
   }
 
   /** Checks a batch once. Undefined if each entry must be handled on its own. */
@@ -261,6 +284,7 @@ export class Requests {
     this.#core.counters.add("coordinated", 1);
     if (request.op === "get") return this.#parts.reads.start({ id, keyspace, key, level, trace, causal });
     const ttlMs = request.op === "put" ? request.ttl_ms : undefined;
+    this.#observe(request.after_stamp);
     this.#parts.writes.start({
       id,
       keyspace,
@@ -268,6 +292,7 @@ export class Requests {
       value,
       ttlMs,
       renews: request.op === "put" ? request.renews : undefined,
+      deadlineStamp: request.deadline_stamp,
       level,
       trace,
       causal,
@@ -369,10 +394,7 @@ export class Requests {
       return ok({ keyspace, key: key.value, level, causal: keyspace.config.siblings ? BLIND : UNTOLD });
     }
     const tokens = { session, context, key: keyspace.wireKey(key.value) };
-    const aheadMs = 2 * this.#core.config.settings.clockSkewMaxMs;
-    // The local clock alone would reject valid tokens while it is behind.
-    const wallMs = Math.max(this.#core.queue.now.wallMs, this.#core.peers.agreedWallMs());
-    const causal = parseTokens(tokens, name, this.#parts.clock.furthest(wallMs, aheadMs));
+    const causal = parseTokens(tokens, name, this.#furthestStamp());
     if (!causal.ok) return causal;
     return ok({ keyspace, key: key.value, level, causal: causal.value });
   }

@@ -1,6 +1,7 @@
 /** Tests of `inspect`, `status` and the limits for keys. @module */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Request } from "../../src/protocol/request.ts";
+import { stampOf } from "../../src/versions/stamp.ts";
 import { ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../harness/replica_stage.ts";
 
 const TEXT: StageOptions = { main: { keys: "text" } };
@@ -143,6 +144,7 @@ Deno.test("Status shows the identity and state of the replica, and how it sees i
     disk_full: false,
     uptime_ms: 1000,
     wall_ms: STAGE_WALL_MS + 1000,
+    clock_stamp: stampOf(STAGE_WALL_MS + 1000),
     tombstones: [{ keyspace: "main", held: 0, collected: 0, held_back_by: ["r2", "r3"] }],
   });
   assertEquals(peers, [

@@ -73,6 +73,11 @@ export class Clock {
     return Math.min(Math.max(this.#last, stampOf(wallMs)), STAMP_MAX - 1);
   }
 
+  /** Whether the next stamp would be greater than `deadline`. */
+  isPast(deadline: Stamp, wallMs: number): boolean {
+    return this.#last >= deadline || stampOf(wallMs) > deadline;
+  }
+
   /** Advances the clock to at least this stamp, so that later stamps are greater. */
   observe(stamp: Stamp): void {
     if (stamp > this.#seen) this.#seen = stamp;

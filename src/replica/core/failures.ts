@@ -412,6 +412,20 @@ export function readTimeout(selfId: ReplicaId, outcome: {
   };
 }
 
+/** A write would have got a stamp after its deadline. `clock_stamp` is for a client that has sent the deadline. */
+export function missedDeadline(coordinator: ReplicaId, clock_stamp?: Stamp): Failure {
+  return {
+    code: "timeout",
+    ...advised(
+      `the write has not happened: by the clock of ${coordinator}, its deadline had passed`,
+      "try again",
+    ),
+    definite: true,
+    coordinator,
+    ...(clock_stamp !== undefined && { clock_stamp }),
+  };
+}
+
 /** A forwarded request got no result from its coordinator. A write may have happened, or may still happen. */
 export function forwardTimeout(
   op: "put" | "get" | "delete",

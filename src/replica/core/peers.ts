@@ -471,6 +471,11 @@ export class Peers {
     return isAhead ? start : { ...start, wallMs: Math.max(start.wallMs, now.wallMs) };
   }
 
+  /** The wall clock of a member minus the local one; 0 if it is not known. */
+  clockOffsetMs(id: ReplicaId): number {
+    return this.#clocks.offsetMs(id, this.#queue.now) ?? 0;
+  }
+
   /** The peers whose clocks have not been heard since the start. */
   unheardClocks(): ReplicaId[] {
     return this.ids().filter((id) => !this.#clocks.has(id));

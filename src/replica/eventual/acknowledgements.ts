@@ -37,6 +37,8 @@ export interface WriteRequest {
   readonly ttlMs?: number | undefined;
   /** The version from which the value was read, if the put only changes the expiry time. */
   readonly renews?: Pick<Version, "stamp" | "origin"> | undefined;
+  /** The greatest stamp that the write may get. */
+  readonly deadlineStamp?: Stamp | undefined;
   readonly level: Level;
   readonly trace: Trace | undefined;
   readonly causal: Causal;

@@ -14,17 +14,24 @@
  * reading the first version. A coordinator that has not been heard from very recently must therefore answer a
  * heartbeat before being sent a write. If the coordinator does not answer, another replica coordinates the
  * write. If there is no other replica, the write is sent anyway.
+ *
+ * A frozen coordinator may read a write long after its client has got a `timeout` and has written the key again
+ * (HAZARD H35). So if the client has sent no `deadline_stamp`, this replica adds one: the time at which it will
+ * stop waiting, in the coordinator's clock. It reports a `timeout` only after that time.
  * @module
  */
 import type { ByteString } from "../../base/bytes.ts";
+import { fail } from "../../base/failure.ts";
 import { mark } from "../../base/mark.ts";
 import type { ReplicaId } from "../../membership/replica_id.ts";
 import type { Keyspace } from "../../placement/keyspace.ts";
-import { isDefinite } from "../../protocol/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import { present } from "../../protocol/fields.ts";
 import { requiredCount } from "../../protocol/level.ts";
-import { FORWARD_ROOM_MS } from "../../protocol/limits.ts";
+import { FORWARD_ROOM_MS, WRITE_STAMPS_VERSION } from "../../protocol/limits.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, RequestId } from "../../protocol/request.ts";
+import { STAMP_MAX, stampOf, wallMsOf } from "../../versions/stamp.ts";
 import { compareVersions } from "../../versions/version.ts";
 import type { Core } from "../core/core.ts";
 import * as failures from "../core/failures.ts";
@@ -42,6 +49,9 @@ const HEARD_MS_MAX = 40;
  */
 const HEARTBEAT_WAIT_MS = 250;
 const HEARTBEAT_WAIT_TICKS = 6;
+
+/** With less time left, a corrected deadline could fall into the coordinator's present millisecond. */
+const RESEND_MS_MIN = 2;
 
 /** A get goes to a second coordinator after this time, if that one is likely to be much faster. */
 const LATE_GET_MS = 150;
@@ -74,6 +84,10 @@ interface Pending {
   waitedTicks: number | undefined;
   /** The best answer to a get so far, kept while this replica looks for a better answer. */
   setAside: ForwardedAnswer | undefined;
+  /** Of the refusals for missing the client's `deadline_stamp`, the one with the greatest `clock_stamp`. */
+  missed: Failure | undefined;
+  /** A coordinator's hybrid clock minus the local monotonic clock, once it has refused this replica's deadline. */
+  clockOffsetMs: number | undefined;
   /** The length of the value; 0 once this replica coordinates the request. */
   bytes: number;
 }
@@ -110,6 +124,8 @@ export class Forwards {
   readonly #turns = new WeakMap<Keyspace, Map<readonly ReplicaId[], number>>();
   /** Writes that wait for a heartbeat from their coordinator. */
   readonly #waiting = new Set<Pending>();
+  /** Writes whose coordinator is unreachable, and whose `timeout` waits until their deadline has passed. */
+  readonly #orphans = new Set<Pending>();
   /** For how long each coordinator had owed its oldest answer at the last tick. */
   readonly #owedMs = new Map<ReplicaId, number>();
   readonly #life: number;
@@ -170,6 +186,8 @@ export class Forwards {
       askedMs: monotonicMs,
       waitedTicks: undefined,
       setAside: undefined,
+      missed: undefined,
+      clockOffsetMs: undefined,
       bytes: forward.request.op === "put" ? forward.request.value.length : 0,
     };
     this.#pending.add(pending);
@@ -206,7 +224,7 @@ export class Forwards {
 
   /**
    * Finds other coordinators for writes whose coordinator did not answer the heartbeat, and for gets whose
-   * coordinator is silent.
+   * coordinator is silent. Fails the orphaned writes whose deadline has passed.
    */
   tick(): void {
     const { queue, peers } = this.#core;
@@ -216,6 +234,11 @@ export class Forwards {
       const isLate = queue.now.monotonicMs - pending.askedMs >= HEARTBEAT_WAIT_MS;
       const isGone = !peers.isAlive(pending.asked.at(-1)!);
       if (isGone || ++pending.waitedTicks! > HEARTBEAT_WAIT_TICKS && isLate) this.#takeOver(pending);
+    }
+    for (const pending of this.#orphans) {
+      if (pending.deadlineMs > queue.now.monotonicMs) continue;
+      this.#orphans.delete(pending);
+      this.#refuse(pending, "is no longer reachable");
     }
   }
 
@@ -263,7 +286,10 @@ export class Forwards {
       trace?.step("died", { replica: from });
       if (request.op === "get") return this.#askNext(pending);
       mark("forwards: coordinator of a write died");
-      return this.#refuse(pending, "is no longer reachable");
+      if (!this.#addsDeadline(pending, from)) return this.#refuse(pending, "is no longer reachable");
+      // The coordinator may only be frozen or cut off, and can stamp the write until the deadline.
+      this.#orphans.add(pending);
+      return;
     }
     if (why.kind === "refused") return this.#refuse(pending, `refused: ${why.message}`);
     mark("forwards: coordinator did not answer in time");
@@ -300,6 +326,11 @@ export class Forwards {
     // Ignore refusals of earlier coordinators.
     if (pending.asked.at(-1) !== from) return mark("forwards: second refusal ignored");
     const isUndone = !reply.ok && isDefinite(reply.failure);
+    if (isUndone && reply.failure.clock_stamp !== undefined) {
+      const { clock_stamp } = reply.failure;
+      if (request.deadline_stamp === undefined) return this.#correctDeadline(pending, reply, clock_stamp);
+      if (clock_stamp >= (pending.missed?.clock_stamp ?? 0)) pending.missed = reply.failure;
+    }
     // Another coordinator may not know the write that has made a renewal fail.
     const isFinal = !reply.ok && reply.failure.code === "conflict" && "renews" in request;
     const next = isUndone && !isFinal && from !== this.#core.selfId ? this.#otherFor(pending) : undefined;
@@ -308,9 +339,52 @@ export class Forwards {
       trace?.onSetAside(reply, askedMs);
       return this.#ask(pending, next);
     }
+    if (isUndone && !isFinal && pending.missed !== undefined) {
+      // With the greatest of the clocks, the client's next deadline suits every coordinator.
+      return this.#endWrite(pending, fail(present({ ...pending.missed, trace: reply.failure.trace })));
+    }
+    this.#endWrite(pending, reply);
+  }
+
+  #endWrite(pending: Pending, reply: ForwardedAnswer): void {
+    const { trace } = pending.forward;
     if (!trace) return this.#pass(pending, reply);
     this.#close(pending);
-    trace.onForwarded(reply, askedMs);
+    trace.onForwarded(reply, pending.askedMs);
+  }
+
+  /** Whether this replica gives the request a deadline of its own. Older coordinators would ignore it. */
+  #addsDeadline({ forward: { request } }: Pending, target: ReplicaId): boolean {
+    const { selfId, peers } = this.#core;
+    if (request.op === "get" || request.deadline_stamp !== undefined) return false;
+    return target === selfId || peers.speaks(target, WRITE_STAMPS_VERSION);
+  }
+
+  /** The request as a coordinator gets it. */
+  #requestFor(pending: Pending, target: ReplicaId): KeyRequest {
+    const { request } = pending.forward;
+    if (!this.#addsDeadline(pending, target)) return request;
+    const { queue: { now }, peers } = this.#core;
+    const offsetMs = pending.clockOffsetMs ?? now.wallMs + peers.clockOffsetMs(target) - now.monotonicMs;
+    // The last stamp before the millisecond in which this replica stops waiting.
+    const deadline = stampOf(Math.floor(pending.deadlineMs + offsetMs)) - 1;
+    return { ...request, deadline_stamp: Math.max(0, Math.min(deadline, STAMP_MAX)) };
+  }
+
+  /**
+   * Handles a write that has missed this replica's deadline. If time is left, the coordinator's hybrid clock is
+   * ahead of the estimate, so the write is sent again with a deadline from that clock.
+   */
+  #correctDeadline(pending: Pending, refusal: ForwardedAnswer, clockStamp: number): void {
+    const { monotonicMs } = this.#core.queue.now;
+    pending.forward.trace?.onSetAside(refusal, pending.askedMs);
+    const coordinator = pending.asked.pop()!;
+    if (pending.deadlineMs - monotonicMs < RESEND_MS_MIN) {
+      return this.#pass(pending, fail(failures.missedDeadline(coordinator)));
+    }
+    mark("forwards: write sent again with a corrected deadline");
+    pending.clockOffsetMs = wallMsOf(clockStamp) - monotonicMs;
+    this.#ask(pending, coordinator);
   }
 
   /** Whether this replica may coordinate the request and reaches enough replicas. */
@@ -367,11 +441,12 @@ export class Forwards {
     const id = queue.internalId((reply) => {
       if (questions.take(round, selfId)) this.#onForwarded(pending, selfId, reply as ForwardedAnswer);
     });
-    this.#coordinate(id, request, selfId);
+    this.#coordinate(id, this.#requestFor(pending, selfId), selfId);
   }
 
   #send(pending: Pending, target: ReplicaId): void {
-    const { request, trace } = pending.forward;
+    const { trace } = pending.forward;
+    const request = this.#requestFor(pending, target);
     this.#release(pending);
     pending.askedMs = this.#core.queue.now.monotonicMs;
     this.#core.counters.add("forwarded", 1);

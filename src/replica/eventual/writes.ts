@@ -108,7 +108,12 @@ export class Writes {
     const plan = this.#planOf(request, request.value?.length ?? 0);
     if ("code" in plan) return this.#core.queue.refuse(request.id, plan);
     if (request.causal !== UNTOLD) this.#clock.observe(greatestOf(request.causal));
-    const stamp = this.#clock.next(this.#core.queue.now.wallMs);
+    const { queue, selfId } = this.#core;
+    if (this.#isLate(request)) {
+      mark("writes: refused because the deadline has passed");
+      return queue.refuse(request.id, failures.missedDeadline(selfId, this.#clock.read(queue.now.wallMs)));
+    }
+    const stamp = this.#clock.next(queue.now.wallMs);
     if (this.#mayRenew) this.renewCeiling();
     if (stamp !== undefined) return this.#add(request, stamp, plan);
     mark("writes: parked until the clock ceiling is higher");
@@ -129,12 +134,21 @@ export class Writes {
       const known = plans.get(replicas);
       const plan = known ?? this.#planOf(request, chars);
       if (known === undefined) plans.set(replicas, plan);
-      const stamp = "code" in plan ? undefined : this.#clock.next(this.#core.queue.now.wallMs);
+      if ("code" in plan || this.#isLate(request)) return false;
+      const stamp = this.#clock.next(this.#core.queue.now.wallMs);
       if (stamp === undefined) return false;
       if (known === undefined && this.#mayRenew) this.renewCeiling();
-      this.#add(request, stamp, plan as Plan);
+      this.#add(request, stamp, plan);
       return true;
     };
+  }
+
+  /**
+   * Whether the write would get a stamp after its deadline. Its client may have timed out and written the key
+   * again, and a fresh stamp would let the old write replace the new one (HAZARD H35).
+   */
+  #isLate({ deadlineStamp }: WriteRequest): boolean {
+    return deadlineStamp !== undefined && this.#clock.isPast(deadlineStamp, this.#core.queue.now.wallMs);
   }
 
   /** Where a write goes, or why it is refused. The disk needs room for values of this length. */

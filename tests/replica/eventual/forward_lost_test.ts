@@ -4,6 +4,7 @@
  * @module
  */
 import { assertEquals } from "@std/assert";
+import { FORWARD_ROOM_MS } from "../../../src/protocol/limits.ts";
 import type { KeyRequest } from "../../../src/protocol/request.ts";
 import { StagedCluster } from "../../harness/staged_cluster.ts";
 
@@ -58,7 +59,7 @@ for (const asked of ["r1", "r4"]) {
         assertEquals(kinds(ids), [done, done, op === "get" ? done : "waiting"].toSorted(), `${op} ${level}`);
         // A silent replica is not picked, long before it counts as dead.
         assertEquals(kinds(askAll(cluster, asked, request)), [done, done, done], `${op} ${level}`);
-        cluster.tick(SILENCE_MS);
+        cluster.tick(2000 + FORWARD_ROOM_MS - SILENCE_MS);
         const last = op === "get" ? done : "timeout indefinite";
         assertEquals(kinds(ids), [done, done, last].toSorted(), `${op} ${level}`);
       }

@@ -24,8 +24,9 @@ import { EffectQueue } from "../../../src/replica/core/effect_queue.ts";
 import { Peers } from "../../../src/replica/core/peers.ts";
 import { Forwards } from "../../../src/replica/eventual/forwards.ts";
 import type { ForwardedMessage } from "../../../src/messages/copies.ts";
+import { stampOf } from "../../../src/versions/stamp.ts";
 import { StageDisk } from "../../harness/stage_disk.ts";
-import { configOf, ReplicaStage, type StageOptions } from "../../harness/replica_stage.ts";
+import { configOf, ReplicaStage, STAGE_WALL_MS, type StageOptions } from "../../harness/replica_stage.ts";
 
 const SPREAD = { replication: 3, coordination: "spread" };
 const TIMEOUT_MS = 2000;
@@ -126,7 +127,7 @@ Deno.test("A recovering replica is not picked, and without any other the asked r
   assertEquals(stage.outcome(get), "unavailable definite");
 });
 
-Deno.test("A forwarded request is unchanged except for its keyspace and level, and its answer is returned unchanged", () => {
+Deno.test("A forwarded request is unchanged except for its keyspace, level and deadline, and its answer is returned unchanged", () => {
   const stage = proxy({ main: { ...SPREAD, default_level: "TWO" } });
   const put = stage.request({ op: "put", key: "7", value: "x", session: "" });
   const [sent] = stage.takeSent("forward");
@@ -137,6 +138,7 @@ Deno.test("A forwarded request is unchanged except for its keyspace and level, a
     value: "x",
     level: "TWO",
     session: "",
+    deadline_stamp: stampOf(STAGE_WALL_MS + TIMEOUT_MS + FORWARD_ROOM_MS) - 1,
   });
   assertEquals(stage.outcome(put), "waiting");
   const receipt = { ...receiptOf("r1"), session: "3584000000000000", context: "04321b9eb7d81a1c-" };
@@ -177,6 +179,8 @@ Deno.test("H15: a forwarded write has an unknown outcome if the link breaks, the
       const id = op === "put" ? stage.put(7, "x") : stage.delete(7);
       assertEquals(forwarded(stage).map(({ to }) => to), ["r1"]);
       end(stage);
+      if (what !== "deadline") assertEquals(stage.outcome(id), "waiting", "r1 may still stamp the write");
+      stage.tick(TIMEOUT_MS + FORWARD_ROOM_MS - stage.nowMs);
       assertEquals(stage.outcome(id), "timeout indefinite", what);
       assertStringIncludes(stage.failure(id).message, `the ${op} was forwarded to r1, which `);
       assertStringIncludes(stage.failure(id).message, "may still happen");
@@ -363,6 +367,7 @@ Deno.test("A trace shows where a request was forwarded, and the steps of its coo
 
   const lost = stage.request({ op: "put", key: 7, value: "x", level: "ONE", trace: true });
   stage.lose("r2");
+  stage.tick(TIMEOUT_MS + FORWARD_ROOM_MS);
   assertEquals(stage.failure(lost).trace!.map(({ what }) => what), [
     "received",
     "forwarded",
