@@ -18,17 +18,24 @@ export interface RawAnswer {
 
 /** One connection. */
 export class RawHttp implements Disposable {
-  readonly #conn: Deno.TcpConn;
+  readonly #conn: Deno.Conn;
   #text = "";
   #isEnded = false;
   #reading: Promise<void> | undefined;
 
-  private constructor(conn: Deno.TcpConn) {
+  private constructor(conn: Deno.Conn) {
     this.#conn = conn;
   }
 
   static async open(port: number, hostname = "127.0.0.1"): Promise<RawHttp> {
     return new RawHttp(await Deno.connect({ hostname, port }));
+  }
+
+  /** Connects with TLS, and completes the handshake. `authority` is a certificate in PEM. */
+  static async openSecure(port: number, authority: string): Promise<RawHttp> {
+    const conn = await Deno.connectTls({ hostname: "127.0.0.1", port, caCerts: [authority] });
+    await conn.handshake();
+    return new RawHttp(conn);
   }
 
   async send(data: string | Uint8Array): Promise<void> {

@@ -25,6 +25,7 @@ import {
   malformed,
   withHeaders,
 } from "./exchange.ts";
+import { HangUpCheck } from "./hang_up_check.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { Output } from "./output.ts";
 import { parseRequestHead, type RequestHead } from "./request_head.ts";
@@ -56,6 +57,8 @@ export interface ConnectionContext {
   /** Decides which client is answered next. */
   readonly turns: AnswerTurns;
   nowMs(): number;
+  /** Time at which the last pause of the replica ended, injected or real; `-Infinity` if there was none. */
+  resumedMs(): number;
   /** The certificate for a new connection; undefined while TLS is off. */
   secureContext(): SecureContext | undefined;
   /** Checks a request before its body arrives. Returns an error response, or undefined to proceed. */
@@ -98,6 +101,10 @@ const REFUSAL_WAIT_MS = 200;
 const UNSENT_BYTES_MAX = 64 * 1024;
 /** Reading stops if more bytes than this are buffered during a response or a pause. */
 const AHEAD_BYTES_MAX = 64 * 1024;
+/** Time allowed after a pause for accepting the queued connections and reading their first bytes. */
+const BACKLOG_MS = 2000;
+/** The methods that write nothing (RFC 9110, 9.2.1). */
+const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 
 /** Reads the requests of one client, and sends the responses. */
 export class HttpConnection {
@@ -108,7 +115,7 @@ export class HttpConnection {
   #state: State = "waiting";
   #head: RequestHead | undefined;
   #chunks: ChunkedBody | undefined;
-  /** A complete request that is waiting for the scheduler (`AnswerTurns`). */
+  /** A complete request that is waiting for the scheduler (`AnswerTurns`), or for `#hangUpCheck`. */
   #next: { readonly head: RequestHead; readonly request: HttpRequest } | undefined;
   readonly #output: Output;
   /** Number of bytes that have arrived for the current body, including chunk headers. */
@@ -136,6 +143,12 @@ export class HttpConnection {
   #toldMs = -Infinity;
   /** The response to the first request, if the server has no room for this connection. */
   #refusal: HttpResponse | undefined;
+  /** The client is known to have been connected at this time or later. If a pause ends after it, a write is checked. */
+  #connectedMs = -Infinity;
+  /** The running or finished check of the current request. */
+  #hangUpCheck: HangUpCheck | undefined;
+  /** Number of bytes of the next response that `#hangUpCheck` has already sent. */
+  #probeBytes = 0;
 
   constructor(socket: Socket, context: ConnectionContext) {
     this.#socket = new ClientSocket(socket, context.secureContext(), {
@@ -254,6 +267,7 @@ export class HttpConnection {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#gone.abort("the client has gone");
+    this.#hangUpCheck?.cancel();
     this.#input.clear();
     this.#chunks = undefined;
     this.#output.clear();
@@ -266,6 +280,10 @@ export class HttpConnection {
   #onData(piece: Uint8Array): void {
     if (this.#state === "closed" || this.#state === "lingering") return;
     if (this.#input.length === 0) this.#headSinceMs = this.#context.nowMs();
+    if (this.idleSinceMs !== undefined) {
+      // A request begins. Its first bytes may have waited in the socket, but not for longer than `BACKLOG_MS`.
+      this.#connectedMs = Math.max(this.#connectedMs, this.#headSinceMs - BACKLOG_MS);
+    }
     if (this.#head !== undefined) this.#bodyBytes += piece.length;
     this.#input.push(piece);
     this.#advance();
@@ -360,7 +378,13 @@ export class HttpConnection {
     this.#head = undefined;
     if (!head.keepsAlive) this.#isLast = true;
     this.#next = { head, request };
-    if (this.#context.turns.enter(this.#expected, this.#begin)) this.#begin();
+    this.#hangUpCheck = undefined;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    const { turns } = this.#context;
+    if (turns.enter(this.#expected, this.#begin) && !this.#begin()) turns.end(this.#expected, 0);
   }
 
   /** Starts answering `#next`. An arrow function. Why: `AnswerTurns` identifies a client by its callback. */
@@ -368,6 +392,13 @@ export class HttpConnection {
     const next = this.#next;
     this.#next = undefined;
     if (this.#state !== "answering" || next === undefined) return false;
+    // A request is checked only once, so that a replica that stalls again and again still serves it.
+    const isUncheckedWrite = this.#hangUpCheck === undefined && !SAFE_METHODS.has(next.head.method);
+    if (isUncheckedWrite && this.#mayHaveHungUp()) {
+      this.#next = next;
+      this.#checkForHangUp();
+      return false;
+    }
     const { turns } = this.#context;
     const expected = this.#expected;
     this.#context.answer(next.request).then(
@@ -387,6 +418,27 @@ export class HttpConnection {
     );
     return true;
   };
+
+  /** Whether the replica was paused since the client was last known to be connected. */
+  #mayHaveHungUp(): boolean {
+    return this.#context.isPaused || this.#connectedMs < this.#context.resumedMs();
+  }
+
+  /** Schedules `#next` again, unless the client has hung up. In that case the connection closes. */
+  #checkForHangUp(): void {
+    this.#hangUpCheck = new HangUpCheck({
+      isPaused: () => this.#context.isPaused,
+      mayHaveEnded: () => this.#isEnded || this.#isSocketPaused,
+      send: (byte) => {
+        this.#probeBytes++;
+        this.#guard(() => this.#output.write(Uint8Array.of(byte)));
+      },
+      onConnected: () => {
+        this.#connectedMs = this.#context.nowMs();
+        this.#guard(() => this.#schedule());
+      },
+    });
+  }
 
   /** Rejects a request without waiting for the rest of it, and ends the connection. */
   #refuseRest(response: HttpResponse, head: ResponseTo): undefined {
@@ -472,12 +524,14 @@ export class HttpConnection {
     if (this.#isLast) return this.#linger();
     this.#state = "waiting";
     if (this.#input.length > 0) this.#advance();
-    if (this.#isEnded && this.#state === "waiting") this.#linger();
+    // During a pause the input may still hold complete requests, which `resume` answers.
+    if (this.#isEnded && this.#state === "waiting" && !this.#context.isPaused) this.#linger();
     this.#steer();
   }
 
   #write(bytes: Uint8Array): void {
-    this.#output.write(bytes);
+    this.#output.write(this.#probeBytes === 0 ? bytes : bytes.slice(this.#probeBytes));
+    this.#probeBytes = 0;
     if (this.#output.bytes > UNSENT_BYTES_MAX) this.#count();
   }
 

@@ -68,6 +68,8 @@ const TIMEOUTS: Timeouts = {
   lingerMs: 1000,
 };
 const SWEEP_MS = 200;
+/** A longer gap between sweeps means that the process was paused. An idle replica has gaps of up to 450 ms. */
+const PAUSE_MS_MIN = 600;
 
 /** Serves HTTP at one address. */
 export class HttpServer {
@@ -87,6 +89,10 @@ export class HttpServer {
   #heldBytes = 0;
   #isEvicting = false;
   #isPaused = false;
+  /** Time at which the process was last known to run: the last sweep, or the end of a pause. */
+  #ranMs = performance.now();
+  /** Time at which the last pause ended. */
+  #resumedMs = -Infinity;
   #isEmpty: (() => void) | undefined;
 
   private constructor(options: HttpServerOptions) {
@@ -147,6 +153,7 @@ export class HttpServer {
   /** Continues with the requests that arrived during the pause. */
   resume(): void {
     this.#isPaused = false;
+    this.#resumedMs = performance.now();
     for (const connection of this.#connections) connection.resume();
   }
 
@@ -196,6 +203,11 @@ export class HttpServer {
       },
       turns,
       nowMs: () => performance.now(),
+      resumedMs: () => {
+        // After a pause, a request may be read before the next sweep runs.
+        this.#detectPause(performance.now());
+        return this.#resumedMs;
+      },
       refusal: refusal ?? ((): undefined => undefined),
       headersFor: options.headersFor ?? ((): undefined => undefined),
       secureContext: options.secureContext ?? ((): undefined => undefined),
@@ -264,10 +276,16 @@ export class HttpServer {
     this.#isEvicting = false;
   }
 
+  #detectPause(nowMs: number): void {
+    if (nowMs - this.#ranMs > PAUSE_MS_MIN) this.#resumedMs = this.#ranMs = nowMs;
+  }
+
   #sweep(): void {
+    const nowMs = performance.now();
+    this.#detectPause(nowMs);
+    this.#ranMs = nowMs;
     // Clients do not time out while the replica is paused.
     if (this.#isPaused) return;
-    const nowMs = performance.now();
     this.#listener?.sweep(nowMs);
     if (this.#options.turns === undefined) this.#context.turns.sweep();
     for (const connection of this.#connections) connection.sweep(nowMs);

@@ -1,6 +1,9 @@
 /** Encodes the head of an HTTP response. @module */
 import type { HttpResponse } from "./exchange.ts";
 
+/** The start of every response, also of one to an HTTP/1.0 request. */
+export const STATUS_LINE_PREFIX = "HTTP/1.1 ";
+
 /** Reason phrases, for people who read the response. */
 const REASONS: Readonly<Record<number, string>> = {
   200: "OK",
@@ -59,8 +62,8 @@ export function encodeHead(
   // cached copy (RFC 9110, 15.4.5).
   const length = bodyBytes === undefined ? "" : `Content-Length: ${bodyBytes}\r\n`;
   const content = status === 304 ? "" : `Content-Type: ${type}\r\n${length}`;
-  let head = `HTTP/1.1 ${status} ${REASONS[status] ?? "Status"}\r\n${content}Date: ${dateText()}\r\n` +
-    "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n";
+  let head = `${STATUS_LINE_PREFIX}${status} ${REASONS[status] ?? "Status"}\r\n${content}` +
+    `Date: ${dateText()}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n`;
   if (headers !== undefined) {
     for (const [name, value] of Object.entries(headers)) {
       if (!HEADER_VALUE.test(value)) {

@@ -1,0 +1,60 @@
+/**
+ * Finds out whether the client of a request is still connected, after a pause of the replica.
+ *
+ * A write gets its stamp when it starts. If its client gave up during the pause and then wrote the key through
+ * another replica, the old write would overwrite the newer one. So the server drops it.
+ *
+ * The end of the input does not prove a hang-up: `nc -N` half-closes its connection and still reads the response.
+ * But a closed socket answers data with a TCP reset, which fails the next write. So the check sends the bytes that
+ * begin every response, one at a time. A client that still reads receives an ordinary response.
+ * @module
+ */
+import { STATUS_LINE_PREFIX } from "./response_head.ts";
+
+/** The end of the input is read after the request, and TLS reports it later still. This many timers cover both. */
+const READ_TURNS = 4;
+const READ_TURN_MS = 2;
+/** The delay after each byte. The reset must arrive before the last byte is sent, 400 ms after the first. */
+const PROBE_INTERVAL_MS = 50;
+
+export interface HangUpCheckPorts {
+  /** Whether an injected fault pauses the replica. */
+  isPaused(): boolean;
+  /** Whether the client has ended its input, or the end may lie behind input that is not being read. */
+  mayHaveEnded(): boolean;
+  /** Sends the next byte of the response. If the write fails, the connection closes and cancels the check. */
+  send(byte: number): void;
+  /** Called when the check has found no hang-up. */
+  onConnected(): void;
+}
+
+/** The check for one request. Starts when it is constructed. */
+export class HangUpCheck {
+  readonly #ports: HangUpCheckPorts;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #sentBytes = 0;
+
+  constructor(ports: HangUpCheckPorts) {
+    this.#ports = ports;
+    this.#awaitEnd(READ_TURNS);
+  }
+
+  cancel(): void {
+    clearTimeout(this.#timer);
+  }
+
+  #awaitEnd(turnsLeft: number): void {
+    this.#timer = setTimeout(() => {
+      if (this.#ports.isPaused()) this.#awaitEnd(READ_TURNS);
+      else if (turnsLeft > 1) this.#awaitEnd(turnsLeft - 1);
+      else if (this.#ports.mayHaveEnded()) this.#probe();
+      else this.#ports.onConnected();
+    }, READ_TURN_MS);
+  }
+
+  #probe(): void {
+    if (this.#sentBytes === STATUS_LINE_PREFIX.length) return this.#ports.onConnected();
+    this.#timer = setTimeout(() => this.#probe(), PROBE_INTERVAL_MS);
+    this.#ports.send(STATUS_LINE_PREFIX.charCodeAt(this.#sentBytes++));
+  }
+}
