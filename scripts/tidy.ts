@@ -104,7 +104,6 @@ const IMPORTS: ImportTable = {
     "client/clock.ts",
     "client/library/kv_client.ts",
     "client/library/open_client.ts",
-    "client/library/steering.ts",
     "client/watch.ts",
     "checker",
     "consensus",

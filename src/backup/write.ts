@@ -3,7 +3,7 @@
  * repeated after any failure. All functions throw `QuartetError`.
  * @module
  */
-import { TIMEOUT_MS_MAX } from "../client/library/calls.ts";
+import { TIMEOUT_MS_MAX } from "../client/library/call.ts";
 import type { KvClient } from "../client/library/kv_client.ts";
 import { QuartetError } from "../client/library/quartet_error.ts";
 import { type Level, requiredCount } from "../protocol/level.ts";

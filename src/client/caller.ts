@@ -6,14 +6,29 @@ import type { Failure } from "../protocol/failure.ts";
 import type { Status } from "../protocol/status.ts";
 import type { Request } from "../protocol/request.ts";
 import { answerTo } from "./ask.ts";
-import { Client, type Link, type Outcome } from "./client.ts";
+import { Client, type ConnectHandlers, type Link, type Outcome } from "./client.ts";
 import type { Clock } from "./clock.ts";
 import { STRETCH_MAX, TICK_MS, TICK_MS_MAX } from "./patience.ts";
 import { REAL_CLOCK } from "./real_clock.ts";
 import type { ReplicaAddress } from "./tcp_link.ts";
 
+/** Stands for one connection. A new connection to the same replica is another object. */
+export interface OpenConnection {
+  readonly hello?: { readonly replicas?: number };
+}
+
+/** The connection of a link that connects by itself. */
+const ALWAYS_OPEN: OpenConnection = {};
+
 /** The connections of a caller; see `TcpLink`. */
 export interface CallerLink extends Link {
+  /** Undefined if no connection to this replica is open. */
+  connectionTo?(replica: string): OpenConnection | undefined;
+  /**
+   * If the address may be that of a load balancer, lets later requests use a new connection. Requests in flight still get
+   * their answers.
+   */
+  retire?(replica: string): void;
   onLost: (replica: string) => void;
   learn(replicas: readonly ReplicaAddress[]): void;
   another(): CallerLink;
@@ -128,6 +143,7 @@ export class Caller {
 
   /** The replica that is tried first for the next request. */
   get coordinator(): string {
+    this.#followShared();
     return this.#client.coordinator;
   }
 
@@ -182,7 +198,7 @@ export class Caller {
    * Sends a request like `request`, and calls `done` once, possibly before returning. For `stretch`, see `Client.request`.
    */
   send(request: Request, timeoutMs: number | undefined, done: (outcome: Outcome) => void, stretch = 1): void {
-    this.#client.setReplicas(this.#shared.ids);
+    this.#followShared();
     this.#client.request(this.clock.nowMs(), request, done, timeoutMs, stretch);
     this.#shared.deadlines.watch(this.#client);
   }
@@ -198,9 +214,32 @@ export class Caller {
     request: Request,
     timeoutMs: number | undefined,
     done: (outcome: Outcome) => void,
+    stretch?: number,
   ): void {
-    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs);
+    this.#client.ask(this.clock.nowMs(), replica, request, done, timeoutMs, stretch);
     this.#shared.deadlines.watch(this.#client);
+  }
+
+  /** See `Client.connect`. */
+  connect(request: Request, timeoutMs: number, stretch: number, handlers: ConnectHandlers): void {
+    this.#followShared();
+    this.#client.connect(this.clock.nowMs(), request, timeoutMs, stretch, handlers);
+    this.#shared.deadlines.watch(this.#client);
+  }
+
+  /** See `CallerLink`. */
+  connectionTo(replica: string): OpenConnection | undefined {
+    return this.#link.connectionTo === undefined ? ALWAYS_OPEN : this.#link.connectionTo(replica);
+  }
+
+  /** See `CallerLink`. */
+  retire(replica: string): void {
+    this.#link.retire?.(replica);
+  }
+
+  /** Takes over the members that any caller with the same connections has learned. */
+  #followShared(): void {
+    this.#client.setReplicas(this.#shared.ids);
   }
 
   /** The coordinator, followed by the other replicas that may be asked. */

@@ -92,6 +92,13 @@ export interface Outcome {
   readonly replica: string;
 }
 
+/** The end of `Client.connect`. */
+export interface ConnectHandlers {
+  /** `delayMs` is the part of the wait that the client has caused itself. */
+  onOpen(replica: string, delayMs: number): void;
+  onFailed(outcome: Outcome): void;
+}
+
 /** A replica that did not take a request. `refusal` is set if the handshake was refused. */
 interface Miss {
   readonly replica: string;
@@ -129,6 +136,8 @@ interface Pending {
   outOfService?: Outcome;
   readonly isSticky: boolean;
   readonly done: (outcome: Outcome) => void;
+  /** If set, it is called instead of sending the request. */
+  readonly onOpen: ((replica: string, deadlineMs: number) => void) | undefined;
 }
 
 /** Sends the requests of one caller to a cluster. */
@@ -218,8 +227,29 @@ export class Client {
     request: Request,
     done: (outcome: Outcome) => void,
     timeoutMs: number = this.#timeoutMs,
+    stretch: number = STRETCH_MAX,
   ): void {
-    this.#begin(nowMs, request, [replica], timeoutMs, STRETCH_MAX, done);
+    this.#begin(nowMs, request, [replica], timeoutMs, stretch, done);
+  }
+
+  /**
+   * Finds a replica with an open connection, but does not send `request`. The replicas after the coordinator come first, so
+   * that the client does not return at once to the one that it has just left.
+   */
+  connect(
+    nowMs: number,
+    request: Request,
+    timeoutMs: number,
+    stretch: number,
+    handlers: ConnectHandlers,
+  ): void {
+    const at = this.#isPinned ? -1 : this.#replicas.indexOf(this.#coordinator);
+    const candidates = at < 0
+      ? this.#candidates
+      : [...this.#replicas.slice(at), ...this.#replicas.slice(0, at)];
+    const onOpen = (replica: string, deadlineMs: number): void =>
+      handlers.onOpen(replica, deadlineMs - nowMs - timeoutMs);
+    this.#begin(nowMs, request, candidates, timeoutMs, stretch, handlers.onFailed, onOpen);
   }
 
   /** Ends the requests whose deadline has passed. Answers that arrived after `readMs` may still be unread. */
@@ -250,9 +280,11 @@ export class Client {
     givenMs: number,
     stretch: number,
     done: (outcome: Outcome) => void,
+    onOpen?: Pending["onOpen"],
   ): void {
     // A replica holds a watch request until changes arrive, so the wait time is added to the timeout.
-    const timeoutMs = request.op === "watch" ? givenMs + (request.wait_ms ?? WATCH_MS_DEFAULT) : givenMs;
+    const waitMs = request.op === "watch" && onOpen === undefined ? request.wait_ms ?? WATCH_MS_DEFAULT : 0;
+    const timeoutMs = givenMs + waitMs;
     const pending: Pending = {
       request,
       deadlineMs: nowMs + timeoutMs,
@@ -265,6 +297,7 @@ export class Client {
       misses: NO_MISSES,
       isSticky: candidates.length > 1,
       done,
+      onOpen,
     };
     this.#pending.set(pending, pending);
     this.#attempt(nowMs, pending);
@@ -300,6 +333,10 @@ export class Client {
 
   #send(pending: Pending, replica: string, connectByMs: number): void {
     const { request, deadlineMs, timeoutMs } = pending;
+    if (pending.onOpen !== undefined) {
+      this.#remove(pending);
+      return pending.onOpen(replica, deadlineMs);
+    }
     pending.sentTo = replica;
     this.#link.attempt({ replica, request, connectByMs, deadlineMs, timeoutMs }, (nowMs, end) => {
       if (!this.#pending.has(pending)) return mark("client: answer after the deadline ignored");
@@ -349,9 +386,13 @@ export class Client {
   }
 
   #end(pending: Pending, outcome: Outcome): void {
+    this.#remove(pending);
+    pending.done(outcome);
+  }
+
+  #remove(pending: Pending): void {
     this.#pending.delete(pending);
     for (const { opening } of pending.dials) opening.cancel();
-    pending.done(outcome);
   }
 }
 

@@ -34,6 +34,7 @@ import { encodeHello, parseServerHello, parseWelcome, type ServerHello } from ".
 import { drawNonce, keysOf } from "../transport/secret_proof.ts";
 import { secure } from "../transport/tls/dial.ts";
 import { sendEachPut } from "./each_put.ts";
+import { FREEZES } from "./freezes.ts";
 import { FLOW_MS, Patience, STRETCH_MAX, TICK_MS } from "./patience.ts";
 import { afterTurns } from "./turns.ts";
 
@@ -93,12 +94,8 @@ interface InFlight {
 const SILENT_MS = 1000;
 /** The library hears from its coordinator more often than this, unless one of the two was frozen. */
 const UNHEARD_MS = 3000;
-/**
- * If a request exceeds the line limit of a connection that is older than this, the client reconnects, because
- * the replica may have raised its limit. A newer connection is kept. Why: a program that sends many oversized
- * requests must not reconnect for each of them.
- */
-const LIMIT_MS = 1000;
+/** A newer connection is not retired, so that a series of failing requests does not open a connection for each. */
+const RETIRE_MS_MIN = 500;
 /** Interval between checks of the deadlines. */
 const SWEEP_INTERVAL_MS = 10;
 /** Maximum size of one read from the socket. A replica writes no more than this at once. */
@@ -174,11 +171,14 @@ export class Connection {
   #heardMs = performance.now();
   /** The same by the wall clock, which goes on while a laptop sleeps. */
   #heardWallMs = Date.now();
+  readonly #stopWatching = FREEZES.watch();
+  /** The freezes of this process after which the connection has been checked. */
+  #checkedFreezes = FREEZES.count();
   /** The requests that wait until the replica has shown that the connection is still open. */
   #unchecked: Parameters<Connection["send"]>[] | undefined;
   /**
    * Whether new requests need another connection. Set if a request timed out while the replica sent nothing
-   * (a firewall may have dropped the connection), or if the replica may have raised its line limit.
+   * (a firewall may have dropped the connection), and by `retire`.
    */
   #isReplaced = false;
   #isGathering = false;
@@ -265,14 +265,18 @@ export class Connection {
   /** Like `request`, but passes the result to `done`, which is called once, possibly synchronously. */
   send(request: Request, options: RequestOptions, done: InFlight["done"]): void {
     if (this.#unchecked !== undefined) this.#unchecked.push([request, options, done]);
-    else if (isWrite(request) && Date.now() - this.#heardWallMs > UNHEARD_MS) {
-      this.#check([request, options, done]);
-    } else this.#send(request, options, done);
+    else if (isWrite(request) && this.#mayHaveEnded) this.#check([request, options, done]);
+    else this.#send(request, options, done);
   }
 
-  /** A write into a connection that has long been closed would have an unknown outcome. So a read goes first. */
+  get #mayHaveEnded(): boolean {
+    return FREEZES.count() !== this.#checkedFreezes || Date.now() - this.#heardWallMs > UNHEARD_MS;
+  }
+
+  /** A write into a connection that has ended would have an unknown outcome. So a read goes first. */
   #check(first: Parameters<Connection["send"]>): void {
     const waiting = this.#unchecked = [first];
+    this.#checkedFreezes = FREEZES.count();
     this.#send({ op: "status", brief: true }, first[1], (result) => {
       this.#unchecked = undefined;
       const isLost = !result.ok && ["timeout", "connection_lost"].includes(result.failure.code);
@@ -317,8 +321,8 @@ export class Connection {
       const message = `the request has ${
         encodeText(line).length
       } bytes; replica ${this.hello.id} accepts at most ${limit}`;
-      this.#isReplaced ||= performance.now() - this.openedMs >= LIMIT_MS;
-      if (this.#isReplaced && this.#inFlight.size === 0) this.close();
+      // The replica may have raised its limit.
+      this.retire();
       return done(fail({ code: "too_large", message }));
     }
     this.#inFlight.set(id, {
@@ -344,10 +348,17 @@ export class Connection {
     this.#sweepTimer ??= setInterval(() => this.#sweep(performance.now()), SWEEP_INTERVAL_MS);
   }
 
+  /** Takes no new requests, and closes after the last answer. Does nothing if the connection is new. */
+  retire(): void {
+    this.#isReplaced ||= performance.now() - this.openedMs >= RETIRE_MS_MIN;
+    if (this.#isReplaced && this.#inFlight.size === 0) this.close();
+  }
+
   /** Closes the connection at once. Requests in flight usually end as `connection_lost`. */
   close(): void {
     // Why: in Deno 2.8 a pending read of a closed socket would keep this process running.
     this.#socket.unref();
+    this.#stopWatching();
     this.#channel.close("closed by this client");
   }
 
@@ -379,6 +390,7 @@ export class Connection {
     }
     this.#channel.close("closed by the replica");
     clearInterval(this.#sweepTimer);
+    this.#stopWatching();
     for (const [, entry] of this.#inFlight) entry.done(this.#lost(entry));
     this.#inFlight.clear();
   }

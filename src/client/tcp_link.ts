@@ -79,7 +79,7 @@ export class TcpLink implements Link {
   onLost: (replica: string) => void = () => {};
 
   readonly dialer: Dialer = {
-    isOpen: (replica) => this.#open.get(replica)?.isClosed === false,
+    isOpen: (replica) => this.connectionTo(replica) !== undefined,
     open: (replica, timeoutMs, done) =>
       this.#connect(
         replica,
@@ -107,6 +107,16 @@ export class TcpLink implements Link {
 
   flowedMs(replica: string): number {
     return this.#open.get(replica)?.flowedMs ?? -Infinity;
+  }
+
+  connectionTo(replica: string): Connection | undefined {
+    const open = this.#open.get(replica);
+    return open?.isClosed === false ? open : undefined;
+  }
+
+  retire(replica: string): void {
+    const open = this.connectionTo(replica);
+    if (open !== undefined && open.hello.address !== placeText(this.#addresses.get(replica)!)) open.retire();
   }
 
   attempt(attempt: Attempt, done: (nowMs: number, end: AttemptEnd) => void): void {

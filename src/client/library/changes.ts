@@ -75,8 +75,8 @@ export function watchChanges(
 /** Lets a watch send its requests through `calls`. */
 export function watchPorts(calls: Calls): WatchPorts {
   return {
-    ask: (request) => calls.send(request, calls.begin({})),
-    onStale: () => calls.turnAway(),
+    ask: (request) => calls.send(request),
+    onStale: () => calls.leaveCoordinator(),
     nowMs: () => calls.clock.nowMs(),
     pause: (ms) => new Promise((resolve) => calls.clock.after(ms, resolve)),
   };

@@ -15,7 +15,7 @@ export {
   type TransactionResult,
   type WriteOptions,
 } from "./kv_client.ts";
-export type { CallOptions } from "./calls.ts";
+export type { CallOptions } from "./call.ts";
 export type { WatchOptions, WatchProgress } from "./changes.ts";
 export type { Lease } from "./lease.ts";
 export type { Lock, LockOptions } from "./lock.ts";

@@ -14,6 +14,7 @@ import type {
   Expectation,
   KeyRequest,
   Operation as WireOperation,
+  Request,
   WireKey,
 } from "../../protocol/request.ts";
 import type { VersionName } from "../../protocol/version_name.ts";
@@ -25,16 +26,14 @@ import { deletedCount, deletePrefix } from "../delete_prefix.ts";
 import { changeExpiry } from "../expire.ts";
 import { pageLimit } from "../pages.ts";
 import { countRange, type Folder, type Range, rangePage, type SendScan } from "../ranges.ts";
-import { CallQueue, type Send } from "./call_queue.ts";
-import { type CallOptions, type Calls, isTemporary } from "./calls.ts";
-import type { Answer, Found, JoinedCalls, Need } from "./joined_calls.ts";
+import type { Answer, CallOptions, Found, Need } from "./call.ts";
+import type { Ask, Calls } from "./calls.ts";
 import { DAY_MS, type Lease, type LeasePlace, leaseTtlMs, RenewedKey } from "./lease.ts";
 import { acquire, type Lock, type LockOptions } from "./lock.ts";
-import type { OnceWrites, WriteRequest } from "./once_writes.ts";
-import { OpenDeletes } from "./open_deletes.ts";
 import { optionsProblem } from "./options.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
 import { type Registration, ReturningKey } from "./registration.ts";
+import { isTemporary } from "./retry_policy.ts";
 import { SessionToken } from "./session_token.ts";
 import { watchChanges, type WatchOptions } from "./changes.ts";
 
@@ -134,16 +133,6 @@ export interface Defaults {
   readonly level: Level | undefined;
 }
 
-/** The objects that a client shares with all clients that are derived from it. */
-interface Parts {
-  readonly calls: Calls;
-  readonly writes: OnceWrites;
-  readonly joined: JoinedCalls;
-  /** Each keyspace has its own queue, so that one without a leader delays no other. */
-  readonly queues: Map<string | undefined, CallQueue>;
-  readonly deletes: Map<string | undefined, OpenDeletes>;
-}
-
 const NO_OPTIONS = {};
 
 /** The fields that the operations of a batch may have. */
@@ -163,25 +152,15 @@ const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
  * are `entry` and `read` in eventual keyspaces.
  */
 export class KvClient implements AsyncDisposable {
-  readonly #parts: Parts;
+  readonly #calls: Calls;
   readonly #defaults: Defaults;
   readonly #session: SessionToken | undefined;
-  readonly #queue: CallQueue;
-  readonly #deletes: OpenDeletes;
 
   /** Applications call `connect` instead of this constructor. */
-  constructor(
-    parts: Parts,
-    defaults: Defaults,
-    session?: SessionToken,
-  ) {
-    this.#parts = parts;
+  constructor(calls: Calls, defaults: Defaults, session?: SessionToken) {
+    this.#calls = calls;
     this.#defaults = defaults;
     this.#session = session;
-    this.#queue = parts.queues.get(defaults.keyspace) ?? new CallQueue(parts.calls);
-    parts.queues.set(defaults.keyspace, this.#queue);
-    this.#deletes = parts.deletes.get(defaults.keyspace) ?? new OpenDeletes();
-    parts.deletes.set(defaults.keyspace, this.#deletes);
   }
 
   /** Reads a value; undefined if the key does not exist. */
@@ -206,17 +185,14 @@ export class KvClient implements AsyncDisposable {
 
   /** Writes a value. */
   put(key: WireKey, value: string, options: PutOptions = NO_OPTIONS): Promise<Receipt> {
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
       const { context, level } = this.#checked(options);
       const ttl_ms = ttlMsOf(options);
       const { keyspace } = this.#defaults;
       const session = this.#session?.token;
       // Avoids `#where`. Why: puts are frequent, and `#where` copies all fields.
       const request = { op: "put", keyspace, key, value, ttl_ms, context, level, session } as const;
-      const settle = this.#settling(receiptIn, resolve);
-      const deleting = this.#deletes.of(key);
-      if (deleting === undefined) this.#startWrite(request, options, settle);
-      else deleting.then(() => this.#startWrite(request, options, settle)).catch(reject);
+      this.#start(request, options, this.#settling(receiptIn, resolve));
     });
   }
 
@@ -224,10 +200,8 @@ export class KvClient implements AsyncDisposable {
   async delete(key: WireKey, options: WriteOptions = NO_OPTIONS): Promise<Receipt> {
     const { context } = this.#checked(options);
     const request = { op: "delete", key, context, ...this.#where(options) } as const;
-    return await this.#deletes.run(
-      key,
-      async () => receiptOf(orThrow(await this.#inSteps(options, (ask) => deleteShown(ask, request)))),
-    );
+    const steps = (ask: Ask): ReturnType<Ask> => deleteShown(ask, request);
+    return receiptOf(orThrow(await this.#inSteps(options, steps, { readsSiblings: context === undefined })));
   }
 
   /**
@@ -245,8 +219,12 @@ export class KvClient implements AsyncDisposable {
     if ((this.#checked(options) as PutOptions).context !== undefined) {
       refuse("resolve reads its own context; use put");
     }
-    const { value, siblings = [{ value }], context } = await this.read(key, options);
-    if (context === undefined) {
+    const reading = await this.read(key, options);
+    const { value, siblings = [{ value }], context } = reading;
+    // In a session, a get has a context in any eventual keyspace.
+    const isUnclear = context !== undefined && this.#session !== undefined && reading.siblings === undefined;
+    const shown = isUnclear ? await new KvClient(this.#calls, this.#defaults).read(key, options) : reading;
+    if (shown.context === undefined) {
       refuse("this keyspace has no siblings (siblings = true is not set); use put or cas");
     }
     const merged = await merge(siblings.flatMap((sibling) => sibling.value ?? []));
@@ -292,10 +270,10 @@ export class KvClient implements AsyncDisposable {
     options: Omit<PutOptions, "context"> = NO_OPTIONS,
   ): Promise<Receipt | undefined> {
     const common = { key, expect: expectationOf(expected), ...this.#where(this.#checked(options)) };
-    const request: WriteRequest = value === null
+    const request: KeyRequest = value === null
       ? { op: "delete", ...common }
       : { op: "put", value, ttl_ms: ttlMsOf(options), ...common };
-    const result = await this.#write(request, options);
+    const result = await this.#ask(request, options);
     if (!result.ok && result.failure.code === "conflict") return undefined;
     return receiptOf(orThrow(result));
   }
@@ -328,7 +306,7 @@ export class KvClient implements AsyncDisposable {
     const { if: conditions = [], then = [], else: otherwise = [] } = transaction;
     const lists = { if: conditions, then: withTtlMs(then), else: withTtlMs(otherwise) };
     const request = { op: "txn", ...lists, ...this.#where(this.#checked(options)) } as const;
-    const { succeeded, results } = expected("transacted", orThrow(await this.#write(request, options)));
+    const { succeeded, results } = expected("transacted", orThrow(await this.#ask(request, options)));
     return { succeeded, results };
   }
 
@@ -444,7 +422,7 @@ export class KvClient implements AsyncDisposable {
   watch(options: string | WatchOptions = {}): AsyncGenerator<Change, void, void> {
     const watched = typeof options === "string" ? { prefix: options } : this.#checked(options);
     refuseOptions("watch", watched, ["before", "separator"]);
-    return watchChanges(this.#parts.calls, this.#defaults.keyspace, watched);
+    return watchChanges(this.#calls, this.#defaults.keyspace, watched);
   }
 
   /** Reads a value that `putJson` has written; undefined if the key does not exist. */
@@ -490,7 +468,7 @@ export class KvClient implements AsyncDisposable {
    */
   keyspace(name: string, options: { readonly level?: Level } = {}): KvClient {
     refuse(optionsProblem(options));
-    return new KvClient(this.#parts, { keyspace: name, level: options.level }, this.#session);
+    return new KvClient(this.#calls, { keyspace: name, level: options.level }, this.#session);
   }
 
   /**
@@ -500,7 +478,7 @@ export class KvClient implements AsyncDisposable {
    * another process.
    */
   session(saved = ""): KvClient {
-    return new KvClient(this.#parts, this.#defaults, new SessionToken(saved));
+    return new KvClient(this.#calls, this.#defaults, new SessionToken(saved));
   }
 
   /** The session as text, which another process can pass to `session`; undefined without a session. */
@@ -511,7 +489,7 @@ export class KvClient implements AsyncDisposable {
   /** Closes the connections, also for all clients that share them. A write in flight may still happen, and
    * locks that are held are left to expire. */
   close(): void {
-    this.#parts.calls.close();
+    this.#calls.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -529,8 +507,7 @@ export class KvClient implements AsyncDisposable {
   }
 
   get #leasePlace(): LeasePlace {
-    const { calls, writes } = this.#parts;
-    return { calls, writes, keyspace: this.#defaults.keyspace };
+    return { calls: this.#calls, keyspace: this.#defaults.keyspace };
   }
 
   async #acquire(name: string, options: LockOptions, { isTry }: { readonly isTry: boolean }): Promise<Lock> {
@@ -552,27 +529,29 @@ export class KvClient implements AsyncDisposable {
   async #lease(key: WireKey, value: string, options: IncrementOptions): Promise<RenewedKey> {
     const ttlMs = leaseTtlMs(ttlMsOf(this.#checked(options)));
     const lease = new RenewedKey(this.#leasePlace, { key, value, ttlMs, isUnique: false });
-    await lease.begin({ timeout_ms: this.#parts.calls.timeoutOf(options), signal: options.signal });
+    await lease.begin({ timeout_ms: this.#calls.timeoutOf(options), signal: options.signal });
     return lease;
   }
 
   /** Runs a call that sends several requests within one time limit. */
   #inSteps(
     options: CallOptions,
-    steps: (ask: (request: KeyRequest) => Promise<Result<Reply, Failure>>) => Promise<Result<Reply, Failure>>,
-  ): Promise<Result<Reply, Failure>> {
-    const { calls, joined } = this.#parts;
+    steps: (ask: Ask) => ReturnType<Ask>,
+    { readsSiblings = false } = {},
+  ): ReturnType<Ask> {
     const { level } = this.#defaults;
-    let readMs: number | undefined;
-    return this.#queue.run(options, (limits) =>
-      steps((request) =>
-        new Promise((resolve) => {
-          if (request.op === "get") readMs = calls.clock.nowMs();
-          const [left, done] = [{ ...calls.remainingOf(limits), readMs }, this.#settling(whole, resolve)];
-          if (request.op === "get") calls.start({ ...request, level: request.level ?? level }, left, done);
-          else joined.write(request, left, level, done);
-        })
-      ));
+    return this.#calls.inSteps(
+      this.#calls.limitsOf(options),
+      { level, readsSiblings },
+      (ask) =>
+        steps(async (request) => {
+          const answer = await ask(
+            request.op === "get" ? { ...request, level: request.level ?? level } : request,
+          );
+          this.#addToSession(answer);
+          return answer;
+        }),
+    );
   }
 
   /** One operation of a batch. */
@@ -616,7 +595,7 @@ export class KvClient implements AsyncDisposable {
     const ttl_ms = ttlMsOf(options);
     const increment = { op: "increment", key, by } as const;
     if (ttl_ms === undefined) {
-      return expected("value", orThrow(await this.#write({ ...increment, ...this.#where(options) }, options)))
+      return expected("value", orThrow(await this.#ask({ ...increment, ...this.#where(options) }, options)))
         .value;
     }
     const { results } = await this.transaction(expiringIncrement(key, by, ttl_ms), options);
@@ -628,34 +607,43 @@ export class KvClient implements AsyncDisposable {
       const { keyspace } = this.#defaults;
       const { level = this.#defaults.level } = this.#checked(options);
       const request = { op: "get", keyspace, key, level, session: this.#session?.token } as const;
-      const send: Send = (limits, done) => this.#parts.joined.get(request, limits, need, done);
-      this.#queue.start(options, 0, send, this.#settling(convert, resolve));
+      this.#calls.start(
+        request,
+        this.#calls.limitsOf(options),
+        need,
+        undefined,
+        this.#settling(convert, resolve),
+      );
     });
   }
 
-  #write(request: WriteRequest, options: WriteOptions): Promise<Result<Reply, Failure>> {
-    return new Promise((resolve) => this.#startWrite(request, options, this.#settling(whole, resolve)));
+  #ask(request: Request, options: CallOptions): Promise<Result<Reply, Failure>> {
+    return new Promise((resolve) => this.#start(request, options, this.#settling(whole, resolve)));
   }
 
-  #startWrite(request: WriteRequest, options: WriteOptions, settle: (answer: Answer) => void): void {
-    const send: Send = (limits, done) =>
-      this.#parts.joined.write(request, limits, this.#defaults.level, done);
-    this.#queue.start(options, charsOf(request), send, settle);
+  #start(request: Request, options: CallOptions, settle: (answer: Answer) => void): void {
+    this.#calls.start(request, this.#calls.limitsOf(options), "answer", this.#defaults.level, settle);
   }
 
   /** The fields that every write has. */
-  #where({ level }: ReadOptions): Pick<WriteRequest, "keyspace" | "level" | "session"> {
+  #where({ level }: ReadOptions): Pick<KeyRequest, "keyspace" | "level" | "session"> {
     return { keyspace: this.#defaults.keyspace, level, session: this.#session?.token };
   }
 
-  /** Settles the only promise of a call. Adds the token of the answer to the session; `not_found` has one too. */
+  /** `not_found` has a session token too. */
+  #addToSession(answer: Answer): void {
+    if (this.#session === undefined) return;
+    if (!answer.ok) this.#session.add(answer.failure.session);
+    else if ("receipt" in answer.value) this.#session.add(answer.value.receipt.session);
+  }
+
+  /** Settles the only promise of a call. */
   #settling<T>(
     convert: (answer: Answer) => T,
     resolve: (value: T | Promise<T>) => void,
   ): (answer: Answer) => void {
     return (answer) => {
-      if (!answer.ok) this.#session?.add(answer.failure.session);
-      else if ("receipt" in answer.value) this.#session?.add(answer.value.receipt.session);
+      this.#addToSession(answer);
       try {
         resolve(convert(answer));
       } catch {
@@ -665,7 +653,7 @@ export class KvClient implements AsyncDisposable {
   }
 
   #scanner(options: CallOptions): SendScan {
-    return (scan) => this.#queue.run(options, (limits) => this.#parts.calls.send(scan, limits));
+    return (scan) => this.#ask(scan, options);
   }
 
   #rangeOf({ prefix, after, before, separator, level = this.#defaults.level }: KeysOptions): Range {
@@ -692,18 +680,18 @@ export class KvClient implements AsyncDisposable {
     if (left !== Infinity && !(Number.isSafeInteger(left) && left >= 0)) {
       throw new QuartetError(wrongField("limit", left, "a number of keys"));
     }
-    const { calls } = this.#parts;
+    const { clock } = this.#calls;
     const send = (after: WireKey | undefined): ReturnType<typeof rangePage> =>
       rangePage(this.#scanner(given), { ...range, after, limit: pageLimit(left) });
     let ahead: { readonly answer: ReturnType<typeof send>; readonly sinceMs: number } | undefined;
     for (let { after } = given; left > 0;) {
       // After a long pause of the program the early page is stale, and its time limit may have passed.
-      const isFresh = ahead !== undefined && calls.clock.nowMs() - ahead.sinceMs < AHEAD_MS &&
+      const isFresh = ahead !== undefined && clock.nowMs() - ahead.sinceMs < AHEAD_MS &&
         !given.signal?.aborted;
       const { entries, more, last } = orThrow(await (isFresh ? ahead!.answer : send(after)));
       const count = Math.min(entries.length, left);
       left -= count;
-      if (more && left > 0) ahead = { answer: send(last), sinceMs: calls.clock.nowMs() };
+      if (more && left > 0) ahead = { answer: send(last), sinceMs: clock.nowMs() };
       for (let at = 0; at < count; at++) yield entries[at]!;
       if (!more) return;
       after = last;
@@ -740,13 +728,6 @@ function expectationOf(expected: string | undefined | Expectation | Reading): Ex
   const isMissing = key !== undefined && value === undefined && version === undefined &&
     !("exists" in expected);
   return isMissing ? { absent: true } : expected as Expectation;
-}
-
-/** The length of the values in a write, which may come from a program without type checks. */
-function charsOf(request: WriteRequest | WireOperation): number {
-  if (request?.op === "put") return typeof request.value === "string" ? request.value.length : 0;
-  if (request?.op !== "txn") return 0;
-  return [request.then, request.else].flat().reduce((sum, operation) => sum + charsOf(operation), 0);
 }
 
 function bytesOf(value: ArrayBufferView | ArrayBuffer): Uint8Array {

@@ -5,9 +5,10 @@ import type { Condition, Transaction, WireKey } from "../../protocol/request.ts"
 import { wrongField } from "../../protocol/fields.ts";
 import { onAbort } from "../abort.ts";
 import { pause } from "../clock.ts";
-import { type CallOptions, type Calls, isTemporary, TIMEOUT_MS_MAX } from "./calls.ts";
-import type { OnceWrites } from "./once_writes.ts";
+import { type CallOptions, TIMEOUT_MS_MAX } from "./call.ts";
+import type { Calls } from "./calls.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
+import { isTemporary } from "./retry_policy.ts";
 
 /** A renewal begins when this part of the time to live has passed. */
 const RENEWAL_PART = 1 / 3;
@@ -51,7 +52,6 @@ export interface Lease extends AsyncDisposable {
 /** Where a lease is kept. Its requests do not wait behind other calls of the client. */
 export interface LeasePlace {
   readonly calls: Calls;
-  readonly writes: OnceWrites;
   readonly keyspace: string | undefined;
 }
 
@@ -69,17 +69,17 @@ export interface LeaseTerms {
  * or to `conflict` if a condition does not hold.
  */
 export async function transact(
-  { calls, writes, keyspace }: LeasePlace,
+  { calls, keyspace }: LeasePlace,
   transaction: Partial<Transaction>,
   { ttlMs, timeout_ms = calls.timeoutOf({}), signal }: CallOptions & { readonly ttlMs: number },
 ): Promise<Result<number, Failure>> {
-  const limits = calls.begin({
+  const limits = calls.limitsOf({
     timeout_ms: Math.max(1, Math.min(timeout_ms, ttlMs, TIMEOUT_MS_MAX)),
     signal,
   });
   const attemptMs = Math.min(limits.attemptMs, Math.ceil(ATTEMPT_PART * ttlMs));
   const request = { op: "txn", keyspace, if: [], then: [], else: [], ...transaction } as const;
-  const result = await writes.send(request, { ...limits, attemptMs }, undefined);
+  const result = await calls.send(request, { ...limits, attemptMs });
   if (!result.ok) return result;
   const reply = result.value;
   if (reply.kind === "transacted" && reply.succeeded) return ok(reply.results[0]?.version?.stamp ?? 0);

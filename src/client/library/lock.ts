@@ -16,11 +16,13 @@ import { onAbort, unlessAborted } from "../abort.ts";
 import { pause } from "../clock.ts";
 import { answerTo } from "../ask.ts";
 import { watchKeys } from "../watch.ts";
-import { aborted, type CallOptions, type Calls, CLOSED, isTemporary } from "./calls.ts";
+import { aborted, type CallOptions, CLOSED } from "./call.ts";
+import type { Calls } from "./calls.ts";
 import { watchPorts } from "./changes.ts";
 import { type Lease, type LeasePlace, type LeaseTerms, mayPass, RenewedKey, transact } from "./lease.ts";
 import { LockLine } from "./lock_line.ts";
 import { orThrow, QuartetError } from "./quartet_error.ts";
+import { isTemporary } from "./retry_policy.ts";
 
 /** The pause after a request has failed temporarily. */
 const RETRY_MS = 100;
@@ -219,7 +221,7 @@ class Contender {
       level: "LINEARIZABLE",
     } as const;
     for (;;) {
-      const result = await calls.send(request, calls.begin({ signal }));
+      const result = await calls.send(request, calls.limitsOf({ signal }));
       if (!result.ok && isTemporary(result.failure) && !signal.aborted) continue;
       const { page } = orThrow(answerTo("scan", result));
       this.#leader = page.coordinator;

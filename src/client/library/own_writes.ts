@@ -1,151 +1,133 @@
 /**
- * Keeps for a client what it gains from meeting one coordinator, when it leaves that one of its own accord: its reads
- * show its writes at any level, and its writes keep their order whatever the clocks say.
+ * Preserves read-your-writes across a switch of the coordinator.
  *
- * The next coordinator may lack the last writes. Until they have spread, reads get a level that overlaps with them, and
- * writes carry a session that has only the greatest stamp.
+ * The new coordinator may lack the client's latest writes. Until they have spread, reads get a level that overlaps with
+ * a quorum. No such level finds a *weak* write, which at most half of the copies have acknowledged. So the client does not
+ * leave a coordinator with weak writes just because it is slow, and if it must leave, it reads these keys from there.
  * @module
  */
 import { type Level, requiredCount } from "../../protocol/level.ts";
-import type { Receipt, Reply } from "../../protocol/reply.ts";
-import type { KeyRequest, Request } from "../../protocol/request.ts";
-import { encodeSession } from "../../protocol/tokens.ts";
+import type { Receipt } from "../../protocol/reply.ts";
+import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
+import type { Route } from "./coordinator.ts";
+import type { Keyspaces, KnownKeyspace } from "./keyspaces.ts";
 
-/** More than the defaults of `staleness_bound_ms` and `clock_skew_max_ms`. */
+/** A write has reached all live replicas after this time: more than the default of `staleness_bound_ms`. */
 const SPREAD_MS = 12_000;
 
-type Where = Pick<KeyRequest, "keyspace" | "level">;
+/** The client remembers at least this many keys of its latest weak writes in each keyspace, and at most twice as many. */
+const WEAK_KEYS_MIN = 16_384;
 
-/** What the receipts of a keyspace have shown. */
-interface Known {
-  copies: number;
-  isStrong: boolean;
-  defaultLevel: Level | undefined;
-  writtenMs: number;
+/** The recent writes to one keyspace. */
+interface Written {
+  lastMs: number;
+  /** The route of each key whose last write was weak. */
+  weak: Map<string, Route>;
+  olderWeak: Map<string, Route>;
 }
 
 export class OwnWrites {
-  /** `undefined` is the default keyspace. */
-  readonly #keyspaces = new Map<string | undefined, Known>();
-  #lastWritten: Known | undefined;
-  /** The greatest stamp of an eventual write. */
-  #stamp = 0;
-  /** When a write was last acknowledged by no more than half of its replicas. */
+  readonly #keyspaces: Keyspaces;
+  readonly #written = new Map<KnownKeyspace, Written>();
+  #lastWritten: KnownKeyspace | undefined;
   #weakMs = -Infinity;
-  /** The last moment at which the client had writes of a coordinator that it has left. */
-  #leftMs = -Infinity;
-  /** The stamp that new writes must exceed, and the replicas whose clocks are known to be beyond it. */
-  #floor: { readonly stamp: number; readonly beyond: Set<string> } | undefined;
-  readonly #memberCount: () => number;
+  #switchedMs = -Infinity;
 
-  constructor(memberCount: () => number) {
-    this.#memberCount = memberCount;
+  constructor(keyspaces: Keyspaces) {
+    this.#keyspaces = keyspaces;
   }
 
-  /** If not, only the present coordinator may have a write, and no level would find it elsewhere. */
+  /** Called at each switch, and whenever a write ends that has not gone through the present coordinator. */
+  onSwitch(nowMs: number): void {
+    this.#switchedMs = nowMs;
+  }
+
+  hasSwitchedSince(ms: number): boolean {
+    return this.#switchedMs >= ms;
+  }
+
+  hasSwitchedRecently(nowMs: number): boolean {
+    return nowMs - this.#switchedMs < SPREAD_MS;
+  }
+
+  /** False while the coordinator may have the only copy of a write. */
   mayLeave(nowMs: number): boolean {
     return nowMs - this.#weakMs >= SPREAD_MS;
   }
 
-  /** Called while the coordinator misses a peer, to which writes cannot spread. */
+  /** Called while the coordinator cannot reach a peer, to which writes therefore do not spread. */
   onPeerDown(nowMs: number): void {
     if (!this.mayLeave(nowMs)) this.#weakMs = nowMs;
-    for (const known of this.#keyspaces.values()) {
-      if (nowMs - known.writtenMs < SPREAD_MS) known.writtenMs = nowMs;
+    for (const written of this.#written.values()) {
+      if (nowMs - written.lastMs < SPREAD_MS) written.lastMs = nowMs;
     }
   }
 
-  /** Whether an eventual write may be acknowledged by no more than half of its replicas. */
+  /** Whether a write to an eventual keyspace may become a weak one. */
   mayBeWeak(request: Request): boolean {
-    const { keyspace, level: given } = request as Where;
-    const known = this.#keyspaces.get(keyspace);
-    const level = given ?? known?.defaultLevel;
-    if (level === "QUORUM" || level === "ALL" || level === "LINEARIZABLE") return false;
-    return level === undefined || known === undefined ||
-      2 * requiredCount(level, known.copies) <= known.copies;
+    const { keyspace, level: given } = request as KeyRequest;
+    const { readLevel, copies } = this.#keyspaces.of(keyspace);
+    const level = given ?? readLevel;
+    return level === undefined || !isMajority(level, copies);
   }
 
-  /** Called when the client leaves a coordinator, and again when a write ends there. */
-  onLeft(nowMs: number): void {
-    this.#leftMs = nowMs;
-    if (this.#stamp > 0) this.#floor = { stamp: this.#stamp, beyond: new Set() };
-  }
-
-  hasLeftSince(ms: number): boolean {
-    return this.#leftMs >= ms;
-  }
-
-  hasLeftLately(nowMs: number): boolean {
-    return nowMs - this.#leftMs < SPREAD_MS;
-  }
-
-  onRead(request: Request, reply: Reply): void {
-    if ("receipt" in reply) this.#learn(request, reply.receipt);
-    else if (reply.kind === "page") this.#learn(request, reply.page);
-  }
-
-  onWritten(nowMs: number, request: Request, reply: Reply): void {
-    if ("receipt" in reply) return this.#onReceipt(nowMs, request, reply.receipt);
-    if (reply.kind !== "answers") return;
-    for (const answer of reply.answers) {
-      if (typeof answer === "number") this.#stamp = Math.max(this.#stamp, answer);
-      else if (answer.ok) this.onWritten(nowMs, request, answer.value);
+  onWritten(nowMs: number, keyspace: KnownKeyspace, route: Route, key: WireKey, receipt: Receipt): void {
+    let written = this.#written.get(keyspace);
+    if (written === undefined) {
+      this.#written.set(keyspace, written = { lastMs: nowMs, weak: new Map(), olderWeak: new Map() });
+    }
+    written.lastMs = nowMs;
+    this.#lastWritten = keyspace;
+    if (keyspace.mode === "strong") return;
+    if (2 * receipt.acked.length <= receipt.copies) {
+      this.#weakMs = nowMs;
+      if (written.weak.set(String(key), route).size < WEAK_KEYS_MIN) return;
+      written.olderWeak = written.weak;
+      written.weak = new Map();
+    } else if (written.weak.size + written.olderWeak.size > 0) {
+      written.weak.delete(String(key));
+      written.olderWeak.delete(String(key));
     }
   }
 
-  /** The session for an eventual write; undefined if it needs none. */
-  sessionAt(nowMs: number): string | undefined {
-    if (this.#floor === undefined || !this.hasLeftLately(nowMs)) return undefined;
-    return encodeSession({ stamp: this.#floor.stamp, vector: {} });
+  /** The route of the client's weak write of the key, if a get on another route might miss that write. */
+  weakRouteOf(nowMs: number, request: Request): Route | undefined {
+    if (request.op !== "get" || this.overlapping(nowMs, request) === request) return undefined;
+    const written = this.#written.get(this.#writtenKeyspaceOf(request)!)!;
+    return written.weak.get(String(request.key)) ?? written.olderWeak.get(String(request.key));
   }
 
-  /** A read that shows the client's writes through any replica. */
+  /** Stops reading from a former coordinator that does not answer. */
+  forget(route: Route): void {
+    for (const { weak, olderWeak } of this.#written.values()) {
+      for (const routes of [weak, olderWeak]) {
+        for (const [key, each] of routes) if (each === route) routes.delete(key);
+      }
+    }
+  }
+
+  /** Raises the level of a read, so that it shows the client's recent writes through any replica. */
   overlapping(nowMs: number, request: Request): Request {
     if (request.op !== "get" && request.op !== "get_many" && request.op !== "scan") return request;
-    const named = this.#keyspaces.get(request.keyspace);
-    // The default keyspace may be one that was written under its name.
-    const known = request.keyspace === undefined ? named ?? this.#lastWritten : named;
-    const level = request.level ?? named?.defaultLevel;
-    if (known === undefined || nowMs - known.writtenMs >= SPREAD_MS || level === "LINEARIZABLE") {
+    const keyspace = this.#writtenKeyspaceOf(request);
+    const written = keyspace && this.#written.get(keyspace);
+    const level = request.level ?? this.#keyspaces.of(request.keyspace).readLevel;
+    if (written === undefined || nowMs - written.lastMs >= SPREAD_MS || level === "LINEARIZABLE") {
       return request;
     }
-    if (known.isStrong) return { ...request, level: "LINEARIZABLE" };
+    if (keyspace!.mode === "strong") return { ...request, level: "LINEARIZABLE" };
     // No other level is sure to be as high as an unknown default.
     if (level === undefined) return { ...request, level: "ALL" };
-    return 2 * requiredCount(level, known.copies) > known.copies ? request : { ...request, level: "QUORUM" };
+    return isMajority(level, keyspace!.copies) ? request : { ...request, level: "QUORUM" };
   }
 
-  #onReceipt(nowMs: number, request: Request, receipt: Receipt): void {
-    const known = this.#lastWritten = this.#learn(request, receipt);
-    known.writtenMs = nowMs;
-    if (known.isStrong) return;
-    const { acked, copies, coordinator, version } = receipt;
-    if (2 * acked.length <= copies) this.#weakMs = nowMs;
-    this.#stamp = Math.max(this.#stamp, version?.stamp ?? 0);
-    const floor = this.#floor;
-    if (floor === undefined || (version?.stamp ?? 0) <= floor.stamp) return;
-    // A replica that stores a write moves its clock beyond it.
-    for (const id of [coordinator, ...acked]) floor.beyond.add(id);
-    const count = this.#memberCount();
-    const isForwarding = [...this.#keyspaces.values()].some((each) => !each.isStrong && each.copies < count);
-    if (!isForwarding || floor.beyond.size >= count) this.#floor = undefined;
+  /** Until a receipt has named the default keyspace, it may be one that was written under its name. */
+  #writtenKeyspaceOf({ keyspace }: { readonly keyspace?: string }): KnownKeyspace | undefined {
+    const known = this.#keyspaces.of(keyspace);
+    return known.name === undefined ? this.#lastWritten : known;
   }
+}
 
-  #learn(
-    request: Request,
-    { keyspace, copies, level }: Pick<Receipt, "keyspace" | "copies" | "level">,
-  ): Known {
-    const given = request as Where;
-    let known = this.#keyspaces.get(keyspace);
-    if (known === undefined) {
-      known = { copies, isStrong: false, defaultLevel: undefined, writtenMs: -Infinity };
-      this.#keyspaces.set(keyspace, known);
-    }
-    if (given.keyspace === undefined) this.#keyspaces.set(undefined, known);
-    known.copies = copies;
-    if (level !== "ONE") known.isStrong = level === "LINEARIZABLE";
-    // Writes to a strong keyspace ignore its default.
-    if (given.level === undefined && !known.isStrong) known.defaultLevel = level;
-    return known;
-  }
+function isMajority(level: Level, copies: number): boolean {
+  return 2 * requiredCount(level, copies) > copies;
 }

@@ -9,7 +9,6 @@ import { Calls } from "../../client/library/calls.ts";
 import { type LeasePlace, leaseTtlMs, RenewedKey } from "../../client/library/lease.ts";
 import { acquire, termsOf, waitOrTry } from "../../client/library/lock.ts";
 import { LockLine } from "../../client/library/lock_line.ts";
-import { OnceWrites } from "../../client/library/once_writes.ts";
 import { orThrow, QuartetError } from "../../client/library/quartet_error.ts";
 import { REAL_CLOCK } from "../../client/real_clock.ts";
 import { wrongField } from "../../protocol/fields.ts";
@@ -61,7 +60,7 @@ type Action = (
 
 /** The routes that acquire, renew and release a lock. */
 export function lockRoutes(backend: Backend): Route[] {
-  let client: Omit<LeasePlace, "keyspace"> | undefined;
+  let calls: Calls | undefined;
   const answer = (fields: readonly Field[], action: Action): Route["answer"] =>
   async (
     request,
@@ -72,11 +71,11 @@ export function lockRoutes(backend: Backend): Route[] {
     const read = readFields(request, { fields, body: ["json"] });
     if (!read.ok) return read.failure;
     if (name === "") return errorResponse(wrongField("name", name, "text"));
-    client ??= localClient(backend);
+    calls ??= localClient(backend);
     try {
       return jsonResponse(
         200,
-        await action({ ...client, keyspace }, name, Object.fromEntries(read.value), request.gone),
+        await action({ calls, keyspace }, name, Object.fromEntries(read.value), request.gone),
       );
     } catch (error) {
       if (!(error instanceof QuartetError)) throw error;
@@ -152,7 +151,7 @@ function leaseOf(place: LeasePlace, name: string, holder: unknown): RenewedKey {
 }
 
 /** A client whose requests go to `ask`, and so have the rights of the caller's token. */
-function localClient({ ask, config, selfId }: Backend): Omit<LeasePlace, "keyspace"> {
+function localClient({ ask, config, selfId }: Backend): Calls {
   const link: CallerLink = {
     attempt: ({ request }, done) =>
       void ask(request).then((result) => done(REAL_CLOCK.nowMs(), { kind: "answered", result })),
@@ -164,6 +163,5 @@ function localClient({ ask, config, selfId }: Backend): Omit<LeasePlace, "keyspa
   const attemptMs = config.settings.requestTimeoutMs + GRACE_MS;
   const replicas = [{ id: selfId, host: "", port: 0 }];
   const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: attemptMs });
-  const calls = new Calls(caller, { attemptMs, timeoutMs: 2 * attemptMs });
-  return { calls, writes: new OnceWrites(calls) };
+  return new Calls(caller, { attemptMs, timeoutMs: 2 * attemptMs });
 }

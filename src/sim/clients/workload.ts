@@ -4,7 +4,6 @@ import type { Random } from "../../base/random.ts";
 import type { Operation } from "../../checker/history/history.ts";
 import { hasLost } from "../../checker/register/register.ts";
 import { Client, type Outcome } from "../../client/client.ts";
-import { type Steered, Steering } from "../../client/library/steering.ts";
 import type { KeyspaceConfig } from "../../config/keyspace.ts";
 import type { Failure } from "../../protocol/failure.ts";
 import { WATCH_MS_DEFAULT } from "../../protocol/limits.ts";
@@ -33,7 +32,6 @@ export interface WorkloadOptions {
 interface SimClient {
   readonly number: number;
   readonly client: Client;
-  readonly steering: Steering | undefined;
   readonly steps: Step[];
   readonly session: ClientSession;
   readonly contexts: ClientContexts;
@@ -98,16 +96,13 @@ export class Workload {
     const { world, profile, configOf } = this.#options;
     const { siblings, mode, replication = 1 } = configOf(plain.keyspace) ?? {};
     const isStrong = mode === "strong";
-    const { client, steering, session, contexts, values } = this.#clientOf(number);
+    const { client, session, contexts, values } = this.#clientOf(number);
     const named = siblings ? contexts.name(plain, { isBlind }) : undefined;
     const request = named?.request ??
       (isStrong ? values.expect(plain, { isBlind }) : plain);
     const { queue } = world;
     const invokedMs = queue.nowMs;
     const send: Send = (sent, then) => {
-      if (steering && !this.#isOver && !request.trace) {
-        return steering.send(sent, { timeoutMs: profile.timeoutMs, stretch: 1 }, then);
-      }
       client.request(queue.nowMs, sent, then);
       queue.after(profile.timeoutMs, () => client.onTick(queue.nowMs));
     };
@@ -204,7 +199,6 @@ export class Workload {
     const made = {
       number,
       client,
-      steering: profile.steers ? new Steering(steered(client, world)) : undefined,
       steps: [],
       session: new ClientSession(number),
       contexts: new ClientContexts(),
@@ -214,24 +208,4 @@ export class Workload {
     this.#clients.set(number, made);
     return made;
   }
-}
-
-function steered(client: Client, { queue }: SimWorld): Steered {
-  const tickAfter = (ms: number): void => queue.after(ms, () => client.onTick(queue.nowMs));
-  return {
-    clock: { nowMs: () => queue.nowMs, after: (ms, run) => (queue.after(ms, run), () => {}) },
-    get candidates(): readonly string[] {
-      return client.candidates;
-    },
-    send(request, timeoutMs, done): void {
-      client.request(queue.nowMs, request, done, timeoutMs);
-      tickAfter(timeoutMs);
-    },
-    sendTo(replica, request, timeoutMs, done): void {
-      client.ask(queue.nowMs, replica, request, done, timeoutMs);
-      tickAfter(timeoutMs);
-    },
-    turnTo: (replica, choice) => client.turnTo(replica, choice),
-    flowedMs: () => -Infinity,
-  };
 }

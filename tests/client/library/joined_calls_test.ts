@@ -1,4 +1,4 @@
-/** Tests of `src/client/library/joined_calls.ts`. @module */
+/** Tests of concurrent calls on strong keyspaces, which the library sends as transactions. @module */
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";

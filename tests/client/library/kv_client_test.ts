@@ -2,16 +2,13 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { ok } from "../../../src/base/failure.ts";
-import { Caller } from "../../../src/client/caller.ts";
-import type { Outcome } from "../../../src/client/client.ts";
+import { Caller, type CallerLink } from "../../../src/client/caller.ts";
 import { Calls } from "../../../src/client/library/calls.ts";
 import { connect } from "../../../src/client/library/connect.ts";
 import type { KvClient } from "../../../src/client/library/kv_client.ts";
-import { OnceWrites } from "../../../src/client/library/once_writes.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";
-import { REAL_CLOCK } from "../../../src/client/real_clock.ts";
 import { TcpLink } from "../../../src/client/tcp_link.ts";
-import type { Operation, Request } from "../../../src/protocol/request.ts";
+import type { Operation } from "../../../src/protocol/request.ts";
 import { encodeSession, parseSession } from "../../../src/protocol/tokens.ts";
 import { type Answer, errorOf, RECEIPT, type Received, ScriptedReplica } from "./scripted_replica.ts";
 import { eventually } from "../../../src/testing/eventually.ts";
@@ -372,17 +369,25 @@ Deno.test("a request that finds its replica down after the client was closed is 
 
 Deno.test("the registration before a first write takes its time from that write", async () => {
   const times: number[] = [];
-  const caller = {
-    clock: REAL_CLOCK,
-    send: ({ op }: Request, timeoutMs: number, done: (outcome: Outcome) => void): void => {
+  const link: CallerLink = {
+    attempt: ({ request, timeoutMs }, done) => {
       times.push(timeoutMs);
-      const answer = (): void => done({ result: ok({ kind: "registered", client: "a" }), replica: "r1" });
-      if (op === "register") setTimeout(answer, 50);
-      else answer();
+      const result = ok({ kind: "registered", client: "a" } as const);
+      setTimeout(
+        () => done(performance.now(), { kind: "answered", result }),
+        request.op === "register" ? 50 : 0,
+      );
     },
-  } as unknown as Caller;
+    another: () => link,
+    onLost: () => {},
+    learn: () => {},
+    close: () => {},
+  };
+  const replicas = [{ id: "r1", host: "", port: 0 }];
+  const caller = new Caller({ link, replicas, areAllMembers: true, timeoutMs: 1000 });
   const calls = new Calls(caller, { timeoutMs: 1000, attemptMs: 1000 });
-  await new OnceWrites(calls).send({ op: "delete", key: "a" }, calls.begin({}), undefined);
+  await calls.send({ op: "delete", key: "a" });
+  calls.close();
   assertEquals(times.length, 2);
   assert(times[1]! <= 960, `the write has ${times[1]} ms`);
 });

@@ -1,4 +1,4 @@
-/** Tests of `src/client/library/members.ts`. @module */
+/** Tests of how the client library follows the members of its cluster. @module */
 import { assertEquals, assertRejects } from "@std/assert";
 import { connect } from "../../../src/client/library/connect.ts";
 import { QuartetError } from "../../../src/client/library/quartet_error.ts";

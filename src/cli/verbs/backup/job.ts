@@ -10,7 +10,7 @@ import { counted } from "../../../base/counted.ts";
 import { ask, silenceMs } from "../../../client/ask.ts";
 import type { Caller } from "../../../client/caller.ts";
 import { pause } from "../../../client/clock.ts";
-import { isTemporary } from "../../../client/library/calls.ts";
+import { isTemporary } from "../../../client/library/retry_policy.ts";
 import type { KvClient } from "../../../client/library/kv_client.ts";
 import { ATTEMPT_MS, openClient } from "../../../client/library/open_client.ts";
 import { orThrow, QuartetError } from "../../../client/library/quartet_error.ts";

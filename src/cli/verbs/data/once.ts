@@ -1,7 +1,6 @@
 /** Sends increments and transactions through the client library, which makes retries safe. @module */
 import { fail, type Result } from "../../../base/failure.ts";
 import { Calls } from "../../../client/library/calls.ts";
-import { OnceWrites } from "../../../client/library/once_writes.ts";
 import { type Failure, isDefinite } from "../../../protocol/failure.ts";
 import type { Reply } from "../../../protocol/reply.ts";
 import { isWrite, type LoggedRequest } from "../../../protocol/request.ts";
@@ -19,8 +18,7 @@ export async function sendOnce(
   if (!mayRepeat || !isLogged || request.trace || request.once) return (await caller.request(request)).result;
   const { timeoutMs } = caller;
   const calls = new Calls(caller, { timeoutMs, attemptMs: timeoutMs, isRefusalFinal: true });
-  const limits = { timeoutMs, attemptMs: timeoutMs, endMs: performance.now() + timeoutMs, signal: undefined };
-  const result = await new OnceWrites(calls).send(request, limits, undefined);
+  const result = await calls.send(request);
   if (result.ok || !isDefinite(result.failure)) return result;
   const { code, message } = result.failure;
   // The registration before the write has failed, and its message does not mention the write.

@@ -1,0 +1,315 @@
+/**
+ * One call of a program, from the moment when it is made until it ends. The call owns its deadline, its signal and what
+ * its attempts have shown. Every way of ending goes through `finish`.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { fail, type Result } from "../../base/failure.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { Level } from "../../protocol/level.ts";
+import { largeWriteMs } from "../../protocol/limits.ts";
+import type { OnceWindow } from "../../protocol/once_window.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import { isWrite, type Request } from "../../protocol/request.ts";
+import type { VersionName } from "../../protocol/version_name.ts";
+import { onAbort } from "../abort.ts";
+import type { Clock } from "../clock.ts";
+import type { Route } from "./coordinator.ts";
+import type { KnownKeyspace } from "./keyspaces.ts";
+import type { Deadline } from "./write_stamps.ts";
+
+/** Limits of one call. */
+export interface CallOptions {
+  /** Maximum duration in milliseconds, including retries. In a scan it applies to each page. */
+  readonly timeout_ms?: number;
+  /** Aborts the call. A write that was already sent may still take effect. */
+  readonly signal?: AbortSignal;
+}
+
+/** The limits of a call, with the client's defaults filled in. */
+export interface Limits {
+  readonly timeoutMs: number;
+  /** The time limit of one attempt, if the request can be repeated and there is time for another attempt. */
+  readonly attemptMs: number;
+  readonly signal?: AbortSignal | undefined;
+  /** Set if the program has not chosen `timeoutMs`. The call then waits for as long as answers keep arriving. */
+  readonly isElastic?: boolean;
+  /** Set if a definite failure ends the call, although a later attempt may succeed. */
+  readonly isRefusalFinal?: boolean;
+}
+
+/** What a batch returns for one key. */
+export interface Found {
+  readonly kind: "found";
+  readonly value: string | undefined;
+  readonly version: VersionName | undefined;
+}
+
+export type Answer = Result<Reply | Found, Failure>;
+
+/** What the caller of a get needs. Unless that is the whole answer, it may get a `Found`. */
+export type Need = "value" | "version" | "answer";
+
+/** The states of a call, each with those that may follow it. */
+const NEXT = {
+  /** Waits for room in the window of its keyspace. */
+  queued: ["ready", "batched", "paused", "ended"],
+  /** Will be sent within a moment, if the order of its keys allows it. */
+  ready: ["batched", "held", "paused", "ended"],
+  /** Waits for another write of its key. */
+  held: ["queued", "ready", "batched", "paused", "ended"],
+  /** Is part of the next request. */
+  batched: ["preparing", "sent", "paused", "ended"],
+  /** Waits for a connection, or for the client's registration. */
+  preparing: ["ready", "backoff", "batched", "paused", "ended"],
+  sent: ["ready", "backoff", "paused", "ended"],
+  /** Waits before its next attempt. */
+  backoff: ["ready", "batched", "paused", "ended"],
+  /** Is between two of its steps, such as the get and the put of `expire`. */
+  paused: ["ready", "ended"],
+  ended: [],
+} as const satisfies Record<string, readonly string[]>;
+
+export type CallState = keyof typeof NEXT;
+
+/** One attempt of one or several calls. */
+export interface Execution {
+  readonly calls: readonly Call[];
+  readonly request: Request;
+  readonly route: Route;
+  readonly isWrite: boolean;
+  readonly isRepeatable: boolean;
+  readonly sentMs: number;
+  readonly timeoutMs: number;
+  /** See `Call.stretchedMs`. */
+  readonly stretchedMs: number;
+  readonly deadline: Deadline | undefined;
+  /** Becomes known when the replica answers, even if the call was aborted before. */
+  readonly outcome: { isKnown: boolean };
+}
+
+/** A write in the list of one key. The list spans all keyspaces, because the default keyspace has two names. */
+export interface KeyPosition {
+  readonly call: Call;
+  readonly key: string;
+  readonly keyspace: KnownKeyspace;
+  before: KeyPosition | undefined;
+  after: KeyPosition | undefined;
+}
+
+/** A write to a strong keyspace. Every attempt sends the same request, for the same calls. */
+export interface NumberedWrite {
+  readonly window: OnceWindow;
+  readonly sequence: number;
+  readonly request: Request;
+  readonly calls: readonly Call[];
+  /** The calls that may still send it. */
+  openCount: number;
+}
+
+/** The queue of a call. */
+export interface CallOwner {
+  /** Lets a call send its next request. */
+  resume(call: Call): void;
+  /** Lets a write that is held try again, and ignores other calls. */
+  release(call: Call): void;
+  /** Called before the program gets the answer, and without an answer when a call with steps ends. */
+  onFinished(nowMs: number, call: Call, answer: Answer | undefined): void;
+}
+
+/** Maximum timeout of a call: twice the maximum `request_timeout_ms`, plus one second. */
+export const TIMEOUT_MS_MAX = 1_201_000;
+
+/** The failure of calls after `close`. */
+export const CLOSED: Failure = { code: "unavailable", message: "this client is closed; connect again" };
+
+const OPEN_HEDGE: Failure = {
+  code: "timeout",
+  message:
+    "a second replica was asked too, and has not answered; the write may have happened, or may still happen",
+};
+
+export class Call {
+  readonly owner: CallOwner;
+  readonly limits: Limits;
+  /** The request of the present step. */
+  request: Request;
+  isWrite: boolean;
+  need: Need = "answer";
+  /** The client's level, for a write to an eventual keyspace that names none. */
+  defaultLevel: Level | undefined;
+  /** Whether the call may send further requests after this one; see `continueWith`. */
+  hasSteps = false;
+  /** Whether the call is a delete that will read its siblings first, if the keyspace has any. */
+  readsSiblings = false;
+  /** Whether the call goes past the window, as the renewal of a lease does. */
+  isUrgent = false;
+
+  /** When the program first yielded after it had made the call. */
+  queuedMs = 0;
+  /** When the call last entered the window. */
+  enteredMs = 0;
+  /** The deadline; infinite until the call leaves the queue. */
+  endMs = Infinity;
+  /** The length of the values for which the window has made room; undefined while the call has no room there. */
+  windowChars: number | undefined;
+  /** Where a write stands in the order of each of its keys. */
+  positions: readonly KeyPosition[] | undefined;
+  /** The latest attempt. */
+  execution: Execution | undefined;
+  /** The number under which a write to a strong keyspace is repeated. */
+  numbered: NumberedWrite | undefined;
+  /** When the last get of this call was sent. */
+  readMs = Infinity;
+
+  failedCount = 0;
+  /** The failure of the latest attempt. */
+  lastFailure: Failure | undefined;
+  /** The first failure after which the write may have happened. */
+  unknown: Failure | undefined;
+  /** The hedged requests of a write that have not been refused. Any of them may still take effect. */
+  openHedgeCount = 0;
+  /** Whether the call must not share a request. */
+  isAlone = false;
+  /** Whether a later write of its key may have happened, so that sending this one again would undo it. */
+  isOvertaken = false;
+  /** Whether the next attempt goes without the higher level or the session that the client adds after a switch. */
+  isWithoutAddition = false;
+
+  #state: CallState = "queued";
+  #done: (answer: Answer) => void;
+  #stopListening: (() => void) | undefined;
+
+  constructor(owner: CallOwner, request: Request, limits: Limits, done: (answer: Answer) => void) {
+    this.limits = limits;
+    this.request = request;
+    this.isWrite = isWrite(request);
+    this.owner = owner;
+    this.#done = done;
+  }
+
+  get state(): CallState {
+    return this.#state;
+  }
+
+  /** Whether the program waits for an answer. */
+  get isOpen(): boolean {
+    return this.#state !== "ended" && this.#state !== "paused";
+  }
+
+  /** Whether the request may be sent again after an attempt with an unknown outcome. */
+  get isRepeatable(): boolean {
+    return !this.isWrite || this.numbered !== undefined;
+  }
+
+  get mayHaveHappened(): boolean {
+    return this.unknown !== undefined || this.openHedgeCount > 0;
+  }
+
+  moveTo(state: CallState): void {
+    const allowed: readonly CallState[] = NEXT[this.#state];
+    assert(allowed.includes(state), () => `a call cannot go from ${this.#state} to ${state}`);
+    this.#state = state;
+  }
+
+  /** Ends the call when its signal is aborted, possibly at once. */
+  listen(clock: Pick<Clock, "nowMs">): void {
+    const { signal } = this.limits;
+    if (signal === undefined) return;
+    this.#stopListening = onAbort(signal, () => {
+      if (this.#state === "sent" && this.isWrite) this.unknown = aborted(signal, this.request);
+      this.giveUp(clock.nowMs(), aborted(signal));
+    });
+  }
+
+  /**
+   * The time limit of the next attempt. If it cannot be repeated, or there is no time for two, it gets all the time that
+   * is left, because a longer attempt is more likely to succeed.
+   */
+  attemptMs(nowMs: number, { isRepeatable }: { readonly isRepeatable: boolean }): number {
+    const { request, limits } = this;
+    const leftMs = Math.max(1, Math.round(this.endMs - nowMs));
+    const usualMs = limits.attemptMs + (request.op === "put" ? largeWriteMs(request.value?.length ?? 0) : 0);
+    return isRepeatable && leftMs >= 2 * usualMs ? usualMs : leftMs;
+  }
+
+  /** The longest that an attempt may take while answers keep arriving; see `Client.request`. */
+  stretchedMs(nowMs: number): number {
+    return this.limits.isElastic ? TIMEOUT_MS_MAX : this.endMs - nowMs;
+  }
+
+  /** Gives a call with the default time limit at least this much more time. */
+  extend(nowMs: number, ms: number = this.limits.timeoutMs): void {
+    if (this.limits.isElastic) this.endMs = Math.max(this.endMs, nowMs + ms);
+  }
+
+  /** Notes the failure of an attempt. */
+  onFailure(failure: Failure): void {
+    this.failedCount++;
+    this.lastFailure = failure;
+    if (!isDefinite(failure)) this.unknown ??= failure;
+  }
+
+  /** Ends with this failure, unless an earlier attempt may have happened. */
+  giveUp(nowMs: number, last: Failure): void {
+    this.finish(nowMs, fail(this.unknown ?? (this.openHedgeCount > 0 ? OPEN_HEDGE : last)));
+  }
+
+  /** Gives the program its answer, unless it has one. */
+  finish(nowMs: number, answer: Answer): void {
+    if (!this.isOpen) return;
+    this.moveTo(this.hasSteps ? "paused" : "ended");
+    this.#stopListening?.();
+    this.owner.onFinished(nowMs, this, answer);
+    this.dropNumber();
+    this.#done(answer);
+  }
+
+  /** Takes the call out of a batch that has had no effect. */
+  splitOff(): void {
+    this.isAlone = true;
+    this.unknown = undefined;
+    this.openHedgeCount = 0;
+    this.dropNumber();
+  }
+
+  /** Called when this call will not be sent under its number again. The last call of a request frees the number. */
+  dropNumber(): void {
+    const { numbered } = this;
+    this.numbered = undefined;
+    if (numbered !== undefined && --numbered.openCount === 0) numbered.window.end(numbered.sequence);
+  }
+
+  /** Begins the next step, which has the time that is left. */
+  continueWith(request: Request, done: (answer: Answer) => void, clock: Pick<Clock, "nowMs">): void {
+    this.request = request;
+    this.isWrite = isWrite(request);
+    this.#done = done;
+    this.execution = undefined;
+    this.failedCount = 0;
+    this.lastFailure = undefined;
+    this.isOvertaken = false;
+    this.isWithoutAddition = false;
+    this.unknown = undefined;
+    this.openHedgeCount = 0;
+    this.owner.resume(this);
+    this.listen(clock);
+  }
+
+  /** Ends a call after its last step. */
+  endSteps(nowMs: number): void {
+    this.moveTo("ended");
+    this.owner.onFinished(nowMs, this, undefined);
+  }
+}
+
+/** The failure of a call that was aborted. `sent` is its request, if that is in flight. */
+export function aborted(signal: AbortSignal, sent?: Request): Failure {
+  const isUnknown = sent !== undefined && isWrite(sent);
+  return {
+    code: "timeout",
+    message: `the call was aborted (${signal.reason})` +
+      (isUnknown ? `; the ${sent.op} may have happened, or may still happen` : ""),
+    definite: !isUnknown,
+  };
+}

@@ -1,0 +1,470 @@
+/**
+ * Carries out one attempt of a batch of calls: opens a connection and registers if necessary, sends the request, learns
+ * from its answer, and ends each call or gives it back to its queue.
+ * @module
+ */
+import { fail } from "../../base/failure.ts";
+import { mark } from "../../base/mark.ts";
+import { type Failure, isDefinite } from "../../protocol/failure.ts";
+import type { OnceWindow } from "../../protocol/once_window.ts";
+import type { Reply } from "../../protocol/reply.ts";
+import type { KeyRequest, Request } from "../../protocol/request.ts";
+import type { Caller } from "../caller.ts";
+import type { Outcome } from "../client.ts";
+import type { Clock } from "../clock.ts";
+import { answersIn, type Batch, type BatchOp, batchOpOf, requestOf } from "./batch.ts";
+import { type Answer, type Call, CLOSED, type Execution, type NumberedWrite } from "./call.ts";
+import { Coordinator, type Route } from "./coordinator.ts";
+import { Executions } from "./executions.ts";
+import { KeyOrder } from "./key_order.ts";
+import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
+import type { Lane } from "./lane.ts";
+import { OwnWrites } from "./own_writes.ts";
+import { blamesReplica, decideRetry, isPastDeadline } from "./retry_policy.ts";
+import { type Deadline, WriteStamps } from "./write_stamps.ts";
+
+/** A read at a raised level gets this part of an attempt's time. The rest is for the read at its own level. */
+const RAISED_PART = 3 / 4;
+
+/** The longest wait for a former coordinator that has the only copy of a write. */
+const FORMER_MS_MAX = 1000;
+
+const REREAD: Failure = { code: "conflict", message: "the coordinator has changed since the value was read" };
+
+/** Where a batch comes from. */
+export interface BatchSource {
+  readonly keyspace: KnownKeyspace;
+  readonly lane: Lane;
+  readonly deadline: Deadline | undefined;
+}
+
+/** An execution, and what the client has added to its request. The program's call must not fail because of that. */
+interface Sent extends Execution, BatchSource {
+  readonly addition: "level" | "session" | "former route" | undefined;
+}
+
+export interface DispatcherOptions {
+  readonly attemptMs: number;
+  readonly mayHedge: boolean;
+  readonly hasHeartbeats: boolean;
+  readonly closed: AbortSignal;
+}
+
+export class Dispatcher {
+  readonly clock: Clock;
+  readonly attemptMs: number;
+  readonly keyspaces = new Keyspaces();
+  readonly coordinator: Coordinator;
+  readonly order: KeyOrder;
+  readonly #caller: Caller;
+  readonly #options: DispatcherOptions;
+  readonly #own = new OwnWrites(this.keyspaces);
+  readonly #stamps = new WriteStamps();
+  readonly #executions: Executions;
+  /** When the latest write was sent that an older replica has ordered after the client's earlier writes. */
+  #orderedMs = -Infinity;
+
+  constructor(caller: Caller, options: DispatcherOptions) {
+    const { clock } = caller;
+    this.clock = clock;
+    this.attemptMs = options.attemptMs;
+    this.#caller = caller;
+    this.#options = options;
+    this.coordinator = new Coordinator(caller, options, () => this.#own.onSwitch(clock.nowMs()));
+    this.#executions = new Executions(caller, this.coordinator, this.#own);
+    this.order = new KeyOrder((stamp) => {
+      this.#stamps.observe(stamp);
+      this.#own.onSwitch(clock.nowMs());
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#options.closed.aborted;
+  }
+
+  close(): void {
+    this.#executions.close();
+  }
+
+  /** The request that a call may share now; undefined if it must be sent alone. */
+  batchOpFor(nowMs: number, call: Call, keyspace: KnownKeyspace, lane: Lane): BatchOp | undefined {
+    const op = batchOpOf(call, keyspace);
+    if (op === undefined || op === "txn") return op;
+    if (lane.lacksBatches) return undefined;
+    if (!this.#own.hasSwitchedRecently(nowMs)) return op;
+    const isAlone = call.isWrite ? this.#needsSession(nowMs, call) : this.#formerRouteFor(nowMs, call);
+    return isAlone ? undefined : op;
+  }
+
+  /** The deadline for a batch that begins with this call; undefined unless it writes to an eventual keyspace. */
+  deadlineFor(
+    nowMs: number,
+    call: Call,
+    keyspace: KnownKeyspace,
+    chars: number,
+    route: Route | undefined,
+  ): Deadline | undefined {
+    if (!call.isWrite || keyspace.mode !== "eventual" || call.numbered !== undefined) return undefined;
+    return this.#stamps.deadlineFor(nowMs, call.endMs, chars, route);
+  }
+
+  send(nowMs: number, { calls, op }: Batch, source: BatchSource): void {
+    const first = calls[0]!;
+    const { route } = this.coordinator;
+    if (route === undefined) return this.#connect(nowMs, calls);
+    if (!first.isWrite) return this.#read(nowMs, calls, requestOf(calls, op, source.keyspace), route, source);
+    const due = first.numbered
+      ? undefined
+      : source.keyspace.dueRegistration(nowMs, () => this.clock.uniqueName());
+    if (due !== undefined) this.#register(nowMs, calls, due, route, source.keyspace);
+    else this.#write(nowMs, calls, op, route, source);
+  }
+
+  /** Races connections to the replicas, beginning with the coordinator. */
+  #connect(nowMs: number, calls: readonly Call[]): void {
+    const first = calls[0]!;
+    const timeoutMs = first.attemptMs(nowMs, first);
+    for (const call of calls) call.moveTo("preparing");
+    const onFailed = ({ result, replica }: Outcome): void => {
+      if (this.coordinator.route === undefined) this.#caller.turnAway(replica);
+      if (!result.ok) this.#onUnsent(calls, result.failure);
+    };
+    const onOpen = (replica: string, delayMs: number): void => {
+      if (this.coordinator.route === undefined) this.coordinator.switchTo(replica);
+      if (this.coordinator.route === undefined) {
+        const message = `${replica} has closed the connection at once`;
+        return onFailed({ result: fail({ code: "connection_lost", message }), replica });
+      }
+      for (const call of calls) call.extend(call.endMs, delayMs);
+      resumeAll(calls, "preparing");
+    };
+    this.#caller.connect(first.request, timeoutMs, first.stretchedMs(nowMs) / timeoutMs, {
+      onOpen,
+      onFailed,
+    });
+  }
+
+  #register(
+    nowMs: number,
+    calls: readonly Call[],
+    window: OnceWindow,
+    route: Route,
+    known: KnownKeyspace,
+  ): void {
+    const first = calls[0]!;
+    const isFirstWrite = known.mode === undefined;
+    const execution: Execution = {
+      calls,
+      request: { op: "register", keyspace: (first.request as KeyRequest).keyspace, client: window.client },
+      route,
+      isWrite: false,
+      isRepeatable: true,
+      sentMs: nowMs,
+      timeoutMs: first.attemptMs(nowMs, { isRepeatable: true }),
+      stretchedMs: first.stretchedMs(nowMs),
+      deadline: undefined,
+      outcome: { isKnown: false },
+    };
+    for (const call of calls) call.moveTo("preparing");
+    this.#executions.start(execution, this.#options, (endedMs, { result }) => {
+      if (!result.ok && result.failure.code !== "malformed_request") {
+        if (blamesReplica(result.failure)) this.coordinator.leave(route);
+        return this.#onUnsent(calls, result.failure);
+      }
+      known.onRegistration(window, result.ok ? "strong" : "eventual");
+      for (const call of calls) {
+        call.isAlone ||= isFirstWrite;
+        // The answer may have waited behind large ones.
+        if (endedMs >= call.endMs) call.extend(endedMs);
+      }
+      resumeAll(calls, "preparing");
+    });
+  }
+
+  #read(nowMs: number, calls: readonly Call[], request: Request, route: Route, source: BatchSource): void {
+    const first = calls[0]!;
+    first.readMs = nowMs;
+    if (!this.#own.hasSwitchedRecently(nowMs)) return this.#execute(nowMs, calls, request, route, source);
+    const former = calls.length === 1 ? this.#formerRouteFor(nowMs, first) : undefined;
+    if (former !== undefined) return this.#execute(nowMs, calls, request, former, source, "former route");
+    const raised = first.isWithoutAddition ? request : this.#own.overlapping(nowMs, request);
+    this.#execute(nowMs, calls, raised, route, source, raised === request ? undefined : "level");
+  }
+
+  #write(
+    nowMs: number,
+    calls: readonly Call[],
+    op: BatchOp | undefined,
+    route: Route,
+    source: BatchSource,
+  ): void {
+    const first = calls[0]!;
+    const { keyspace, deadline } = source;
+    if (first.numbered !== undefined || keyspace.mode === "strong") {
+      const numbered = first.numbered ?? numberWrite(keyspace.window, requestOf(calls, op, keyspace), calls);
+      for (const call of calls) call.numbered = numbered;
+      const request = { ...numbered.request, once: numbered.window.once(numbered.sequence) } as Request;
+      return this.#execute(nowMs, numbered.calls, request, route, source);
+    }
+    // Only the coordinator of a delete is sure to refuse a renewal that would undo it.
+    const isRenewal = first.request.op === "put" && first.request.renews !== undefined;
+    if (isRenewal && this.#own.hasSwitchedSince(first.readMs)) return first.finish(nowMs, fail(REREAD));
+    const request = this.#stamps.stamped(requestOf(calls, op, keyspace), deadline);
+    const ordered = this.#needsSession(nowMs, first) ? this.#stamps.inSession(request) : request;
+    this.#execute(nowMs, calls, ordered, route, source, ordered === request ? undefined : "session");
+  }
+
+  #needsSession(nowMs: number, call: Call): boolean {
+    return this.coordinator.route?.ignoresStamps === true && !call.isWithoutAddition &&
+      this.#own.hasSwitchedRecently(nowMs) && this.#own.hasSwitchedSince(this.#orderedMs);
+  }
+
+  #formerRouteFor(nowMs: number, call: Call): Route | undefined {
+    const route = call.failedCount === 0 ? this.#own.weakRouteOf(nowMs, call.request) : undefined;
+    return route !== undefined && route !== this.coordinator.route && this.coordinator.isOpen(route)
+      ? route
+      : undefined;
+  }
+
+  #execute(
+    nowMs: number,
+    calls: readonly Call[],
+    request: Request,
+    route: Route,
+    { keyspace, lane, deadline }: BatchSource,
+    addition?: Sent["addition"],
+  ): void {
+    const first = calls.find(({ isOpen }) => isOpen)!;
+    const { isWrite, isRepeatable } = first;
+    const timeoutMs = limitWith(addition, first.attemptMs(nowMs, first));
+    const sent: Sent = {
+      calls,
+      request,
+      route,
+      isWrite,
+      isRepeatable,
+      sentMs: nowMs,
+      timeoutMs,
+      stretchedMs: first.stretchedMs(nowMs),
+      deadline,
+      outcome: { isKnown: false },
+      keyspace,
+      lane,
+      addition,
+    };
+    for (const call of calls) {
+      if (!call.isOpen) continue;
+      call.moveTo("sent");
+      call.execution = sent;
+    }
+    lane.onSent(calls.length);
+    const stopTimer = request.op === "get_many" ? this.#splitIfSlow(sent) : undefined;
+    const mayHedge = this.#options.mayHedge && addition !== "former route";
+    this.#executions.start(sent, { mayHedge }, (endedMs, outcome, answered) => {
+      stopTimer?.();
+      lane.onAnswered(calls.length);
+      this.#onOutcome(endedMs, sent, outcome, answered);
+    });
+  }
+
+  /**
+   * One key may delay the answer to a `get_many` until the replica gives up on it. Calls that cannot wait so long are also
+   * sent alone after half of their time.
+   */
+  #splitIfSlow(sent: Sent): (() => void) | undefined {
+    const { timeoutMs, attemptMs } = sent.calls[0]!.limits;
+    if (timeoutMs >= 2 * attemptMs) return undefined;
+    return this.clock.after(timeoutMs / 2, () => {
+      for (const call of sent.calls) {
+        call.isAlone = true;
+        call.execution = undefined;
+      }
+      resumeAll(sent.calls, "sent");
+    });
+  }
+
+  #onOutcome(nowMs: number, sent: Sent, { result, replica }: Outcome, answered: Request): void {
+    const { calls, lane, request } = sent;
+    const isBatch = calls.length > 1;
+    const answers = isBatch && result.ok ? answersIn(result.value, calls) : undefined;
+    sent.outcome.isKnown = result.ok ? !isBatch : isDefinite(result.failure);
+    if (result.ok && !sent.isWrite) this.#learnFromRead(nowMs, sent, result.value, answered);
+    if (result.ok && sent.isWrite) this.#learnFromWrite(nowMs, sent, answers ?? [result], replica);
+    if (!result.ok && isBatch) lane.onBatchFailed(result.failure, request.op, calls.length);
+    let failed: [Call, Failure][] | undefined;
+    for (let at = 0; at < calls.length; at++) {
+      const answer = answers?.[at] ?? result;
+      if (!answer.ok) (failed ??= []).push([calls[at]!, answer.failure]);
+      // A call that was aborted may have gone on to another step. A call that was split off takes either answer.
+      else if (isBatch || calls[at]!.execution === sent) calls[at]!.finish(nowMs, answer);
+    }
+    if (failed !== undefined) this.#onFailures(nowMs, sent, failed, { isWhole: !result.ok });
+  }
+
+  #learnFromRead(nowMs: number, { sentMs }: Sent, reply: Reply, answered: Request): void {
+    if ("receipt" in reply) this.keyspaces.onRead(answered, reply.receipt);
+    else if (reply.kind === "page") this.keyspaces.onRead(answered, reply.page);
+    else if (reply.kind === "status") {
+      const { clock_stamp, peers } = reply.status;
+      if (clock_stamp !== undefined) this.#stamps.onClock(clock_stamp, sentMs, nowMs);
+      if (peers.some(({ alive }) => !alive)) this.#own.onPeerDown(nowMs);
+    }
+  }
+
+  #learnFromWrite(nowMs: number, sent: Sent, answers: readonly Answer[], replica: string): void {
+    const { calls, request, route, sentMs } = sent;
+    let keyspace: KnownKeyspace | undefined;
+    let stamp = 0;
+    for (let at = 0; at < answers.length; at++) {
+      const answer = answers[at]!;
+      if (!answer.ok || !("receipt" in answer.value)) continue;
+      const { receipt } = answer.value;
+      keyspace ??= this.keyspaces.onWritten(request, receipt);
+      this.#own.onWritten(nowMs, keyspace, route, (calls[at]!.request as KeyRequest).key, receipt);
+      stamp = Math.max(stamp, receipt.version?.stamp ?? 0);
+    }
+    if (keyspace === undefined) return;
+    // The present coordinator may not have a write that has taken another way.
+    if (replica !== route.replica || route !== this.coordinator.route) this.#own.onSwitch(nowMs);
+    if (keyspace.mode === "strong" || stamp === 0) return;
+    this.#stamps.observe(stamp);
+    this.#stamps.onClock(stamp, sentMs, nowMs);
+    // Where keys are forwarded, each write may meet another coordinator.
+    if (sent.addition === "session" && keyspace.copies >= this.#caller.candidates.length) {
+      this.#orderedMs = sentMs;
+    }
+  }
+
+  #onFailures(
+    nowMs: number,
+    sent: Sent,
+    failed: readonly [Call, Failure][],
+    { isWhole }: { readonly isWhole: boolean },
+  ): void {
+    const { calls, request, route, lane } = sent;
+    const unfitCount = isWhole ? 0 : failed.filter(([, { code }]) => code === "too_large").length;
+    if (request.op === "get_many" && unfitCount > 0) {
+      lane.onBatchFailed({ code: "too_large", message: "" }, request.op, calls.length - unfitCount);
+    }
+    // The client switches even after the last attempt, so that later calls do not wait for the same replica.
+    if (failed.some(([, failure]) => blamesReplica(failure))) {
+      if (sent.addition === "former route") this.#own.forget(route);
+      else if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.coordinator.leave(route);
+    }
+    const backoff = new Backoff();
+    for (const [call, failure] of failed) {
+      if (failure.clock_stamp !== undefined) this.#stamps.onClock(failure.clock_stamp, sent.sentMs, nowMs);
+      if (call.execution !== sent || call.state !== "sent") continue;
+      const isShared = calls.length > 1 && (isWhole || (!sent.isWrite && failure.code === "too_large"));
+      this.#adapt(nowMs, call, failure, sent, { isWhole });
+      this.#decide(nowMs, call, failure, backoff, { isShared: isShared || isRefusedAddition(sent, failure) });
+    }
+    backoff.start(this.clock);
+  }
+
+  /** Changes how a call is sent next time, if there is a next time. */
+  #adapt(
+    nowMs: number,
+    call: Call,
+    failure: Failure,
+    sent: Sent,
+    { isWhole }: { readonly isWhole: boolean },
+  ): void {
+    const { code } = failure;
+    const { request, calls, addition } = sent;
+    // `malformed_request` may mean that the default keyspace has changed to an eventual one.
+    if (call.numbered !== undefined && (code === "session_expired" || code === "malformed_request")) {
+      sent.keyspace.forgetRegistration(call.numbered.window);
+    }
+    if (isPastDeadline(failure)) {
+      mark("dispatcher: a write was past its deadline");
+      // The write has waited behind large answers, or this process was suspended.
+      const isDelayed = nowMs >= call.endMs || this.#caller.flowedMs(sent.route.replica) > sent.sentMs;
+      if (isDelayed) call.extend(nowMs, Math.max(call.limits.timeoutMs, 2 * (nowMs - sent.sentMs)));
+    } else if (calls.length > 1) {
+      // One call can make a transaction fail or wait, for example during an upgrade.
+      call.isAlone ||= !isWhole || (request.op === "txn" && (code === "unavailable" || code === "timeout"));
+      // The time has gone into the other values of the answer.
+      if (!isWhole && code === "too_large") call.extend(nowMs);
+    }
+    // A raised read falls back when it has tried a majority of the replicas, or has little time left.
+    const hasTriedEnough = 2 * (call.failedCount + 1) > this.#caller.candidates.length ||
+      call.endMs - nowMs <= (1 - RAISED_PART) * call.limits.timeoutMs;
+    call.isWithoutAddition = isRefusedAddition(sent, failure) || (addition === "level" && hasTriedEnough);
+  }
+
+  /** Handles the failure of a connection or a registration, before which the calls were not sent. */
+  #onUnsent(calls: readonly Call[], failure: Failure): void {
+    const nowMs = this.clock.nowMs();
+    const definite = isDefinite(failure) ? failure : { ...failure, definite: true };
+    const backoff = new Backoff();
+    for (const call of calls) {
+      if (call.state === "preparing") this.#decide(nowMs, call, definite, backoff, { isShared: false });
+    }
+    backoff.start(this.clock);
+  }
+
+  #decide(
+    nowMs: number,
+    call: Call,
+    failure: Failure,
+    backoff: Backoff,
+    { isShared }: { readonly isShared: boolean },
+  ): void {
+    call.onFailure(failure);
+    const decision = decideRetry({
+      failure,
+      failedCount: call.failedCount,
+      leftMs: call.endMs - nowMs,
+      isUnknown: call.unknown !== undefined,
+      isRepeatable: call.isRepeatable,
+      isShared,
+      isRefusalFinal: call.limits.isRefusalFinal === true,
+      replicaCount: this.#caller.candidates.length,
+    });
+    if (decision.kind === "answer") return call.finish(nowMs, fail(failure));
+    if (this.isClosed) return call.giveUp(nowMs, CLOSED);
+    if (decision.kind === "give_up") return call.giveUp(nowMs, failure);
+    if (decision.kind === "split") call.splitOff();
+    // Calls that share a number must stay together, so they keep it only while their write may have happened.
+    else if (call.numbered !== undefined && call.numbered.calls.length > 1 && !call.mayHaveHappened) {
+      call.dropNumber();
+    }
+    backoff.add(call, decision.kind === "retry" ? decision.backoffMs : 0);
+  }
+}
+
+/** The calls of one request wait together, so that they can share the next one. */
+class Backoff {
+  readonly #calls: Call[] = [];
+  #ms = Infinity;
+
+  add(call: Call, ms: number): void {
+    call.moveTo("backoff");
+    this.#calls.push(call);
+    this.#ms = Math.min(this.#ms, ms);
+  }
+
+  start(clock: Clock): void {
+    if (this.#ms === 0) resumeAll(this.#calls, "backoff");
+    else if (this.#calls.length > 0) clock.after(this.#ms, () => resumeAll(this.#calls, "backoff"));
+  }
+}
+
+/** Gives back to their queue those calls that are still in this state. */
+function resumeAll(calls: readonly Call[], state: Call["state"]): void {
+  for (const call of calls) if (call.state === state) call.owner.resume(call);
+}
+
+function numberWrite(window: OnceWindow, request: Request, calls: readonly Call[]): NumberedWrite {
+  return { window, sequence: window.begin()!, request, calls, openCount: calls.length };
+}
+
+function limitWith(addition: Sent["addition"], attemptMs: number): number {
+  if (addition === "former route") return Math.ceil(Math.min(FORMER_MS_MAX, attemptMs / 2));
+  return addition === "level" ? Math.ceil(RAISED_PART * attemptMs) : attemptMs;
+}
+
+function isRefusedAddition({ addition }: Sent, { code }: Failure): boolean {
+  return addition !== undefined && code === "malformed_request";
+}

@@ -1,0 +1,254 @@
+/**
+ * The requests that are in flight, and their hedging.
+ *
+ * A late request is also sent to a second replica, and if that one is clearly faster, the client switches to it. An eventual
+ * write must not happen twice, so a status probe is hedged in its place.
+ *
+ * Requests that remain at the slow replica are *stranded*. Those that may be repeated follow the client once they are late.
+ * @module
+ */
+import { mark } from "../../base/mark.ts";
+import { PassingMap } from "../../base/passing_map.ts";
+import { isDefinite } from "../../protocol/failure.ts";
+import type { Request } from "../../protocol/request.ts";
+import type { Caller } from "../caller.ts";
+import type { Outcome } from "../client.ts";
+import { TICK_MS, TICK_MS_MAX } from "../patience.ts";
+import type { Execution } from "./call.ts";
+import type { Coordinator } from "./coordinator.ts";
+import { HEDGE_MS_MIN, HedgePolicy } from "./hedge_policy.ts";
+import { neighbourOf } from "./key_order.ts";
+import type { OwnWrites } from "./own_writes.ts";
+
+/** Gets the first good answer, or else the coordinator's, and the request that was answered. */
+export type OnExecuted = (nowMs: number, outcome: Outcome, answered: Request) => void;
+
+/** An execution that may be hedged. */
+interface InFlight {
+  readonly execution: Execution;
+  readonly done: OnExecuted;
+  /** The replicas that have got a hedged request. */
+  hedgedTo: readonly string[];
+  isStranded: boolean;
+}
+
+const HEDGED: ReadonlySet<Request["op"]> = new Set(
+  ["get", "get_many", "scan", "put", "put_many", "delete", "increment", "txn", "register"] as const,
+);
+const PROBE = { op: "status", brief: true } as const;
+const NONE: readonly string[] = [];
+
+export class Executions {
+  readonly #caller: Caller;
+  readonly #coordinator: Coordinator;
+  readonly #own: OwnWrites;
+  readonly #policy = new HedgePolicy();
+  /** In the order in which they were sent. */
+  readonly #inFlight = new PassingMap<InFlight, InFlight>();
+  /** The replicas that have a hedged request, and the last one that got one. */
+  readonly #hedging = new Set<string>();
+  #lastHedged = "";
+  #stopTick: (() => void) | undefined;
+  /** The end of the last stall of this process, for which no replica is to blame. */
+  #stalledMs = -Infinity;
+  /** When the latest eventual write that has succeeded was sent. */
+  #writtenMs = -Infinity;
+
+  constructor(caller: Caller, coordinator: Coordinator, own: OwnWrites) {
+    this.#caller = caller;
+    this.#coordinator = coordinator;
+    this.#own = own;
+  }
+
+  /** Calls `done` once, possibly before returning. */
+  start(execution: Execution, { mayHedge }: { readonly mayHedge: boolean }, done: OnExecuted): void {
+    const { request, route, sentMs, timeoutMs, stretchedMs, calls } = execution;
+    const isHedged = mayHedge && HEDGED.has(request.op);
+    const entry: InFlight = { execution, done, hedgedTo: NONE, isStranded: false };
+    if (isHedged) {
+      this.#inFlight.set(entry, entry);
+      this.#policy.onSent(sentMs, request.op === "txn" ? request.then.length || 1 : calls.length);
+      this.#tickLater(sentMs);
+    }
+    this.#caller.sendTo(route.replica, request, timeoutMs, (outcome) => {
+      const nowMs = this.#caller.clock.nowMs();
+      if (isHedged) this.#onOutcome(nowMs, entry, outcome);
+      else done(nowMs, outcome, request);
+    }, stretchedMs / timeoutMs);
+  }
+
+  /** Stops the timer for good. */
+  close(): void {
+    this.#stopTick?.();
+    this.#stopTick = () => {};
+  }
+
+  /** Whether the client may switch to another replica without a failed call. */
+  mayLeave(nowMs: number): boolean {
+    for (const [{ execution: { isRepeatable, request } }] of this.#inFlight) {
+      if (!isRepeatable && this.#own.mayBeWeak(request)) return false;
+    }
+    return this.#own.mayLeave(nowMs);
+  }
+
+  #onOutcome(nowMs: number, entry: InFlight, outcome: Outcome): void {
+    const { request, route, sentMs } = entry.execution;
+    if (entry.isStranded) this.#policy.onStranded(route.replica, nowMs - sentMs);
+    if (!this.#inFlight.has(entry)) return;
+    if (!entry.isStranded) this.#policy.onAnswer(request.op, nowMs - sentMs);
+    this.#end(nowMs, entry, outcome, request);
+  }
+
+  #end(nowMs: number, entry: InFlight, outcome: Outcome, answered: Request): void {
+    const { isRepeatable, sentMs } = entry.execution;
+    const { result } = outcome;
+    this.#inFlight.delete(entry);
+    if (result.ok && !isRepeatable) this.#writtenMs = Math.max(this.#writtenMs, sentMs);
+    if (result.ok && "once" in answered && "receipt" in result.value) {
+      this.#policy.onLeader(result.value.receipt.keyspace, result.value.receipt.coordinator);
+    }
+    entry.done(nowMs, outcome, answered);
+  }
+
+  #tickLater(scheduledMs: number): void {
+    if (this.#stopTick !== undefined || this.#inFlight.size === 0) return;
+    const { clock } = this.#caller;
+    this.#stopTick = clock.after(TICK_MS, () => {
+      const nowMs = clock.nowMs();
+      this.#stopTick = undefined;
+      if (nowMs - scheduledMs > 2 * TICK_MS_MAX) this.#stalledMs = nowMs;
+      if (this.#own.hasSwitchedRecently(nowMs)) this.#resendStranded(nowMs);
+      if (this.#policy.hasBudget) this.#hedgeOldest(nowMs);
+      this.#tickLater(nowMs);
+    }, { isIdle: true });
+  }
+
+  /** Sends at most one hedged request. */
+  #hedgeOldest(nowMs: number): void {
+    const [coordinator = "", ...others] = this.#caller.candidates;
+    const silentMs = nowMs - Math.max(this.#stalledMs, this.#caller.flowedMs(coordinator));
+    const next = others.indexOf(this.#lastHedged) + 1;
+    const free = [...others.slice(next), ...others.slice(0, next)].filter((id) => !this.#hedging.has(id));
+    let mayLeave: boolean | undefined;
+    for (const [entry] of this.#inFlight) {
+      const { request, route, sentMs } = entry.execution;
+      if (entry.isStranded || route.replica !== coordinator) continue;
+      const waitedMs = Math.min(silentMs, nowMs - sentMs);
+      if (waitedMs < this.#policy.delayMsMin || !(mayLeave ??= this.mayLeave(nowMs))) return;
+      if (!this.#isWorthHedging(nowMs, entry.execution)) continue;
+      const untried = free.filter((id) => !entry.hedgedTo.includes(id));
+      const replica = this.#policy.pickReplica(untried, nowMs, request.op, waitedMs);
+      if (replica !== undefined && this.#policy.takeToken(request.op, waitedMs)) {
+        return this.#race(nowMs, entry, replica);
+      }
+    }
+  }
+
+  #isWorthHedging(nowMs: number, execution: Execution): boolean {
+    if (execution.isRepeatable) return isFirstOfItsKeys(execution);
+    // If later writes succeed, this one waits for another replica of its key.
+    if (execution.sentMs < this.#writtenMs) return false;
+    // Prefer to hedge a read: a status probe is fast even in a slow cluster.
+    for (const [{ execution: { isWrite, sentMs }, isStranded }] of this.#inFlight) {
+      if (!isWrite && !isStranded) return nowMs - sentMs < HEDGE_MS_MIN / 2;
+    }
+    return true;
+  }
+
+  #race(hedgedMs: number, entry: InFlight, replica: string): void {
+    const { request, route, sentMs, isRepeatable } = entry.execution;
+    mark("executions: a request hedged");
+    this.#hedging.add(this.#lastHedged = replica);
+    this.#hedge(hedgedMs, entry, replica, (nowMs, hasWon) => {
+      this.#hedging.delete(replica);
+      if (!hasWon || route.replica !== this.#caller.coordinator || !this.mayLeave(nowMs)) return;
+      if (
+        this.#policy.isClearlyFaster(isRepeatable ? request.op : undefined, nowMs - hedgedMs, nowMs - sentMs)
+      ) {
+        this.#switchTo(nowMs, replica, entry.execution);
+      } else {
+        // The time may have gone into a handshake, so the replica gets another chance.
+        entry.hedgedTo = entry.hedgedTo.filter((id) => id !== replica);
+      }
+    });
+  }
+
+  #hedge(
+    hedgedMs: number,
+    entry: InFlight,
+    replica: string,
+    onRaced?: (nowMs: number, hasWon: boolean) => void,
+  ): void {
+    const { request, calls, isRepeatable, isWrite, sentMs, timeoutMs } = entry.execution;
+    const hedged = isRepeatable ? this.#own.overlapping(hedgedMs, request) : PROBE;
+    const writers = isRepeatable && isWrite ? calls : [];
+    for (const call of writers) call.openHedgeCount++;
+    entry.hedgedTo = [...entry.hedgedTo, replica];
+    this.#caller.sendTo(
+      replica,
+      hedged,
+      Math.max(1, Math.round(sentMs + timeoutMs - hedgedMs)),
+      (outcome) => {
+        const nowMs = this.#caller.clock.nowMs();
+        const isRefused = !outcome.result.ok && isDefinite(outcome.result.failure);
+        for (const call of writers) if (isRefused && call.openHedgeCount > 0) call.openHedgeCount--;
+        const hasWon = this.#inFlight.has(entry) && isGood(outcome);
+        onRaced?.(nowMs, hasWon);
+        if (hasWon && hedged !== PROBE) this.#end(nowMs, entry, outcome, hedged);
+      },
+      1,
+    );
+  }
+
+  #switchTo(nowMs: number, replica: string, { route, sentMs }: Execution): void {
+    mark("executions: a slow coordinator left");
+    this.#policy.onLeft(nowMs, route.replica);
+    this.#policy.onStranded(route.replica, nowMs - sentMs);
+    this.#coordinator.switchTo(replica);
+    for (const [entry] of this.#inFlight) {
+      entry.isStranded ||= entry.execution.route.replica === route.replica;
+    }
+  }
+
+  /** Sends stranded requests to the present coordinator once they are late. Writes keep their order. */
+  #resendStranded(nowMs: number): void {
+    const { coordinator } = this.#caller;
+    let hasEarlierWrite = false;
+    for (const [entry] of this.#inFlight) {
+      const { request, route, isWrite, isRepeatable, sentMs } = entry.execution;
+      if (!entry.isStranded) continue;
+      this.#policy.onStranded(route.replica, nowMs - sentMs);
+      const isThere = route.replica === coordinator || entry.hedgedTo.includes(coordinator);
+      if (!isRepeatable || isThere || !isAwaited(entry.execution) || (isWrite && hasEarlierWrite)) continue;
+      if (this.#policy.isLate(request.op, nowMs - sentMs)) this.#hedge(nowMs, entry, coordinator);
+      else hasEarlierWrite ||= isWrite;
+    }
+  }
+}
+
+/** A write that was aborted must not be sent to another replica. */
+function isAwaited(execution: Execution): boolean {
+  return execution.calls.some((call) => call.isOpen);
+}
+
+/** A hedged write must not overtake an earlier one of its key. */
+function isFirstOfItsKeys(execution: Execution): boolean {
+  return isAwaited(execution) && (!execution.isWrite ||
+    execution.calls.every(({ positions = [] }) =>
+      positions.every((each) => neighbourOf(each, "before") === undefined)
+    ));
+}
+
+/** Whether the answer to a hedged request is as good as any that the coordinator may give. */
+function isGood({ result }: Outcome): boolean {
+  if (!result.ok) {
+    return ["not_found", "conflict"].includes(result.failure.code) && !result.failure.maybe_stale;
+  }
+  const reply = result.value;
+  if (reply.kind === "values") {
+    return reply.values.every((value) => typeof value !== "object" || value === null);
+  }
+  if (reply.kind !== "status") return !("receipt" in reply && reply.receipt.maybe_stale);
+  const { ready, recovering, peers } = reply.status;
+  return ready && !recovering && 2 * peers.filter(({ alive }) => alive).length >= peers.length;
+}

@@ -1,0 +1,122 @@
+/** Decides when a request is hedged, to which replica, and whether the client then switches. @module */
+
+/** The minimum delay before hedging. Pauses of a healthy process, such as for garbage collection, are shorter. */
+export const HEDGE_MS_MIN = 30;
+/** A client that makes many calls causes longer pauses itself, such as for compaction, and would cause them anywhere. */
+const BUSY_HEDGE_MS_MIN = 200;
+const BUSY_CALLS_PER_SECOND = 500;
+/** A request is late when it has taken this many times as long as usual. */
+const LATE_FACTOR = 4;
+/** The weight of one answer in the moving average of the latency. */
+const WEIGHT = 1 / 16;
+
+/** Each answer adds this many tokens to both budgets for hedged requests. */
+const TOKENS_PER_ANSWER = 1 / 70;
+const LATE_TOKENS_MAX = 6;
+/** A client begins with a random replica, which may be a distant one. So it can explore several others at once. */
+const FIRST_EXPLORE_TOKENS = 4;
+
+/** How long a replica is avoided when it is first left. Each further time takes four times as long. */
+const AVOID_MS = 500;
+const AVOID_MS_MAX = 600_000;
+
+/** A replica that the client has left because it was slow. */
+interface Avoided {
+  readonly untilMs: number;
+  readonly forMs: number;
+  /** The longest that a request has waited there. */
+  waitedMs: number;
+}
+
+export class HedgePolicy {
+  /** The usual latency, by kind of request. */
+  readonly #usualMs = new Map<string, number>();
+  readonly #avoided = new Map<string, Avoided>();
+  readonly #leaders = new Map<string, string>();
+  /** The budget for late requests. */
+  #lateTokens = LATE_TOKENS_MAX;
+  /** The budget for exploring: the usual latency may itself be high, so now and then a request is hedged that is not late. */
+  #exploreTokens = FIRST_EXPLORE_TOKENS;
+  #callsPerSecond = 0;
+  #sentMs = -Infinity;
+
+  /** The minimum delay before hedging, at the present load. */
+  get delayMsMin(): number {
+    return this.#callsPerSecond > BUSY_CALLS_PER_SECOND ? BUSY_HEDGE_MS_MIN : HEDGE_MS_MIN;
+  }
+
+  get hasBudget(): boolean {
+    return this.#lateTokens >= 1 || this.#exploreTokens >= 1;
+  }
+
+  onSent(nowMs: number, callCount: number): void {
+    this.#callsPerSecond = callCount + this.#callsPerSecond * Math.max(0, 1 - (nowMs - this.#sentMs) / 1000);
+    this.#sentMs = nowMs;
+  }
+
+  onAnswer(op: string, tookMs: number): void {
+    const usualMs = this.#usualMs.get(op) ?? tookMs;
+    // The sample is capped, so that one long pause hardly moves the average.
+    this.#usualMs.set(op, usualMs + WEIGHT * (Math.min(tookMs, lateMs(usualMs)) - usualMs));
+    this.#lateTokens = Math.min(LATE_TOKENS_MAX, this.#lateTokens + TOKENS_PER_ANSWER);
+    if (this.#exploreTokens < 1) this.#exploreTokens += TOKENS_PER_ANSWER;
+  }
+
+  isLate(op: string, waitedMs: number): boolean {
+    return waitedMs >= lateMs(this.#usualMs.get(op) ?? HEDGE_MS_MIN);
+  }
+
+  /** Takes a token for hedging a request that has waited this long, if there is one. Requires: it has waited `delayMsMin`. */
+  takeToken(op: string, waitedMs: number): boolean {
+    // An older request would be answered before the hedged one could win.
+    const isFresh = waitedMs < this.delayMsMin + HEDGE_MS_MIN;
+    const isUsuallySlow = (this.#usualMs.get(op) ?? 0) >= this.delayMsMin / 2;
+    if (this.#lateTokens >= 1 && this.isLate(op, waitedMs)) this.#lateTokens--;
+    else if (this.#exploreTokens >= 1 && isFresh && isUsuallySlow) this.#exploreTokens--;
+    else return false;
+    return true;
+  }
+
+  /**
+   * Whether to switch after a hedged request has won in `hedgeMs`, when the first one had waited for `waitedMs`. The first
+   * one is still under way, so a request of the same kind also counts if it is a third faster than usual.
+   */
+  isClearlyFaster(op: string | undefined, hedgeMs: number, waitedMs: number): boolean {
+    const usualMs = op === undefined ? 0 : this.#usualMs.get(op) ?? 0;
+    return 2 * hedgeMs < waitedMs || 3 * hedgeMs < 2 * usualMs;
+  }
+
+  /** Under another leader, another replica may be the fastest way. */
+  onLeader(keyspace: string, leader: string): void {
+    if ((this.#leaders.get(keyspace) ?? leader) !== leader) {
+      this.#exploreTokens = Math.max(1, this.#exploreTokens);
+      this.#avoided.clear();
+    }
+    this.#leaders.set(keyspace, leader);
+  }
+
+  onLeft(nowMs: number, replica: string): void {
+    const last = this.#avoided.get(replica);
+    const isAgain = last !== undefined && nowMs - last.untilMs < AVOID_MS_MAX;
+    const forMs = isAgain ? Math.min(AVOID_MS_MAX, 4 * last.forMs) : AVOID_MS;
+    this.#avoided.set(replica, { untilMs: nowMs + forMs, forMs, waitedMs: 0 });
+  }
+
+  /** Called for the requests that are still at a replica which the client has left. */
+  onStranded(replica: string, waitedMs: number): void {
+    const avoided = this.#avoided.get(replica);
+    if (avoided) avoided.waitedMs = Math.max(avoided.waitedMs, waitedMs);
+  }
+
+  /** The most promising replica for a request that has waited this long; the first among equals. */
+  pickReplica(replicas: readonly string[], nowMs: number, op: string, waitedMs: number): string | undefined {
+    const expectedMs = Math.max(waitedMs, this.#usualMs.get(op) ?? 0);
+    const waitAt = (id: string): number => this.#avoided.get(id)?.waitedMs ?? 0;
+    return replicas.filter((id) => 2 * waitAt(id) < expectedMs || nowMs >= this.#avoided.get(id)!.untilMs)
+      .sort((a, b) => waitAt(a) - waitAt(b))[0];
+  }
+}
+
+function lateMs(usualMs: number): number {
+  return Math.max(HEDGE_MS_MIN, LATE_FACTOR * usualMs);
+}

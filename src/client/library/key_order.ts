@@ -1,0 +1,210 @@
+/**
+ * Keeps the writes of each key in the order of their calls.
+ *
+ * The open writes of a key form a list. A write may be sent while the one before it is in flight, but only on the same
+ * route, where it cannot overtake it. A write that ends with an unknown outcome leaves a *fence*, which holds back later
+ * writes of its key until it can no longer undo them.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { mark } from "../../base/mark.ts";
+import { PassingMap } from "../../base/passing_map.ts";
+import { isDefinite } from "../../protocol/failure.ts";
+import type { Request } from "../../protocol/request.ts";
+import type { Stamp } from "../../versions/stamp.ts";
+import type { Answer, Call, KeyPosition } from "./call.ts";
+import type { Route } from "./coordinator.ts";
+import type { KnownKeyspace } from "./keyspaces.ts";
+import type { Deadline } from "./write_stamps.ts";
+
+interface Fence {
+  readonly keyspace: KnownKeyspace;
+  isOver(nowMs: number): boolean;
+  /** The stamp that later writes must exceed; undefined if the outcome has become known, and in a strong keyspace. */
+  stamp(): Stamp | undefined;
+}
+
+/** How often fences that no write waits for are removed. */
+const PRUNE_MS = 1000;
+
+const NO_CALLS: readonly Call[] = [];
+
+export class KeyOrder {
+  /** The end of the list of each key. */
+  readonly #last = new PassingMap<string, KeyPosition>();
+  readonly #fences = new Map<string, Fence[]>();
+  readonly #onLifted: (stamp: Stamp) => void;
+  #prunedMs = 0;
+
+  /** `onLifted` must make all later writes win over this stamp. */
+  constructor(onLifted: (stamp: Stamp) => void) {
+    this.#onLifted = onLifted;
+  }
+
+  /** Appends a write to the lists of its keys. */
+  enter(call: Call, keyspace: KnownKeyspace): void {
+    call.positions = keysOf(call.request).map((key) => {
+      const before = this.#last.get(key);
+      const position = { call, key, keyspace, before, after: undefined };
+      if (before !== undefined) before.after = position;
+      this.#last.set(key, position);
+      return position;
+    });
+  }
+
+  /** Whether a write may be sent now, on this route and with this deadline. */
+  maySend(nowMs: number, call: Call, route: Route | undefined, deadline: Deadline | undefined): boolean {
+    for (const position of call.positions!) {
+      const before = neighbourOf(position, "before");
+      if (before !== undefined && !mayFollow(position, before, route, deadline)) return false;
+      // If a later write succeeds, this one must not be sent again.
+      if (call.failedCount > 0 && canUndo(position) && hasLaterInFlight(position)) return false;
+      if (this.#fences.size > 0 && this.#isFenced(nowMs, position)) return false;
+    }
+    return true;
+  }
+
+  /** The writes directly before or after this one. */
+  neighboursOf({ positions }: Call, side: "before" | "after"): readonly Call[] {
+    let calls = NO_CALLS;
+    for (const position of positions ?? []) {
+      const neighbour = neighbourOf(position, side);
+      if (neighbour !== undefined) calls = [...calls, neighbour.call];
+    }
+    return calls;
+  }
+
+  /** Notes the answer to a write. */
+  onAnswer(nowMs: number, call: Call, answer: Answer): void {
+    if (!answer.ok && isDefinite(answer.failure)) return;
+    for (const position of call.positions!) {
+      if (position.before !== undefined && canUndo(position)) markOvertaken(position);
+      const fence = answer.ok ? undefined : fenceAfter(position);
+      if (fence === undefined) continue;
+      if (nowMs - this.#prunedMs >= PRUNE_MS) this.#prune(nowMs);
+      this.#fences.set(position.key, [...this.#fences.get(position.key) ?? [], fence]);
+    }
+  }
+
+  leave(call: Call): void {
+    for (const { key, before, after } of call.positions!) {
+      if (before !== undefined) before.after = after;
+      if (after !== undefined) after.before = before;
+      else if (before !== undefined) this.#last.set(key, before);
+      else this.#last.delete(key);
+    }
+    call.positions = undefined;
+  }
+
+  /** Checks that the lists are linked both ways, and have only calls that have not ended. */
+  invariants(): void {
+    for (const [key, last] of this.#last) {
+      assert(last.after === undefined, "a list of writes goes on after its end");
+      for (let each: KeyPosition | undefined = last; each !== undefined; each = each.before) {
+        assert(each.key === key && each.call.positions?.includes(each), "a write is in the wrong list");
+        assert(each.call.state !== "ended", "a write that has ended holds back its key");
+        assert(each.before === undefined || each.before.after === each, "a list of writes is broken");
+      }
+    }
+  }
+
+  /**
+   * A write waits for a fence for at most half of its time. It is safe to go early, but its stamp is then ahead of the
+   * clocks, and might win over a write that another client makes just afterwards.
+   */
+  #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
+    if (!this.#fences.has(key)) return false;
+    const mustGo = call.endMs - nowMs <= call.limits.timeoutMs / 2;
+    this.#lift(key, (fence) => fence.isOver(nowMs) || (mustGo && fence.keyspace.mayBe(keyspace)));
+    return this.#fences.get(key)?.some((fence) => fence.keyspace.mayBe(keyspace)) === true;
+  }
+
+  #prune(nowMs: number): void {
+    this.#prunedMs = nowMs;
+    for (const key of this.#fences.keys()) this.#lift(key, (fence) => fence.isOver(nowMs));
+  }
+
+  #lift(key: string, isLifted: (fence: Fence) => boolean): void {
+    const kept: Fence[] = [];
+    for (const fence of this.#fences.get(key)!) {
+      const stamp = fence.stamp();
+      if (!isLifted(fence)) kept.push(fence);
+      else if (stamp !== undefined) this.#onLifted(stamp);
+    }
+    if (kept.length > 0) this.#fences.set(key, kept);
+    else this.#fences.delete(key);
+  }
+}
+
+/** The fence for a write with an unknown outcome; undefined if nothing bounds that write. */
+function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): Fence | undefined {
+  mark("key order: a write with an unknown outcome left a fence");
+  if (numbered !== undefined) {
+    // A strong keyspace refuses the write once a later one says that the client has given up on its number.
+    const { window, sequence } = numbered;
+    return { keyspace, isOver: () => window.once(sequence).acked_below > sequence, stamp: () => undefined };
+  }
+  if (execution?.deadline === undefined) return undefined;
+  // Only `outcome` is kept, because the execution holds the values.
+  const { deadline, outcome } = execution;
+  return {
+    keyspace,
+    isOver: (nowMs) => outcome.isKnown || nowMs >= deadline.atMs,
+    stamp: () => outcome.isKnown ? undefined : deadline.stamp,
+  };
+}
+
+/** The next write of the same key in the same keyspace. */
+export function neighbourOf(position: KeyPosition, side: "before" | "after"): KeyPosition | undefined {
+  let neighbour = position[side];
+  while (neighbour !== undefined && !neighbour.keyspace.mayBe(position.keyspace)) neighbour = neighbour[side];
+  return neighbour;
+}
+
+function mayFollow(
+  later: KeyPosition,
+  earlier: KeyPosition,
+  route: Route | undefined,
+  deadline: Deadline | undefined,
+): boolean {
+  // The get of such a delete must see the earlier writes, and none of the later ones.
+  if (readsSiblings(earlier) || readsSiblings(later)) return false;
+  const { state, execution } = earlier.call;
+  if (state === "batched") return true;
+  return state === "sent" && execution!.route === route && execution!.deadline === deadline;
+}
+
+function readsSiblings({ call, keyspace }: KeyPosition): boolean {
+  return call.readsSiblings && keyspace.hasSiblings !== false;
+}
+
+/** Whether the write that gets its stamp last wins, although a retry has made it the last. */
+function canUndo({ keyspace }: KeyPosition): boolean {
+  return keyspace.mode === "eventual" && keyspace.hasSiblings !== true;
+}
+
+function hasLaterInFlight(position: KeyPosition): boolean {
+  for (let each = neighbourOf(position, "after"); each !== undefined; each = neighbourOf(each, "after")) {
+    if (each.call.state === "sent") return true;
+    // A write that has never been sent has none behind it that was.
+    if (each.call.execution === undefined) return false;
+  }
+  return false;
+}
+
+function markOvertaken(position: KeyPosition): void {
+  let each = neighbourOf(position, "before");
+  for (; each !== undefined && !each.call.isOvertaken; each = neighbourOf(each, "before")) {
+    each.call.isOvertaken = true;
+  }
+}
+
+/** The keys that a write reads or changes. The request may come from a program without type checks. */
+function keysOf(request: Request): string[] {
+  if (request.op !== "txn") return [keyOf(request)];
+  return [...new Set([request.if, request.then, request.else].flat().map(keyOf))];
+}
+
+function keyOf(part: unknown): string {
+  return String((part as { readonly key?: unknown } | undefined)?.key);
+}

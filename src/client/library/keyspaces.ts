@@ -1,0 +1,110 @@
+/**
+ * What a client has learned about the keyspaces that it uses, and its registration in the strong ones.
+ *
+ * A strong keyspace applies a write once, however often it is sent, if the client has registered and numbers its writes.
+ * The client registers before its first write. That also reveals the mode, because an eventual keyspace refuses.
+ * @module
+ */
+import type { Level } from "../../protocol/level.ts";
+import { ONCE_OUTCOMES_MAX } from "../../protocol/limits.ts";
+import { OnceWindow } from "../../protocol/once_window.ts";
+import type { Receipt } from "../../protocol/reply.ts";
+import type { KeyRequest, Request } from "../../protocol/request.ts";
+
+/** A keyspace remembers a limited number of clients. One that has not written for this time registers under a new name. */
+const IDLE_MS_MAX = 60_000;
+
+export class KnownKeyspace {
+  /** Undefined for the default keyspace, until a receipt has named it. */
+  name: string | undefined;
+  mode: "strong" | "eventual" | undefined;
+  copies = 1;
+  /** The level of a read that names none. */
+  readLevel: Level | undefined;
+  hasSiblings: boolean | undefined;
+  #window: OnceWindow | undefined;
+  #isRegistered = false;
+  #usedMs = 0;
+
+  constructor(name: string | undefined) {
+    this.name = name;
+  }
+
+  /** False if the two are known to be different keyspaces. */
+  mayBe(other: KnownKeyspace): boolean {
+    if (this.name !== undefined && other.name !== undefined) return this.name === other.name;
+    return this.mode === undefined || other.mode === undefined || this.mode === other.mode;
+  }
+
+  /** The numbers under which the client must register before its next write; undefined if it need not. */
+  dueRegistration(nowMs: number, uniqueName: () => string): OnceWindow | undefined {
+    if (this.mode === "eventual") return undefined;
+    if (this.#window === undefined || this.#window.isFull || nowMs - this.#usedMs >= IDLE_MS_MAX) {
+      this.#window = new OnceWindow(`client/${uniqueName()}`, ONCE_OUTCOMES_MAX / 2);
+      this.#isRegistered = false;
+    }
+    this.#usedMs = nowMs;
+    return this.#isRegistered ? undefined : this.#window;
+  }
+
+  onRegistration(window: OnceWindow, mode: "strong" | "eventual"): void {
+    this.mode = mode;
+    if (mode === "strong") this.hasSiblings = false;
+    if (window === this.#window) this.#isRegistered = mode === "strong";
+  }
+
+  /** Called if the keyspace may have forgotten this client, or may have been replaced by an eventual one. */
+  forgetRegistration(window: OnceWindow): void {
+    if (window === this.#window) this.#window = undefined;
+  }
+
+  /** The numbers for the next writes. Requires: no registration is due. */
+  get window(): OnceWindow {
+    return this.#window!;
+  }
+}
+
+export class Keyspaces {
+  /** `undefined` is the default keyspace. */
+  readonly #known = new Map<string | undefined, KnownKeyspace>();
+
+  of(name: string | undefined): KnownKeyspace {
+    let known = this.#known.get(name);
+    if (known === undefined) this.#known.set(name, known = new KnownKeyspace(name));
+    return known;
+  }
+
+  /** Learns from the receipt of a read, or from a page. */
+  onRead(request: Request, receipt: Pick<Receipt, "keyspace" | "copies" | "level">): void {
+    const known = this.#named(request, receipt);
+    if (request.op !== "txn" && (request as KeyRequest).level === undefined) known.readLevel = receipt.level;
+  }
+
+  /** Learns from the receipt of a write, and returns its keyspace. */
+  onWritten(request: Request, receipt: Receipt): KnownKeyspace {
+    const known = this.#named(request, receipt);
+    if ("once" in request || receipt.level === "LINEARIZABLE") {
+      known.mode = "strong";
+      return known;
+    }
+    known.mode = "eventual";
+    if ((request as KeyRequest).level === undefined) known.readLevel = receipt.level;
+    // In a session, a receipt may have a context without siblings.
+    if (receipt.context === undefined) known.hasSiblings = false;
+    else if (receipt.session === undefined) known.hasSiblings = true;
+    return known;
+  }
+
+  /** The keyspace that has answered. From now on, its name and the default stand for the same object. */
+  #named(request: Request, { keyspace, copies }: Pick<Receipt, "keyspace" | "copies">): KnownKeyspace {
+    const given = (request as KeyRequest).keyspace;
+    let known = this.of(given);
+    if (known.name !== keyspace && given === undefined) {
+      if (known.name === undefined && !this.#known.has(keyspace)) this.#known.set(keyspace, known);
+      known.name ??= keyspace;
+      this.#known.set(undefined, known = this.of(keyspace));
+    }
+    known.copies = copies;
+    return known;
+  }
+}

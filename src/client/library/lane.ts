@@ -1,0 +1,91 @@
+/** Gathers the calls that a program makes at about the same time, so that they can share requests. @module */
+import type { Failure } from "../../protocol/failure.ts";
+import type { Clock } from "../clock.ts";
+import { afterTurns } from "../turns.ts";
+import type { Call } from "./call.ts";
+
+/**
+ * Maximum number of calls in one request; fewer than a replica accepts. With several requests in flight, the client handles
+ * one answer while the replicas work on the next request.
+ */
+const BATCH_MAX = 64;
+/** `batchMax` shrinks when a request or its answer is too large, and grows back by this amount with each flush. */
+const GROWTH = 1 / 16;
+/** Calls that are made at the same time usually arrive within this many turns of the microtask queue. */
+const GATHER_TURNS = 4;
+/** Fewer calls than this wait for more if at least as many are in flight, at most for `LINGER_MS`. */
+const FEW = 24;
+const LINGER_MS = 2;
+
+/** The calls of one kind and one keyspace that are ready to be sent. */
+export class Lane {
+  /** Whether a replica runs a release without `put_many` or `get_many`. */
+  lacksBatches = false;
+  readonly #clock: Clock;
+  readonly #send: (lane: Lane, calls: readonly Call[]) => void;
+  #calls: Call[] = [];
+  #batchMax = BATCH_MAX;
+  #sentCount = 0;
+  #mayLinger = true;
+  #stopLingering: (() => void) | undefined;
+
+  /** Calls that are added while `send` runs are appended to its list. */
+  constructor(clock: Clock, send: (lane: Lane, calls: readonly Call[]) => void) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  /** Maximum number of calls in the next request. */
+  get batchMax(): number {
+    return Math.floor(this.#batchMax);
+  }
+
+  add(call: Call, { isJoinable }: { readonly isJoinable: boolean }): void {
+    this.#mayLinger &&= isJoinable;
+    if (this.#calls.push(call) === 1) afterTurns(GATHER_TURNS, () => this.#flushOrLinger());
+    else if (!isJoinable) this.#flushSoon(1);
+  }
+
+  onSent(callCount: number): void {
+    this.#sentCount += callCount;
+  }
+
+  onAnswered(callCount: number): void {
+    this.#sentCount -= callCount;
+    this.#flushSoon(4 * GATHER_TURNS);
+  }
+
+  /** Called when a request for several calls has failed, or when only `fitCount` of their answers have fitted. */
+  onBatchFailed({ code }: Failure, op: string, fitCount: number): void {
+    if (code === "too_large") this.#batchMax = Math.max(1, fitCount / 2);
+    if (code === "malformed_request" && op !== "txn") this.lacksBatches = true;
+  }
+
+  /**
+   * A few calls wait a moment for the callers of a larger request that is in flight. Otherwise each put among gets would
+   * split its caller off, until all requests are small.
+   */
+  #flushOrLinger(): void {
+    if (!this.#mayLinger || this.#calls.length >= FEW || this.#sentCount < FEW) this.#flush();
+    else if (this.#calls.length > 0) {
+      this.#stopLingering ??= this.#clock.after(LINGER_MS, () => this.#flush());
+    }
+  }
+
+  #flushSoon(turns: number): void {
+    if (this.#stopLingering === undefined) return;
+    this.#stopLingering();
+    this.#stopLingering = undefined;
+    afterTurns(turns, () => this.#flush());
+  }
+
+  #flush(): void {
+    if (this.#calls.length === 0) return;
+    this.#stopLingering?.();
+    this.#stopLingering = undefined;
+    this.#batchMax = Math.min(this.#batchMax + GROWTH, BATCH_MAX);
+    this.#send(this, this.#calls);
+    this.#calls = [];
+    this.#mayLinger = true;
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Decides what follows a failed attempt. Reads, and numbered writes to strong keyspaces, are retried after any temporary
+ * failure. Other writes are retried only as long as every failure was definite.
+ * @module
+ */
+import type { ErrorCode } from "../../protocol/error_codes.ts";
+import type { Failure } from "../../protocol/failure.ts";
+
+/** After these errors another attempt may succeed. */
+const TEMPORARY: ReadonlySet<ErrorCode> = new Set([
+  ...["unavailable", "no_leader", "overloaded", "disk_full", "memory_full", "clock_skew"] as const,
+  ...["timeout", "connection_lost"] as const,
+]);
+
+/** Errors that the request itself causes, and that every attempt would get. */
+const VERDICTS: ReadonlySet<ErrorCode> = new Set(["conflict", "not_found", "malformed_request", "too_large"]);
+
+/** The pauses between attempts. The last one applies to all further attempts. */
+const BACKOFF_MS = [5, 20, 50, 100, 250];
+
+/** After a refused handshake, a shorter attempt could time out, and the timeout would hide the refusal. */
+const AFTER_REFUSAL_MS_MIN = 500;
+
+/** A call whose latest attempt has failed. */
+export interface Failed {
+  readonly failure: Failure;
+  /** The failed attempts, including this one. */
+  readonly failedCount: number;
+  readonly leftMs: number;
+  /** Whether this attempt or an earlier one may have taken effect. */
+  readonly isUnknown: boolean;
+  readonly isRepeatable: boolean;
+  /** Whether the failure may be caused by the other calls in the same request. */
+  readonly isShared: boolean;
+  readonly isRefusalFinal: boolean;
+  readonly replicaCount: number;
+}
+
+export type Decision =
+  /** The failure is the answer, also to the earlier attempts. */
+  | { readonly kind: "answer" }
+  | { readonly kind: "give_up" }
+  /** The call is sent again at once, in a request of its own. */
+  | { readonly kind: "split" }
+  | { readonly kind: "retry"; readonly backoffMs: number };
+
+export function decideRetry(failed: Failed): Decision {
+  const { failure, failedCount, leftMs, isUnknown, isRepeatable, isShared } = failed;
+  if (isVerdict(failure)) return { kind: isShared ? "split" : "answer" };
+  if (!isTemporary(failure)) return { kind: isShared && !isUnknown ? "split" : "give_up" };
+  if (isUnknown && !isRepeatable) return { kind: "give_up" };
+  const mayAskAnother = failure.elsewhere === true && failedCount < failed.replicaCount;
+  if (failed.isRefusalFinal && !isUnknown && !mayAskAnother) return { kind: "give_up" };
+  // Waiting helps neither with a replica that is out of service, nor with a wrong estimate of its clock.
+  const isImmediate = mayAskAnother || (isPastDeadline(failure) && failedCount <= failed.replicaCount);
+  const backoffMs = isImmediate ? 0 : BACKOFF_MS[Math.min(failedCount, BACKOFF_MS.length) - 1]!;
+  const neededMs = TEMPORARY.has(failure.code) ? 0 : AFTER_REFUSAL_MS_MIN;
+  return leftMs - backoffMs > neededMs ? { kind: "retry", backoffMs } : { kind: "give_up" };
+}
+
+/** Whether another attempt may succeed. */
+export function isTemporary({ code, elsewhere }: Failure): boolean {
+  return TEMPORARY.has(code) || elsewhere === true;
+}
+
+/** Whether a replica has refused a write because of its `deadline_stamp`. */
+export function isPastDeadline(failure: Failure): boolean {
+  return failure.clock_stamp !== undefined;
+}
+
+/** Whether later calls should go to another replica. */
+export function blamesReplica(failure: Failure): boolean {
+  return isTemporary(failure) && !isPastDeadline(failure);
+}
+
+/** `too_large` without a coordinator reflects only the limit of one replica. */
+function isVerdict({ code, coordinator }: Failure): boolean {
+  return VERDICTS.has(code) && (code !== "too_large" || coordinator !== undefined);
+}

@@ -1,0 +1,355 @@
+/**
+ * The calls of one keyspace that are not in flight: they wait for room in the window, for another write of their key, or
+ * for calls to share a request with.
+ *
+ * The time of a queued call runs only while no other call is answered. So a long queue makes no call fail, and a cluster
+ * that is down fails them all at once. Each keyspace has its own queue, so that one without a leader delays no other.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import { mark } from "../../base/mark.ts";
+import type { Failure } from "../../protocol/failure.ts";
+import type { KeyRequest } from "../../protocol/request.ts";
+import type { Clock } from "../clock.ts";
+import { TICK_MS } from "../patience.ts";
+import { afterTurns } from "../turns.ts";
+import { Batch, batchOpOf } from "./batch.ts";
+import { type Answer, type Call, type CallOwner, CLOSED } from "./call.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import type { KeyOrder } from "./key_order.ts";
+import type { KnownKeyspace } from "./keyspaces.ts";
+import { Lane } from "./lane.ts";
+import { isTemporary } from "./retry_policy.ts";
+import { Window } from "./window.ts";
+import type { Deadline } from "./write_stamps.ts";
+
+/** After this part of the time for one attempt without any answer, the replica may have stopped. */
+const STALLED_PART = 1 / 2;
+
+/** A shorter wait in the queue is ignored, so that calls which begin together have equal limits. */
+const WAIT_MS_MIN = 50;
+
+const HELD: Failure = {
+  code: "timeout",
+  message: "the write was not sent, because an earlier write of its key has not ended in time",
+  definite: true,
+};
+
+const NO_TIME: Failure = { code: "timeout", message: "the call has run out of time", definite: true };
+
+export class SendQueue implements CallOwner {
+  readonly #name: string | undefined;
+  readonly #dispatcher: Dispatcher;
+  readonly #order: KeyOrder;
+  readonly #clock: Clock;
+  readonly #window = new Window();
+  readonly #lanes: Readonly<Record<"writes" | "gets" | "getsAtLevel" | "otherReads", Lane>>;
+  /** The calls from `#first` on wait for the window, unless they have ended. Those from `#timed` on have no `queuedMs` yet. */
+  #queued: (Call | undefined)[] = [];
+  #first = 0;
+  #timed = 0;
+  /** No queued call has a shorter time limit. */
+  #shortestMs = Infinity;
+  /** The writes that wait for their key, and those that have had their turn there and need room in the window again. */
+  readonly #held = new Set<Call>();
+  readonly #released = new Set<Call>();
+  #admittedMs = -Infinity;
+  /** Whether the last call that was admitted was a probe. */
+  #hasProbed = false;
+  #isDue = false;
+  #stopSweep: (() => void) | undefined;
+
+  constructor(name: string | undefined, dispatcher: Dispatcher) {
+    this.#name = name;
+    this.#dispatcher = dispatcher;
+    this.#order = dispatcher.order;
+    this.#clock = dispatcher.clock;
+    const lane = (): Lane => new Lane(this.#clock, (each, calls) => this.#send(each, calls));
+    this.#lanes = { writes: lane(), gets: lane(), getsAtLevel: lane(), otherReads: lane() };
+  }
+
+  /** Takes a new call. It is not sent at once, because a program may take seconds to make all its calls. */
+  add(call: Call): void {
+    call.listen(this.#clock);
+    if (!call.isOpen) return;
+    if (call.isUrgent) {
+      call.endMs = this.#clock.nowMs() + call.limits.timeoutMs;
+      return this.resume(call);
+    }
+    this.#queued.push(call);
+    this.#shortestMs = Math.min(this.#shortestMs, call.limits.timeoutMs);
+    this.#admitSoon();
+  }
+
+  /** See `CallOwner`. */
+  resume(call: Call): void {
+    call.moveTo("ready");
+    const keyspace = this.#keyspace;
+    const isJoinable = batchOpOf(call, keyspace) !== undefined;
+    if (call.isWrite && call.positions === undefined) this.#order.enter(call, keyspace);
+    this.#laneOf(call, { isJoinable }).add(call, { isJoinable });
+  }
+
+  /** See `CallOwner`. */
+  release(call: Call): void {
+    if (!this.#held.delete(call)) return;
+    if (call.isUrgent) return this.resume(call);
+    if (this.#released.size === 0 && this.#window.hasRoomFor(call)) {
+      return this.#enter(call, this.#clock.nowMs());
+    }
+    call.moveTo("queued");
+    this.#released.add(call);
+    this.#admitSoon();
+  }
+
+  /** See `CallOwner`. */
+  onFinished(nowMs: number, call: Call, answer: Answer | undefined): void {
+    const isAnswered = answer !== undefined && (answer.ok || !isTemporary(answer.failure));
+    if (isAnswered && call.windowChars !== undefined) this.#window.onAnswered(nowMs, call);
+    if (call.state === "ended") this.#window.leave(call);
+    if (this.#held.size > 0) this.#held.delete(call);
+    if (call.positions !== undefined) this.#leaveOrder(nowMs, call, answer, { isAnswered });
+    if (this.#first < this.#queued.length || this.#released.size > 0) this.#admitSoon();
+  }
+
+  invariants(): void {
+    this.#window.invariants();
+    for (const call of this.#held) {
+      assert(call.state === "held", () => `a call that is ${call.state} waits for its key`);
+      assert(call.windowChars === undefined, "a write that waits for its key takes room in the window");
+    }
+    const isWaiting = this.#held.size + this.#released.size > 0 || this.#first < this.#queued.length;
+    assert(!isWaiting || this.#isDue || this.#stopSweep !== undefined, "no timer will end the waiting calls");
+  }
+
+  get #keyspace(): KnownKeyspace {
+    return this.#dispatcher.keyspaces.of(this.#name);
+  }
+
+  #laneOf(call: Call, { isJoinable }: { readonly isJoinable: boolean }): Lane {
+    if (call.isWrite) return this.#lanes.writes;
+    if (!isJoinable) return this.#lanes.otherReads;
+    return (call.request as KeyRequest).level === undefined ? this.#lanes.gets : this.#lanes.getsAtLevel;
+  }
+
+  #leaveOrder(
+    nowMs: number,
+    call: Call,
+    answer: Answer | undefined,
+    { isAnswered }: { readonly isAnswered: boolean },
+  ): void {
+    if (answer !== undefined && call.isWrite) this.#order.onAnswer(nowMs, call, answer);
+    const next = this.#order.neighboursOf(call, "after");
+    // Like a queued call, a write with the default limit does not time out while the writes before it are answered.
+    for (const each of next) if (isAnswered && each.state === "held") each.extend(nowMs);
+    if (call.state === "paused" && call.readsSiblings) return;
+    this.#order.leave(call);
+    for (const each of next) each.owner.release(each);
+  }
+
+  #admitSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    afterTurns(1, () => this.#admit());
+  }
+
+  #admit(): void {
+    const nowMs = this.#clock.nowMs();
+    const queued = this.#queued;
+    this.#isDue = false;
+    while (this.#timed < queued.length) queued[this.#timed++]!.queuedMs = nowMs;
+    for (const call of this.#released) {
+      if (call.isOpen && !this.#window.hasRoomFor(call)) break;
+      this.#released.delete(call);
+      if (call.isOpen) this.#enter(call, nowMs);
+    }
+    const hasRoom = this.#window.hasRoomForGroup(nowMs, queued.length - this.#first);
+    while (hasRoom && this.#first < this.#timed) {
+      const call = queued[this.#first]!;
+      if (call.state === "queued" && !this.#window.hasRoomFor(call)) break;
+      queued[this.#first++] = undefined;
+      if (isNew(call)) this.#begin(call, nowMs);
+    }
+    if (2 * this.#first >= queued.length) {
+      this.#queued = queued.slice(this.#first);
+      this.#timed -= this.#first;
+      this.#first = 0;
+    }
+    if (this.#queued.length === 0) this.#shortestMs = Infinity;
+    this.#sweepLater();
+  }
+
+  /** Starts the time limit of a queued call. */
+  #begin(call: Call, nowMs: number): void {
+    const leftMs = this.#leftMs(call, nowMs);
+    if (leftMs <= 0) return call.giveUp(nowMs, neverSent(call));
+    call.endMs = nowMs + leftMs;
+    this.#hasProbed = false;
+    this.#enter(call, nowMs);
+  }
+
+  #enter(call: Call, nowMs: number): void {
+    this.#admittedMs = call.enteredMs = nowMs;
+    this.#window.enter(call);
+    this.resume(call);
+  }
+
+  #leftMs({ limits: { timeoutMs }, queuedMs }: Call, nowMs: number): number {
+    const waitedMs = nowMs - Math.max(queuedMs, this.#window.answeredMs);
+    return waitedMs < WAIT_MS_MIN ? timeoutMs : Math.round(timeoutMs - waitedMs);
+  }
+
+  /** Sends the calls of a lane in their order, in as few requests as possible. */
+  #send(lane: Lane, calls: readonly Call[]): void {
+    const dispatcher = this.#dispatcher;
+    const keyspace = this.#keyspace;
+    const nowMs = this.#clock.nowMs();
+    dispatcher.coordinator.onUse();
+    // Reading the route reports a switch, which changes how the calls are sent.
+    const { route } = dispatcher.coordinator;
+    let batch: Batch | undefined;
+    let deadline: Deadline | undefined;
+    for (let at = 0; at < calls.length; at++) {
+      const call = calls[at]!;
+      if (call.state === "ready" && this.#mayGoOn(nowMs, call)) {
+        const op = dispatcher.batchOpFor(nowMs, call, keyspace, lane);
+        if (batch !== undefined && (batch.calls.length >= lane.batchMax || !batch.accepts(call, op))) {
+          dispatcher.send(nowMs, batch, { keyspace, lane, deadline });
+          batch = undefined;
+        }
+        if (batch === undefined) {
+          deadline = dispatcher.deadlineFor(nowMs, call, keyspace, this.#window.chars, route);
+        }
+        if (call.isWrite && !this.#takeTurn(nowMs, call, deadline)) this.#hold(call);
+        else if (batch === undefined) batch = this.#batchOf(call, op);
+        else batch.add(this.#batched(call));
+      }
+      // A request can fail at once, and its calls are then appended to the list.
+      if (at === calls.length - 1 && batch !== undefined) {
+        dispatcher.send(nowMs, batch, { keyspace, lane, deadline });
+        batch = undefined;
+      }
+    }
+  }
+
+  /** Ends a call that must not be sent. */
+  #mayGoOn(nowMs: number, call: Call): boolean {
+    if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
+    else if (call.isOvertaken) call.giveUp(nowMs, overtaken(call.lastFailure ?? NO_TIME));
+    else if (nowMs >= call.endMs && call.failedCount > 0) call.giveUp(nowMs, call.lastFailure!);
+    else if (nowMs >= call.endMs) call.giveUp(nowMs, NO_TIME);
+    return call.isOpen;
+  }
+
+  /** Whether a write may be sent now. The calls of a numbered write are sent again together. */
+  #takeTurn(nowMs: number, call: Call, deadline: Deadline | undefined): boolean {
+    const { route } = this.#dispatcher.coordinator;
+    if (call.numbered === undefined) return this.#order.maySend(nowMs, call, route, deadline);
+    return call.numbered.calls.every((each) =>
+      !each.isOpen || this.#order.maySend(nowMs, each, route, deadline)
+    );
+  }
+
+  #batchOf(first: Call, op: Batch["op"]): Batch {
+    const batch = new Batch(this.#batched(first), op);
+    for (const call of first.numbered?.calls ?? []) {
+      if (call === first || !call.isOpen) continue;
+      this.#held.delete(call);
+      this.#released.delete(call);
+      batch.add(this.#batched(call));
+    }
+    return batch;
+  }
+
+  /** Puts a call into the next request, and lets the writes behind it follow. */
+  #batched(call: Call): Call {
+    call.moveTo("batched");
+    if (call.isWrite) {
+      for (const next of this.#order.neighboursOf(call, "after")) {
+        next.owner.release(next);
+      }
+    }
+    return call;
+  }
+
+  #hold(call: Call): void {
+    mark("send queue: a write waits for its key");
+    call.moveTo("held");
+    this.#window.leave(call);
+    this.#held.add(call);
+    this.#admitSoon();
+  }
+
+  #sweepLater(): void {
+    if (this.#queued.length + this.#held.size + this.#released.size > 0) {
+      this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep());
+    } else {
+      this.#stopSweep?.();
+      this.#stopSweep = undefined;
+    }
+  }
+
+  /** Ends the waiting calls whose time is over. */
+  #sweep(): void {
+    const nowMs = this.#clock.nowMs();
+    this.invariants();
+    this.#stopSweep = undefined;
+    if (nowMs - this.#window.answeredMs >= this.#shortestMs) this.#sweepQueued(nowMs);
+    for (const call of this.#released) if (nowMs >= call.endMs) call.giveUp(nowMs, call.lastFailure ?? HELD);
+    for (const call of [...this.#held]) this.#sweepHeld(nowMs, call);
+    this.#probe(nowMs);
+    this.#admit();
+  }
+
+  #sweepQueued(nowMs: number): void {
+    this.#shortestMs = Infinity;
+    for (const call of this.#queued.slice(this.#first, this.#timed)) {
+      if (!isNew(call!)) continue;
+      if (this.#leftMs(call!, nowMs) <= 0) call!.giveUp(nowMs, neverSent(call!));
+      else this.#shortestMs = Math.min(this.#shortestMs, call!.limits.timeoutMs);
+    }
+  }
+
+  #sweepHeld(nowMs: number, call: Call): void {
+    if (call.state !== "held") return;
+    const before = this.#order.neighboursOf(call, "before");
+    const isElastic = ({ state, limits }: Call): boolean => state === "held" && limits.isElastic === true;
+    // The write before it decides whether this one gets more time.
+    const mayBeExtended = isElastic(call) && before.length > 0 && before.every(isElastic);
+    if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
+    else if (nowMs >= call.endMs && !mayBeExtended) call.giveUp(nowMs, call.lastFailure ?? HELD);
+    // No other write will release one that waits for a fence, or for a later write.
+    else if (before.length === 0 || call.failedCount > 0) this.release(call);
+  }
+
+  /** If the calls in flight get no answers, sends one more, to another replica. Its answer keeps the others waiting. */
+  #probe(nowMs: number): void {
+    const { answeredMs } = this.#window;
+    const stalledMs = nowMs - Math.max(this.#admittedMs, answeredMs);
+    if (stalledMs < STALLED_PART * this.#dispatcher.attemptMs) return;
+    const call = this.#queued.find((each, at) => at < this.#timed && each !== undefined && isNew(each));
+    if (call === undefined) return;
+    if (answeredMs < this.#admittedMs || !this.#hasProbed) this.#dispatcher.coordinator.leave();
+    this.#begin(call, nowMs);
+    this.#hasProbed = true;
+  }
+}
+
+/** Whether a call has never been in the window. */
+function isNew({ state, endMs }: Call): boolean {
+  return state === "queued" && endMs === Infinity;
+}
+
+function neverSent({ limits: { timeoutMs } }: Call): Failure {
+  const message =
+    `the call was not sent: for ${timeoutMs} ms the cluster has answered none of the calls before it`;
+  return { code: "timeout", message, definite: true };
+}
+
+function overtaken(refusal: Failure): Failure {
+  mark("send queue: a refused write was overtaken");
+  return {
+    ...refusal,
+    message: `${refusal.message}; not sent again, which would undo a later write of the key`,
+  };
+}

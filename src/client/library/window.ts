@@ -1,0 +1,75 @@
+/**
+ * Limits the calls that a client has in flight in one keyspace. The limit grows while answers come quickly, and shrinks
+ * while they are slow.
+ * @module
+ */
+import { assert } from "../../base/assert.ts";
+import type { Operation, Request } from "../../protocol/request.ts";
+import type { Call } from "./call.ts";
+
+const CALLS_MIN = 64;
+const CALLS_MAX = 2048;
+
+/** The total length of the values in flight. A longer one is sent alone. */
+const CHARS_MAX = 8 * 1024 * 1024;
+
+/** An answer is slow if it has taken more than this part of the time for one attempt. */
+const SLOW_PART = 1 / 4;
+
+/** After this time without calls, the limit begins again at its minimum, because the next calls may be heavier. */
+const IDLE_MS = 1000;
+
+export class Window {
+  /** When a call was last answered. A temporary failure is no answer. */
+  answeredMs = -Infinity;
+  #count = 0;
+  #chars = 0;
+  #countMax = CALLS_MIN;
+
+  /** The length of the values in flight. */
+  get chars(): number {
+    return this.#chars;
+  }
+
+  /** Calls enter in groups, so that they can share requests. */
+  hasRoomForGroup(nowMs: number, waitingCount: number): boolean {
+    if (this.#count === 0 && nowMs - this.answeredMs > IDLE_MS) this.#countMax = CALLS_MIN;
+    return this.#count + Math.min(waitingCount, this.#countMax / 4, CALLS_MIN) <= this.#countMax;
+  }
+
+  hasRoomFor({ request }: Call): boolean {
+    return this.#count === 0 || (this.#count < this.#countMax && this.#chars + charsOf(request) <= CHARS_MAX);
+  }
+
+  enter(call: Call): void {
+    assert(call.windowChars === undefined, "a call has entered the window twice");
+    this.#count++;
+    this.#chars += call.windowChars = charsOf(call.request);
+  }
+
+  /** Does nothing if the call is not in the window. */
+  leave(call: Call): void {
+    if (call.windowChars === undefined) return;
+    this.#count--;
+    this.#chars -= call.windowChars;
+    call.windowChars = undefined;
+  }
+
+  onAnswered(nowMs: number, { enteredMs, limits }: Call): void {
+    this.answeredMs = nowMs;
+    const step = nowMs - enteredMs > SLOW_PART * limits.attemptMs ? -1 : 1;
+    this.#countMax = Math.max(CALLS_MIN, Math.min(CALLS_MAX, this.#countMax + step));
+  }
+
+  invariants(): void {
+    assert(this.#count >= 0 && this.#chars >= 0, "more calls have left the window than have entered it");
+    assert(this.#count > 0 || this.#chars === 0, "an empty window counts values");
+  }
+}
+
+/** The length of the values in a write, which may come from a program without type checks. */
+function charsOf(request: Request | Operation): number {
+  if (request?.op === "put") return typeof request.value === "string" ? request.value.length : 0;
+  if (request?.op !== "txn") return 0;
+  return [request.then, request.else].flat().reduce((sum, operation) => sum + charsOf(operation), 0);
+}

@@ -1,0 +1,96 @@
+/**
+ * Orders a client's writes to eventual keyspaces, whatever the clocks of the replicas say.
+ *
+ * Each write carries two stamps. It must get a greater stamp than `after_stamp`, which covers the client's earlier writes.
+ * And it is refused rather than given a stamp beyond `deadline_stamp`. The second bound matters when the outcome is
+ * unknown. Suppose that put A waits in the socket of a frozen replica, and times out. Put B then goes to another replica,
+ * with A's deadline as its `after_stamp`. When the first replica wakes, A is either refused or loses to B.
+ *
+ * A deadline needs an estimate of the replicas' hybrid clock. A wrong estimate costs only time: the refusal has the right
+ * clock, and the write is sent again.
+ * @module
+ */
+import type { Request } from "../../protocol/request.ts";
+import { encodeSession } from "../../protocol/tokens.ts";
+import { type Stamp, stampOf, wallMsOf } from "../../versions/stamp.ts";
+import type { Route } from "./coordinator.ts";
+import { SessionToken } from "./session_token.ts";
+
+/**
+ * The usual time within which a write must get its stamp. It is shorter than a call's time limit, because the next write
+ * of the key waits for it after a lost connection.
+ */
+const DEADLINE_MS = 1000;
+/** A write also gets this many times as long as the last one has taken, and time to upload at this slow rate. */
+const LATENCY_FACTOR = 4;
+const CHARS_PER_MS = 10;
+
+/** An older replica ignores deadlines. The next write of the key gives it this long. */
+const OLD_REPLICA_MS = 2500;
+
+/** The last stamp that a write may get, and when the replicas' clock will reach it. */
+export interface Deadline {
+  readonly stamp: Stamp;
+  readonly atMs: number;
+}
+
+export class WriteStamps {
+  /** No earlier write of this client has a greater stamp, except those that a fence still guards (`key_order.ts`). */
+  #after: Stamp = 0;
+  /** The replicas' clock minus the client's monotonic clock, in milliseconds. */
+  #offsetMs: number | undefined;
+  #latencyMs = 0;
+  #deadline: Deadline | undefined;
+
+  /** Makes later writes win over this stamp. */
+  observe(stamp: Stamp): void {
+    if (stamp > this.#after) this.#after = stamp;
+  }
+
+  /** Called with a stamp that a replica took from its clock at some time between `sentMs` and `nowMs`. */
+  onClock(stamp: Stamp, sentMs: number, nowMs: number): void {
+    const leastMs = wallMsOf(stamp) - nowMs;
+    const greatestMs = wallMsOf(stamp) + 1 - sentMs;
+    this.#latencyMs = nowMs - sentMs;
+    // The estimate errs towards a later deadline, which makes no write fail.
+    if (this.#offsetMs === undefined || this.#offsetMs < leastMs) {
+      this.#offsetMs = greatestMs;
+      this.#deadline = undefined;
+    } else this.#offsetMs = Math.min(this.#offsetMs, greatestMs);
+  }
+
+  /**
+   * The deadline for a write that ends at `endMs`, while values of this length are on their way. Undefined until a
+   * replica has shown its clock.
+   *
+   * Writes share a deadline until half of its time is used up. If one of them is late, so are all that follow it on its
+   * route, and they can be sent again in their order.
+   */
+  deadlineFor(nowMs: number, endMs: number, chars: number, route: Route | undefined): Deadline | undefined {
+    if (this.#offsetMs === undefined) return undefined;
+    const latestMs = route?.ignoresStamps ? Infinity : endMs;
+    const wantedMs = route?.ignoresStamps
+      ? OLD_REPLICA_MS
+      : Math.min(endMs - nowMs, DEADLINE_MS + LATENCY_FACTOR * this.#latencyMs + chars / CHARS_PER_MS);
+    const shared = this.#deadline;
+    const mayShare = shared !== undefined && shared.stamp > this.#after &&
+      shared.atMs <= latestMs && shared.atMs >= nowMs + wantedMs / 2;
+    if (mayShare) return shared;
+    const clockMs = Math.max(nowMs + this.#offsetMs, wallMsOf(this.#after));
+    return this.#deadline = { stamp: stampOf(Math.ceil(clockMs + wantedMs)), atMs: nowMs + wantedMs };
+  }
+
+  /** Adds both stamps to a put, a delete or a `put_many`. */
+  stamped(request: Request, deadline: Deadline | undefined): Request {
+    if (request.op !== "put" && request.op !== "delete" && request.op !== "put_many") return request;
+    return { ...request, after_stamp: this.#after || undefined, deadline_stamp: deadline?.stamp };
+  }
+
+  /** For a replica that ignores `after_stamp`, a session has the same effect. A `put_many` cannot carry one. */
+  inSession(request: Request): Request {
+    if (this.#after === 0 || (request.op !== "put" && request.op !== "delete")) return request;
+    const token = new SessionToken(request.session ?? "");
+    token.add(encodeSession({ stamp: this.#after, vector: {} }));
+    return { ...request, session: token.token };
+  }
+}
