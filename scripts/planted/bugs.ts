@@ -7,6 +7,7 @@ import type { DrawOptions } from "../../src/sim/scenario/draw.ts";
 import type { Bug } from "./bug.ts";
 import { EVENTUAL_BUGS } from "./eventual_bugs.ts";
 import { FEED_BUGS } from "./feed_bugs.ts";
+import { LIBRARY_BUGS } from "./library_bugs.ts";
 import { MOVE_BUGS } from "./move_bugs.ts";
 import { OPERATOR_BUGS } from "./operator_bugs.ts";
 import { STORAGE_BUGS } from "./storage_bugs.ts";
@@ -20,6 +21,7 @@ const BUGS = {
   ...STRONG_BUGS,
   ...MOVE_BUGS,
   ...OPERATOR_BUGS,
+  ...LIBRARY_BUGS,
 };
 
 /** The name of a planted bug. */

@@ -93,6 +93,7 @@ export class SendQueue implements CallOwner {
   /** See `CallOwner`. */
   release(call: Call): void {
     if (!this.#held.delete(call)) return;
+    outlast(call, this.#order.neighboursOf(call, "before"));
     if (call.isUrgent) return this.resume(call);
     if (this.#released.size === 0 && this.#window.hasRoomFor(call)) {
       return this.#enter(call, this.#clock.nowMs());
@@ -313,6 +314,7 @@ export class SendQueue implements CallOwner {
   #sweepHeld(nowMs: number, call: Call): void {
     if (call.state !== "held") return;
     const before = this.#order.neighboursOf(call, "before");
+    outlast(call, before);
     const isElastic = ({ state, limits }: Call): boolean => state === "held" && limits.isElastic === true;
     // The write before it decides whether this one gets more time.
     const mayBeExtended = isElastic(call) && before.length > 0 && before.every(isElastic);
@@ -333,6 +335,11 @@ export class SendQueue implements CallOwner {
     this.#begin(call, nowMs);
     this.#hasProbed = true;
   }
+}
+
+/** With the default limit, a write also gets the extra time that the writes before it have got. */
+function outlast(call: Call, before: readonly Call[]): void {
+  for (const { limits, endMs } of before) if (limits.isElastic) call.extend(endMs, 0);
 }
 
 /** Whether a call has never been in the window. */

@@ -1,0 +1,75 @@
+/** Planted bugs in the client library. @module */
+import type { Bug } from "./bug.ts";
+
+const ORDER_TEST = "tests/client/library/order_test.ts";
+const KEY_ORDER = "client/library/key_order.ts";
+const OWN_WRITES = "client/library/own_writes.ts";
+
+export const LIBRARY_BUGS = {
+  weak_write_does_not_hold_client: {
+    test: ORDER_TEST,
+    testName: "stays with its slow replica",
+    changes: [{ file: OWN_WRITES, find: "      this.#weakMs = nowMs;\n      if", put: "      if" }],
+  },
+  weak_write_not_read_back: {
+    test: ORDER_TEST,
+    testName: "reads its put at ONE",
+    changes: [{ file: OWN_WRITES, find: "written.weak.get(String(request.key)) ?? ", put: "" }],
+  },
+  new_route_not_reported: {
+    test: ORDER_TEST,
+    testName: "reads its put at ONE",
+    changes: [{ file: "client/library/coordinator.ts", find: "if (!isFirst) this.#onSwitch();", put: "" }],
+  },
+  write_without_after_stamp: {
+    test: ORDER_TEST,
+    testName: "reads its put at ONE",
+    changes: [{
+      file: "client/library/write_stamps.ts",
+      find: "after_stamp: this.#after || undefined, ",
+      put: "",
+    }],
+  },
+  write_without_deadline: {
+    test: ORDER_TEST,
+    testName: "has timed out at a frozen replica",
+    changes: [{ file: "client/library/write_stamps.ts", find: ", deadline_stamp: deadline?.stamp", put: "" }],
+  },
+  fence_lifted_without_stamp: {
+    test: ORDER_TEST,
+    testName: "an aborted put",
+    changes: [{ file: KEY_ORDER, find: "else if (stamp !== undefined) this.#onLifted(stamp);", put: "" }],
+  },
+  write_follows_on_any_route: {
+    test: ORDER_TEST,
+    testName: "under both its names",
+    changes: [{
+      file: KEY_ORDER,
+      find: " && execution!.route === route && execution!.deadline === deadline",
+      put: "",
+    }],
+  },
+  overtaken_write_sent_again: {
+    test: ORDER_TEST,
+    testName: "A refused put",
+    changes: [{ file: KEY_ORDER, find: "each.call.isOvertaken = true;", put: "" }],
+  },
+  put_overtakes_delete_of_siblings: {
+    test: ORDER_TEST,
+    testName: "series of deletes",
+    changes: [{
+      file: KEY_ORDER,
+      find: "if (readsSiblings(earlier) || readsSiblings(later)) return false;",
+      put: "",
+    }],
+  },
+  unknown_write_sent_again: {
+    test: "tests/client/library/kv_client_test.ts",
+    testName: "is not repeated after a lost connection",
+    changes: [{
+      file: "client/library/retry_policy.ts",
+      find: 'if (isUnknown && !isRepeatable) return { kind: "give_up" };',
+      put: "",
+    }],
+  },
+} satisfies Readonly<Record<string, Bug>>;
