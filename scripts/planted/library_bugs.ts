@@ -14,7 +14,7 @@ export const LIBRARY_BUGS = {
   weak_write_not_read_back: {
     test: ORDER_TEST,
     testName: "reads its put at ONE",
-    changes: [{ file: OWN_WRITES, find: "written.weak.get(String(request.key)) ?? ", put: "" }],
+    changes: [{ file: OWN_WRITES, find: "written.weak.get(keyOf(request)) ?? ", put: "" }],
   },
   new_route_not_reported: {
     test: ORDER_TEST,

@@ -78,7 +78,7 @@ export class Calls {
 
   /** The time limit of a call. Throws `TypeError` if `timeout_ms` is invalid. */
   timeoutOf({ timeout_ms = this.#defaults.timeoutMs }: CallOptions): number {
-    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) return timeout_ms;
+    if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) return Number(timeout_ms);
     throw new TypeError(`timeout_ms is ${timeout_ms}; allowed: above 0, up to ${TIMEOUT_MS_MAX}`);
   }
 

@@ -21,6 +21,7 @@ import { Keyspaces, type KnownKeyspace } from "./keyspaces.ts";
 import type { Lane } from "./lane.ts";
 import { OwnWrites } from "./own_writes.ts";
 import { blamesReplica, decideRetry, isPastDeadline } from "./retry_policy.ts";
+import type { Upload } from "./window.ts";
 import { type Deadline, WriteStamps } from "./write_stamps.ts";
 
 /** A read at a raised level gets this part of an attempt's time. The rest is for the read at its own level. */
@@ -54,6 +55,7 @@ export class Dispatcher {
   readonly clock: Clock;
   readonly attemptMs: number;
   readonly keyspaces = new Keyspaces();
+  readonly upload: Upload = { chars: 0 };
   readonly coordinator: Coordinator;
   readonly order: KeyOrder;
   readonly #caller: Caller;
@@ -101,11 +103,10 @@ export class Dispatcher {
     nowMs: number,
     call: Call,
     keyspace: KnownKeyspace,
-    chars: number,
     route: Route | undefined,
   ): Deadline | undefined {
     if (!call.isWrite || keyspace.mode !== "eventual" || call.numbered !== undefined) return undefined;
-    return this.#stamps.deadlineFor(nowMs, call.endMs, chars, route);
+    return this.#stamps.deadlineFor(nowMs, call.endMs, this.upload.chars, route);
   }
 
   send(nowMs: number, { calls, op }: Batch, source: BatchSource): void {
@@ -166,17 +167,13 @@ export class Dispatcher {
       outcome: { isKnown: false },
     };
     for (const call of calls) call.moveTo("preparing");
-    this.#executions.start(execution, this.#options, (endedMs, { result }) => {
+    this.#executions.start(execution, this.#options, (_, { result }) => {
       if (!result.ok && result.failure.code !== "malformed_request") {
         if (blamesReplica(result.failure)) this.coordinator.leave(route);
         return this.#onUnsent(calls, result.failure);
       }
       known.onRegistration(window, result.ok ? "strong" : "eventual");
-      for (const call of calls) {
-        call.isAlone ||= isFirstWrite;
-        // The answer may have waited behind large ones.
-        if (endedMs >= call.endMs) call.extend(endedMs);
-      }
+      for (const call of calls) call.isAlone ||= isFirstWrite;
       resumeAll(calls, "preparing");
     });
   }

@@ -20,12 +20,17 @@ import type { Deadline } from "./write_stamps.ts";
 interface Fence {
   readonly keyspace: KnownKeyspace;
   isOver(nowMs: number): boolean;
+  /** From when a write that has no more time to wait may pass. */
+  readonly passableMs: number;
   /** The stamp that later writes must exceed; undefined if the outcome has become known, and in a strong keyspace. */
   stamp(): Stamp | undefined;
 }
 
 /** How often fences that no write waits for are removed. */
 const PRUNE_MS = 1000;
+
+/** A write passes a fence at most this long before its deadline, because a replica ignores a stamp that is far ahead. */
+const EARLY_MS_MAX = 2500;
 
 const NO_CALLS: readonly Call[] = [];
 
@@ -109,13 +114,15 @@ export class KeyOrder {
   }
 
   /**
-   * A write waits for a fence for at most half of its time. It is safe to go early, but its stamp is then ahead of the
+   * A write tries to pass a fence after half of its time. That is safe, but its stamp is then ahead of the
    * clocks, and might win over a write that another client makes just afterwards.
    */
   #isFenced(nowMs: number, { call, key, keyspace }: KeyPosition): boolean {
     if (!this.#fences.has(key)) return false;
     const mustGo = call.endMs - nowMs <= call.limits.timeoutMs / 2;
-    this.#lift(key, (fence) => fence.isOver(nowMs) || (mustGo && fence.keyspace.mayBe(keyspace)));
+    const mayPass = (fence: Fence): boolean =>
+      mustGo && nowMs >= fence.passableMs && fence.keyspace.mayBe(keyspace);
+    this.#lift(key, (fence) => fence.isOver(nowMs) || mayPass(fence));
     return this.#fences.get(key)?.some((fence) => fence.keyspace.mayBe(keyspace)) === true;
   }
 
@@ -142,13 +149,19 @@ function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): F
   if (numbered !== undefined) {
     // A strong keyspace refuses the write once a later one says that the client has given up on its number.
     const { window, sequence } = numbered;
-    return { keyspace, isOver: () => window.once(sequence).acked_below > sequence, stamp: () => undefined };
+    return {
+      keyspace,
+      passableMs: 0,
+      isOver: () => window.once(sequence).acked_below > sequence,
+      stamp: () => undefined,
+    };
   }
   if (execution?.deadline === undefined) return undefined;
   // Only `outcome` is kept, because the execution holds the values.
   const { deadline, outcome } = execution;
   return {
     keyspace,
+    passableMs: deadline.atMs - EARLY_MS_MAX,
     isOver: (nowMs) => outcome.isKnown || nowMs >= deadline.atMs,
     stamp: () => outcome.isKnown ? undefined : deadline.stamp,
   };
@@ -205,6 +218,8 @@ function keysOf(request: Request): string[] {
   return [...new Set([request.if, request.then, request.else].flat().map(keyOf))];
 }
 
-function keyOf(part: unknown): string {
-  return String((part as { readonly key?: unknown } | undefined)?.key);
+/** Integer keys may also be given as text. Replicas refuse keys of other types. */
+export function keyOf(part: unknown): string {
+  const key = (part as { readonly key?: unknown } | undefined)?.key;
+  return typeof key === "string" || typeof key === "number" ? String(key) : "";
 }

@@ -10,6 +10,7 @@ import { type Level, requiredCount } from "../../protocol/level.ts";
 import type { Receipt } from "../../protocol/reply.ts";
 import type { KeyRequest, Request, WireKey } from "../../protocol/request.ts";
 import type { Route } from "./coordinator.ts";
+import { keyOf } from "./key_order.ts";
 import type { Keyspaces, KnownKeyspace } from "./keyspaces.ts";
 
 /** A write has reached all live replicas after this time: more than the default of `staleness_bound_ms`. */
@@ -94,7 +95,7 @@ export class OwnWrites {
   weakRouteOf(nowMs: number, request: Request): Route | undefined {
     if (request.op !== "get" || this.overlapping(nowMs, request) === request) return undefined;
     const written = this.#written.get(this.#writtenKeyspaceOf(request)!)!;
-    return written.weak.get(String(request.key)) ?? written.olderWeak.get(String(request.key));
+    return written.weak.get(keyOf(request)) ?? written.olderWeak.get(keyOf(request));
   }
 
   /** Stops reading from a former coordinator that does not answer. */

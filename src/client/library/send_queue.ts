@@ -42,7 +42,7 @@ export class SendQueue implements CallOwner {
   readonly #dispatcher: Dispatcher;
   readonly #order: KeyOrder;
   readonly #clock: Clock;
-  readonly #window = new Window();
+  readonly #window: Window;
   readonly #lanes: Readonly<Record<"writes" | "gets" | "getsAtLevel" | "otherReads", Lane>>;
   /** The calls from `#first` on wait for the window, unless they have ended. Those from `#timed` on have no `queuedMs` yet. */
   #queued: (Call | undefined)[] = [];
@@ -64,6 +64,7 @@ export class SendQueue implements CallOwner {
     this.#dispatcher = dispatcher;
     this.#order = dispatcher.order;
     this.#clock = dispatcher.clock;
+    this.#window = new Window(dispatcher.upload);
     const lane = (): Lane => new Lane(this.#clock, (each, calls) => this.#send(each, calls));
     this.#lanes = { writes: lane(), gets: lane(), getsAtLevel: lane(), otherReads: lane() };
   }
@@ -72,6 +73,7 @@ export class SendQueue implements CallOwner {
   add(call: Call): void {
     call.listen(this.#clock);
     if (!call.isOpen) return;
+    if (call.isWrite) this.#order.enter(call, this.#keyspace);
     if (call.isUrgent) {
       call.endMs = this.#clock.nowMs() + call.limits.timeoutMs;
       return this.resume(call);
@@ -92,11 +94,15 @@ export class SendQueue implements CallOwner {
 
   /** See `CallOwner`. */
   release(call: Call): void {
-    if (!this.#held.delete(call)) return;
+    if (!this.#held.has(call)) return;
     outlast(call, this.#order.neighboursOf(call, "before"));
+    const nowMs = this.#clock.nowMs();
+    // The sweep ends it. Ending it here would release the next write in a recursion without a limit.
+    if (nowMs >= call.endMs) return;
+    this.#held.delete(call);
     if (call.isUrgent) return this.resume(call);
     if (this.#released.size === 0 && this.#window.hasRoomFor(call)) {
-      return this.#enter(call, this.#clock.nowMs());
+      return this.#enter(call, nowMs);
     }
     call.moveTo("queued");
     this.#released.add(call);
@@ -177,7 +183,7 @@ export class SendQueue implements CallOwner {
       this.#first = 0;
     }
     if (this.#queued.length === 0) this.#shortestMs = Infinity;
-    this.#sweepLater();
+    this.#sweepLater(nowMs);
   }
 
   /** Starts the time limit of a queued call. */
@@ -219,7 +225,7 @@ export class SendQueue implements CallOwner {
           batch = undefined;
         }
         if (batch === undefined) {
-          deadline = dispatcher.deadlineFor(nowMs, call, keyspace, this.#window.chars, route);
+          deadline = dispatcher.deadlineFor(nowMs, call, keyspace, route);
         }
         if (call.isWrite && !this.#takeTurn(nowMs, call, deadline)) this.#hold(call);
         else if (batch === undefined) batch = this.#batchOf(call, op);
@@ -235,10 +241,11 @@ export class SendQueue implements CallOwner {
 
   /** Ends a call that must not be sent. */
   #mayGoOn(nowMs: number, call: Call): boolean {
+    // Only a stretched attempt, or a freeze of this process, lets a call become so overdue.
+    if (nowMs - call.endMs > WAIT_MS_MIN) call.extend(nowMs);
     if (this.#dispatcher.isClosed) call.giveUp(nowMs, CLOSED);
     else if (call.isOvertaken) call.giveUp(nowMs, overtaken(call.lastFailure ?? NO_TIME));
-    else if (nowMs >= call.endMs && call.failedCount > 0) call.giveUp(nowMs, call.lastFailure!);
-    else if (nowMs >= call.endMs) call.giveUp(nowMs, NO_TIME);
+    else if (nowMs >= call.endMs) call.giveUp(nowMs, call.lastFailure ?? NO_TIME);
     return call.isOpen;
   }
 
@@ -281,9 +288,9 @@ export class SendQueue implements CallOwner {
     this.#admitSoon();
   }
 
-  #sweepLater(): void {
+  #sweepLater(nowMs: number): void {
     if (this.#queued.length + this.#held.size + this.#released.size > 0) {
-      this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep());
+      this.#stopSweep ??= this.#clock.after(TICK_MS, () => this.#sweep(nowMs + TICK_MS));
     } else {
       this.#stopSweep?.();
       this.#stopSweep = undefined;
@@ -291,10 +298,14 @@ export class SendQueue implements CallOwner {
   }
 
   /** Ends the waiting calls whose time is over. */
-  #sweep(): void {
+  #sweep(dueMs: number): void {
     const nowMs = this.#clock.nowMs();
     this.invariants();
     this.#stopSweep = undefined;
+    // The default limit does not count a freeze of this process.
+    if (nowMs - dueMs > WAIT_MS_MIN) {
+      for (const call of [...this.#held, ...this.#released]) call.extend(call.endMs, nowMs - dueMs);
+    }
     if (nowMs - this.#window.answeredMs >= this.#shortestMs) this.#sweepQueued(nowMs);
     for (const call of this.#released) if (nowMs >= call.endMs) call.giveUp(nowMs, call.lastFailure ?? HELD);
     for (const call of [...this.#held]) this.#sweepHeld(nowMs, call);
@@ -339,7 +350,7 @@ export class SendQueue implements CallOwner {
 
 /** With the default limit, a write also gets the extra time that the writes before it have got. */
 function outlast(call: Call, before: readonly Call[]): void {
-  for (const { limits, endMs } of before) if (limits.isElastic) call.extend(endMs, 0);
+  for (const { limits, endMs } of before) if (limits.isElastic && endMs < Infinity) call.extend(endMs, 0);
 }
 
 /** Whether a call has never been in the window. */

@@ -19,16 +19,21 @@ const SLOW_PART = 1 / 4;
 /** After this time without calls, the limit begins again at its minimum, because the next calls may be heavier. */
 const IDLE_MS = 1000;
 
+/** The length of the values that all windows of a client have let pass. They share a connection. */
+export interface Upload {
+  chars: number;
+}
+
 export class Window {
   /** When a call was last answered. A temporary failure is no answer. */
   answeredMs = -Infinity;
+  readonly #upload: Upload;
   #count = 0;
   #chars = 0;
   #countMax = CALLS_MIN;
 
-  /** The length of the values in flight. */
-  get chars(): number {
-    return this.#chars;
+  constructor(upload: Upload) {
+    this.#upload = upload;
   }
 
   /** Calls enter in groups, so that they can share requests. */
@@ -45,6 +50,7 @@ export class Window {
     assert(call.windowChars === undefined, "a call has entered the window twice");
     this.#count++;
     this.#chars += call.windowChars = charsOf(call.request);
+    this.#upload.chars += call.windowChars;
   }
 
   /** Does nothing if the call is not in the window. */
@@ -52,6 +58,7 @@ export class Window {
     if (call.windowChars === undefined) return;
     this.#count--;
     this.#chars -= call.windowChars;
+    this.#upload.chars -= call.windowChars;
     call.windowChars = undefined;
   }
 

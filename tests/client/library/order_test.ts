@@ -177,3 +177,38 @@ story("resolve refuses a keyspace without siblings, also in a session", async (_
   await carts.resolve("k", (values) => `${values}!`);
   assertEquals(await carts.get("k"), "a!");
 });
+
+story("H35 a put waits for an aborted one whose deadline is far ahead", async (cluster, kv, used) => {
+  await kv.get("k");
+  cluster.fault({ kind: "pause", replicas: [used], forMs: 1500 });
+  const abort = new AbortController();
+  const large = kv.put("k", "x".repeat(260_000), { timeout_ms: 60_000, signal: abort.signal });
+  await cluster.advance(200);
+  abort.abort();
+  await assertRejects(() => large, QuartetError);
+  await assertRejects(() => kv.put("k", "small", { timeout_ms: 500 }), QuartetError, "was not sent");
+  await kv.put("k", "small");
+  assertEquals(await kv.get("k"), "small");
+});
+
+story("Puts under both names of the default keyspace are sent in the order of their calls", async (_, kv) => {
+  await Promise.all([kv.put("k", "1"), kv.keyspace("main").put("k", "2"), kv.put("k", "3")]);
+  assertEquals(await kv.get("k"), "3");
+});
+
+story(
+  "With the default limit, calls with several steps survive a freeze of the client",
+  async (cluster, kv) => {
+    const calls = [kv.delete("k"), kv.put("k", "last"), kv.expire("other", "1h")];
+    await cluster.advance(0.01);
+    cluster.pauseClient(kv, 6000);
+    await Promise.all(calls);
+    assertEquals(await kv.get("k"), "last");
+  },
+  { keyspace: "carts" },
+);
+
+story("A key of a wrong type is refused, and a time limit may be text", async (_, kv) => {
+  await assertRejects(() => kv.put(Object.create(null), "v"), QuartetError, "key");
+  await kv.put("k", "v", { timeout_ms: "1000" as never });
+});
