@@ -71,8 +71,8 @@ export class TcpLink implements Link {
   readonly #handshakes = new Map<string, Handshake>();
   /** Connections that have passed the handshake. May include closed connections. */
   readonly #open = new Map<string, Connection>();
-  /** All connections that have not ended, including those that have gone silent. */
-  readonly #all = new Set<Connection>();
+  /** All connections that have not ended, including those that are retired, each with its replica. */
+  readonly #all = new Map<Connection, string>();
   #isClosed = false;
 
   /** Called with the id of a replica when a connection to that replica has ended. */
@@ -106,7 +106,9 @@ export class TcpLink implements Link {
   }
 
   flowedMs(replica: string): number {
-    return this.#open.get(replica)?.flowedMs ?? -Infinity;
+    let latestMs = -Infinity;
+    for (const [{ flowedMs }, id] of this.#all) if (id === replica) latestMs = Math.max(latestMs, flowedMs);
+    return latestMs;
   }
 
   connectionTo(replica: string): Connection | undefined {
@@ -159,7 +161,7 @@ export class TcpLink implements Link {
   close(): void {
     this.#isClosed = true;
     for (const { attempt } of this.#handshakes.values()) attempt.abort();
-    for (const connection of this.#all) connection.close();
+    for (const connection of this.#all.keys()) connection.close();
     this.#open.clear();
   }
 
@@ -236,7 +238,7 @@ export class TcpLink implements Link {
       throw new ConnectError("rejected", mismatch);
     }
     this.#known?.learn(connection.hello);
-    this.#all.add(connection);
+    this.#all.set(connection, replica);
     connection.closed.then(() => {
       this.#all.delete(connection);
       this.onLost(replica);

@@ -61,6 +61,7 @@ function startHeartbeats(
     const { result, replica } = await calls.sendUrgent(STATUS, {
       timeoutMs,
       attemptMs: timeoutMs,
+      isElastic: true,
       isRefusalFinal: true,
     });
     if (calls.isClosed) return;
