@@ -280,6 +280,9 @@ export const ONCE_OUTCOMES_MAX = 4096;
 /** The first version between replicas whose release takes a TTL in a `put_many`. */
 export const BATCH_TTL_VERSION = 8;
 
+/** A replica heeds an `after_stamp` that is this far ahead, however low `clock_skew_max_ms` is. */
+export const AFTER_STAMP_AHEAD_MS = 2500;
+
 /** Maximum number of entries in one `put_many`, and of keys in one `get_many`. */
 export const PUT_MANY_MAX = 128;
 

@@ -8,6 +8,7 @@ import type { Keyspace } from "../placement/keyspace.ts";
 import type { Failure } from "../protocol/failure.ts";
 import { EVENTUAL_LEVELS, type Level, requiredCount, STRONG_LEVELS } from "../protocol/level.ts";
 import {
+  AFTER_STAMP_AHEAD_MS,
   FORWARDS_REMEMBERED,
   PAGE_COUNT_MAX,
   REQUESTS_IN_FLIGHT_MAX,
@@ -192,12 +193,12 @@ export class Requests {
     const { clock } = this.#parts;
     // The clock has usually passed the stamp already, which saves computing `#furthestStamp`.
     if (stamp === undefined || stamp <= clock.last) return;
-    if (isStamp(stamp) && stamp <= this.#furthestStamp()) clock.observe(stamp);
+    if (isStamp(stamp) && stamp <= this.#furthestStamp(AFTER_STAMP_AHEAD_MS)) clock.observe(stamp);
   }
 
   /** The greatest stamp that is accepted from a client. */
-  #furthestStamp(): Stamp {
-    const aheadMs = 2 * this.#core.config.settings.clockSkewMaxMs;
+  #furthestStamp(aheadMsMin = 0): Stamp {
+    const aheadMs = aheadMsMin + 2 * this.#core.config.settings.clockSkewMaxMs;
     // The local clock alone would reject valid tokens while it is behind.
     const wallMs = Math.max(this.#core.queue.now.wallMs, this.#core.peers.agreedWallMs());
     return this.#parts.clock.furthest(wallMs, aheadMs);

@@ -10,6 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { mark } from "../../base/mark.ts";
 import { PassingMap } from "../../base/passing_map.ts";
 import { isDefinite } from "../../protocol/failure.ts";
+import { AFTER_STAMP_AHEAD_MS } from "../../protocol/limits.ts";
 import type { Request } from "../../protocol/request.ts";
 import type { Stamp } from "../../versions/stamp.ts";
 import type { Answer, Call, KeyPosition } from "./call.ts";
@@ -28,9 +29,6 @@ interface Fence {
 
 /** How often fences that no write waits for are removed. */
 const PRUNE_MS = 1000;
-
-/** A write passes a fence at most this long before its deadline, because a replica ignores a stamp that is far ahead. */
-const EARLY_MS_MAX = 2500;
 
 const NO_CALLS: readonly Call[] = [];
 
@@ -161,7 +159,7 @@ function fenceAfter({ call: { numbered, execution }, keyspace }: KeyPosition): F
   const { deadline, outcome } = execution;
   return {
     keyspace,
-    passableMs: deadline.atMs - EARLY_MS_MAX,
+    passableMs: deadline.atMs - AFTER_STAMP_AHEAD_MS,
     isOver: (nowMs) => outcome.isKnown || nowMs >= deadline.atMs,
     stamp: () => outcome.isKnown ? undefined : deadline.stamp,
   };
