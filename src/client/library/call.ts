@@ -175,6 +175,8 @@ export class Call {
   isOvertaken = false;
   /** Whether the next attempt goes without the higher level or the session that the client adds after a switch. */
   isWithoutAddition = false;
+  /** Whether a get has failed at the former coordinator that has the client's write. */
+  hasAskedFormer = false;
 
   #state: CallState = "queued";
   #done: (answer: Answer) => void;

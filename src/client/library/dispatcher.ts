@@ -217,7 +217,7 @@ export class Dispatcher {
   }
 
   #formerRouteFor(nowMs: number, call: Call): Route | undefined {
-    const route = call.failedCount === 0 ? this.#own.weakRouteOf(nowMs, call.request) : undefined;
+    const route = call.hasAskedFormer ? undefined : this.#own.weakRouteOf(nowMs, call.request);
     return route !== undefined && route !== this.coordinator.route && this.coordinator.isOpen(route)
       ? route
       : undefined;
@@ -345,8 +345,8 @@ export class Dispatcher {
     }
     // The client switches even after the last attempt, so that later calls do not wait for the same replica.
     if (failed.some(([, failure]) => blamesReplica(failure))) {
-      if (sent.addition === "former route") this.#own.forget(route);
-      else if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.coordinator.leave(route);
+      if (request.op !== "status" || this.#executions.mayLeave(nowMs)) this.coordinator.leave(route);
+      if (sent.addition === "former route" && isUnanswered(failed[0]![1])) this.#own.forget(route);
     }
     const backoff = new Backoff();
     for (const [call, failure] of failed) {
@@ -373,6 +373,7 @@ export class Dispatcher {
     if (call.numbered !== undefined && (code === "session_expired" || code === "malformed_request")) {
       sent.keyspace.forgetRegistration(call.numbered.window);
     }
+    call.hasAskedFormer ||= addition === "former route";
     if (isPastDeadline(failure)) {
       mark("dispatcher: a write was past its deadline");
       // The write has waited behind large answers, or this process was suspended.
@@ -460,6 +461,10 @@ function numberWrite(window: OnceWindow, request: Request, calls: readonly Call[
 function limitWith(addition: Sent["addition"], attemptMs: number): number {
   if (addition === "former route") return Math.ceil(Math.min(FORMER_MS_MAX, attemptMs / 2));
   return addition === "level" ? Math.ceil(RAISED_PART * attemptMs) : attemptMs;
+}
+
+function isUnanswered({ code, coordinator }: Failure): boolean {
+  return coordinator === undefined && (code === "timeout" || code === "connection_lost");
 }
 
 function isRefusedAddition({ addition }: Sent, { code }: Failure): boolean {
