@@ -1,0 +1,78 @@
+/** Checks that calls are not held up by a replica, a connection or a write that they do not need. @module */
+import {
+  accuse,
+  type BrokenPromise,
+  byProgram,
+  type Call,
+  describeCall,
+  endOf,
+  isAcknowledged,
+  isWriting,
+} from "./call.ts";
+
+/** A program must leave a replica without a majority before this many calls in a row have failed there. */
+const CUT_OFF_CALLS_MAX = 3;
+
+/** Calls with a shorter limit may end before the library has tried another connection. */
+const LIMIT_MS_MIN = 1000;
+
+/** A connection that has been dead for less time may have been alive when the program last looked. */
+const DEAD_MS_MAX = 1000;
+
+/** A write that is sent this much later than a later call has waited for something. */
+const HELD_MS_MAX = 300;
+
+/** A write with an unknown outcome may hold back later writes of its key for this long after its end. */
+const UNKNOWN_MS_MAX = 10_000;
+
+export function judgeProgress(calls: readonly Call[]): BrokenPromise[] {
+  return [...byProgram(calls)].flatMap((own) => [
+    ...callsAtCutOffReplica(own),
+    ...own.flatMap(writeIntoDeadConnection),
+    ...own.flatMap((call) => waitForOtherKeyspace(call, own)),
+  ]);
+}
+
+function callsAtCutOffReplica(own: readonly Call[]): BrokenPromise[] {
+  let row: Call[] = [];
+  for (const call of own) {
+    const last = row.at(-1);
+    if (call.cutOff === undefined || call.cutOff !== last?.cutOff) row = [];
+    const isRefused = ["unavailable", "no_leader"].includes(call.operation.code ?? "");
+    const isNext = row.length === 0 || call.operation.invokedMs > endOf(last!);
+    if (call.cutOff !== undefined && isRefused && isNext && call.limitMs >= LIMIT_MS_MIN) row.push(call);
+    if (row.length < CUT_OFF_CALLS_MAX) continue;
+    const problem = `as ${row.length - 1} calls before it, while the balancer had a replica with a majority`;
+    return [accuse("cut_off", call, problem, ...row.slice(0, -1))];
+  }
+  return [];
+}
+
+function writeIntoDeadConnection(call: Call): BrokenPromise[] {
+  const { operation, deadForMs, abortedMs, limitMs } = call;
+  const wasCutShort = abortedMs !== undefined || limitMs < LIMIT_MS_MIN;
+  if (operation.outcome !== "info" || wasCutShort || deadForMs <= DEAD_MS_MAX) return [];
+  return [
+    accuse("dead_connection", call, `because its connection had been dead for ${deadForMs.toFixed(0)} ms`),
+  ];
+}
+
+function waitForOtherKeyspace(call: Call, own: readonly Call[]): BrokenPromise[] {
+  const { keyspace, operation: { key, invokedMs } } = call;
+  const heldUntilMs = Math.min(call.sentMs, endOf(call));
+  if (!isWriting(call) || call.isQueued || heldUntilMs - invokedMs - call.pausedMs <= HELD_MS_MAX) return [];
+  const open = own.filter((other) => other.operation.key === key && mayHoldBack(other, invokedMs));
+  if (open.length === 0 || open.some((other) => other.keyspace === keyspace)) return [];
+  const passing = own.find((other) =>
+    other.keyspace === keyspace && isAcknowledged(other) && other.operation.invokedMs > invokedMs &&
+    endOf(other) + HELD_MS_MAX + call.pausedMs < heldUntilMs
+  );
+  if (passing === undefined) return [];
+  const problem = `but it waited for a write in keyspace ${open[0]!.keyspace}: ${describeCall(open[0]!)}`;
+  return [accuse("other_keyspace", call, problem, passing)];
+}
+
+function mayHoldBack(call: Call, atMs: number): boolean {
+  const untilMs = endOf(call) + (call.operation.outcome === "info" ? UNKNOWN_MS_MAX : 0);
+  return isWriting(call) && call.operation.invokedMs < atMs && atMs < untilMs;
+}

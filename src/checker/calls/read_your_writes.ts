@@ -1,0 +1,48 @@
+/** Checks that a get at any level shows the acknowledged writes of its program, or later ones. @module */
+import { compareVersions, type DiskLoss, type HistoryVersion } from "../history/history.ts";
+import {
+  accuse,
+  type BrokenPromise,
+  byProgram,
+  type Call,
+  describeCall,
+  isAcknowledged,
+  type KeyCalls,
+} from "./call.ts";
+
+/** What may excuse a stale get. */
+export interface Excuses {
+  readonly copies: number;
+  readonly diskLosses: readonly DiskLoss[];
+  /** Whether the program may have been unable to reach this replica at some time in between. */
+  wasAway(replica: string, firstMs: number, lastMs: number): boolean;
+}
+
+/** Requires: every replica holds the key and coordinates its own requests, and the keyspace has no siblings. */
+export function judgeReadYourWrites(key: KeyCalls, excuses: Excuses): BrokenPromise[] {
+  return [...byProgram(key.calls)].flatMap((own) =>
+    own.flatMap((get) => {
+      const { op, outcome, invokedMs } = get.operation;
+      if (op !== "get" || outcome !== "ok" || get.hasFallenBack) return [];
+      const missed = own.findLast((write) =>
+        isAcknowledged(write) && write.operation.endedMs < invokedMs &&
+        !mayShow(get, write.operation.version!, key) && !isExcused(write, get, excuses)
+      );
+      return missed ? accuse("stale", get, `although before that, ${describeCall(missed)}`, missed) : [];
+    })
+  );
+}
+
+/** A get that finds no value and no version may have met any tombstone. */
+function mayShow({ operation }: Call, written: HistoryVersion, { stored }: KeyCalls): boolean {
+  const { version, value, endedMs } = operation;
+  if (version !== undefined) return compareVersions(version, written) >= 0;
+  return value !== undefined ||
+    stored.some((each) => each.value === null && each.atMs <= endedMs && compareVersions(each, written) >= 0);
+}
+
+function isExcused({ operation: write }: Call, { operation: get }: Call, excuses: Excuses): boolean {
+  if (excuses.diskLosses.some(({ atMs }) => write.invokedMs <= atMs && atMs <= get.endedMs)) return true;
+  const isBelowQuorum = 2 * write.required <= excuses.copies;
+  return isBelowQuorum && excuses.wasAway(write.coordinator, write.endedMs, get.endedMs);
+}

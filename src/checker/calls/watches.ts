@@ -1,0 +1,38 @@
+/** Checks that a watch of a strong keyspace reports each change once, and in order. @module */
+import type { Operation } from "../history/history.ts";
+import { describeOperation, showValue } from "../history/operation_text.ts";
+import type { BrokenPromise } from "./call.ts";
+
+/** What a watch has reported for one key between two resets. */
+export interface Watched {
+  readonly program: number;
+  readonly keyspace: string;
+  readonly key: string;
+  /** A delete has no value, and may have no stamp. */
+  readonly changes: readonly { readonly atMs: number; readonly value?: string; readonly stamp?: number }[];
+}
+
+/** `operations` are those of the keyspace. Each value that they have written or read is a change. */
+export function judgeWatch(watched: Watched, operations: readonly Operation[]): BrokenPromise[] {
+  const { program, keyspace, key } = watched;
+  const ofKey = operations.filter((each) => each.key === key && each.outcome === "ok");
+  const stamped = watched.changes.filter(({ stamp }) => stamp !== undefined);
+  return stamped.slice(1).flatMap(({ atMs, value, stamp }, index) => {
+    const before = stamped[index]!;
+    const accuse = (kind: string, problem: string, guilty: Operation | undefined): BrokenPromise => ({
+      kind,
+      sentence:
+        `in keyspace ${keyspace}, a watch of client ${program} reported ${showValue(before.value ?? null)} ` +
+        `for key ${key}, and at ${atMs.toFixed(1)} ms ${showValue(value ?? null)}, ${problem}`,
+      keyspace,
+      operations: guilty ? [guilty] : [],
+    });
+    const writer = ofKey.find(({ version }) => version?.stamp === stamp);
+    if (stamp === before.stamp) return accuse("repeat", "which is the same change", writer);
+    if (stamp! < before.stamp!) return accuse("back", "which is older", writer);
+    const missed = ofKey.find(({ value, version }) =>
+      value !== undefined && version !== undefined && before.stamp! < version.stamp && version.stamp < stamp!
+    );
+    return missed ? accuse("gap", `but not this: ${describeOperation(missed)}`, missed) : [];
+  });
+}
